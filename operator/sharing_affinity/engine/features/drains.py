@@ -8,6 +8,10 @@ No Job may fail by all the drains together.
 With ``repacking``, pods move by the rules of :mod:`repacker` instead, whether or not a pod waits.
 
 Everything is taken back at the end. The work is bounded, but not sliced, so it is for commands.
+
+Devices with few claims are tried first. The search ends after 20 drains, 200 devices or 2,000 decisions. A
+Job waits before it replaces a pod, so the replacement can get any device with its lock. Each later drain of
+such a device counts as a further eviction.
 """
 
 from __future__ import annotations

@@ -32,6 +32,10 @@ Ask pods bring nodes, and each node of the group is in one state:
 A plan takes time, so it may count pods that have a node by now. Therefore a node that got its first holder
 since the plan began counts as one of the needed nodes. So does one on which an ask pod took room. A node
 that lost its last holder meanwhile waits for the next plan.
+
+An ask pod has the node constraints of the pods that it stands for. For Karpenter, it also has the sum of
+their requests. Cluster Autoscaler would count these twice. The group owns its placeholders, so they are
+deleted with it, and `kubectl drain` needs no `--force`.
 """
 
 from __future__ import annotations

@@ -6,6 +6,10 @@
 
 Each choice is simulated (:mod:`outcome`), so the preemptor fits once these pods are gone. The result becomes
 the preemptor's *plan* (:mod:`plans`).
+
+The choice of victims is exact for up to eight holders of a device. A pod is long-running if it has
+`restartPolicy: Always` and no `activeDeadlineSeconds`. For a workload with several revisions, no device is
+closed on which another replica runs: a canary would wait there for its own stable pod.
 """
 
 from __future__ import annotations

@@ -5,6 +5,10 @@ and none can finish alone. Their remedies finish all of them.
 
 No reservation holds against a higher priority. So no remedy ends pods if a pending pod of higher priority
 could take their devices: not even a rollback would bring these replicas back.
+
+Remedies hold for the worst order of old pods, and if one sharer starts faster than the others. Sharers that
+change to different values do not count on their shared devices. The remedies of other workloads change no
+DaemonSet. Clean devices are counted like those of a node that the pods use now.
 """
 
 from __future__ import annotations
