@@ -12,7 +12,7 @@ from harness.pods import Pods
 from harness.reader import Reader
 from harness.real_controllers.progress import is_available, refusal_of
 from harness.real_controllers.record import condition, node_of, revision_of
-from harness.transcripts import Command, Driver, Script, sections, steps
+from harness.transcripts import Command, Driver, sections, steps
 
 from e2e import demo, images, local
 from e2e.cluster import wait_for
@@ -25,7 +25,6 @@ pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 SETTLE = "--fence-settle=1"
 SLICES = "resourceslices,sharingaffinityslices"
 DRIVER = ("-n", DRIVER_NAMESPACES["fpga"], "daemonset/affinity-driver-fpga")
-OVERLAY = re.compile(r"kubectl kustomize manifests/overlays/(\w+)")
 
 
 @pytest.fixture(scope="module")
@@ -195,7 +194,8 @@ def test_the_service_of_the_pod_webhook_follows_the_leader(two_nodes, installed,
 def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
     """The page's second driver is that of the added node."""
     drivers = 0
-    for step in steps((ROOT / "docs/tasks/upgrade-nodes.md").read_text()):
+    text = sections((ROOT / "docs/tasks/drain.md").read_text())["Upgrade the nodes of a full cluster"]
+    for step in steps(text):
         drivers += isinstance(step, Driver)
         if isinstance(step, Driver) and drivers == 2:
             everywhere = {"spec": {"template": {"spec": {"nodeSelector": None}}}}
@@ -213,15 +213,42 @@ def test_the_page_installs_and_removes_the_example_driver(two_nodes, reader):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    "page", ["../troubleshooting", "files", "lock-limits", "preemption", "density", "warm-devices"]
-)
+@pytest.mark.parametrize("page", ["../troubleshooting", "files", "lock-limits", "warm-devices"])
 def test_a_page_prints_what_it_says_and_undoes_it(two_nodes, installed, reader, namespace, page):
     """The steps before the driver need no cluster, and tests/unit/cli/test_examples.py runs them."""
     text = (ROOT / f"docs/tasks/{page}.md").read_text()
+    (reader.folder / "dra-sharing-affinity").unlink(missing_ok=True)  # a clone can have any name
     for step in steps(text[text.index("<!-- driver:") :]):
         follow(step, reader, installed)
     assert two_nodes.kubectl("-n", namespace, "get", "deployments,pods,resourceclaimtemplates") == ""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("page", ["preemption", "density"])
+def test_a_page_turns_its_feature_on_and_off_on_the_quick_start(
+    two_nodes, installed, reader, namespace, page
+):
+    """The operator has the shipped flags and the pod webhook, and the shell has no $REGISTRY."""
+    reader.environment.pop("REGISTRY", None)
+    operator = ("-n", NAMESPACE, f"deployment/{OPERATOR}")
+
+    def settings():
+        found = json.loads(two_nodes.kubectl("get", *operator, f"clusterrole/{OPERATOR}", "-o", "json"))
+        deployment, role = found["items"]
+        return deployment["spec"], role["rules"]
+
+    try:
+        # In the quick start, only kubectl owns the flags and the rules. It takes them over by changing them.
+        for overlay in ("evict", "quick-start"):
+            reader.check(f"kubectl apply --server-side --force-conflicts -k manifests/overlays/{overlay}")
+        two_nodes.kubectl("rollout", "status", *operator, timeout=240)
+        before = settings()
+        reader.follow((ROOT / f"docs/tasks/{page}.md").read_text(), driver=lambda _: None)
+        assert settings() == before
+        assert two_nodes.kubectl("-n", namespace, "get", "deployments,pods,resourceclaimtemplates") == ""
+    finally:
+        reader.check("kubectl delete --ignore-not-found -k manifests/components/pod-webhook")
+        installed.operators(*STEADY_LEASE, SETTLE)
 
 
 @pytest.mark.long
@@ -256,12 +283,7 @@ def follow(step, reader, installed):
     def driver(profile, *flags):
         installed.driver(SETTLE, "--program-seconds=1", *flags, profile=profile)
 
-    if isinstance(step, Script) and step.text.startswith("helm upgrade"):
-        return  # the alternative to an overlay
-    if isinstance(step, Script) and (overlay := OVERLAY.match(step.text)):
-        installed.operators(*STEADY_LEASE, SETTLE, overlay=overlay[1])
-    else:
-        reader.take(step, driver)
+    reader.take(step, driver)
 
 
 def start_waiter(cluster, namespace):

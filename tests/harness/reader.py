@@ -19,7 +19,7 @@ from e2e.product import ROOT
 from harness.transcripts import Command, Driver, File, Script, difference, steps
 
 REGISTRY = images.OPERATOR.rpartition("/")[0]
-DAEMONSET = "manifests/driver-nic/daemonset.yaml"
+DAEMONSETS = ("manifests/driver-nic/daemonset.yaml", "manifests/driver-fpga/daemonset.yaml")
 #: The pages show the standard error of these commands too.
 WARNS = ("sharing-affinity simulate", "kubectl drain")
 #: With such a line, a command ends with 1: a pod waits, a drain gives up, or a check fails.
@@ -48,9 +48,10 @@ class Reader:
         for name in ("charts", "crds", "manifests"):
             shutil.copytree(ROOT / name, folder / name)
         # The pages show node-a. With two drivers, pods would go to the one that starts first.
-        daemonset = yaml.safe_load((folder / DAEMONSET).read_text())
-        daemonset["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/hostname": "node-a"}
-        self.write(DAEMONSET, yaml.safe_dump(daemonset))
+        for name in DAEMONSETS:
+            daemonset = yaml.safe_load((folder / name).read_text())
+            daemonset["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/hostname": "node-a"}
+            self.write(name, yaml.safe_dump(daemonset))
         (folder / "dra-sharing-affinity").symlink_to(ROOT)
         (folder / "examples").mkdir()
         for path in (ROOT / "examples").glob("*.yaml"):
@@ -102,10 +103,16 @@ class Reader:
                 assert all(line.startswith(("#", "---")) for line in whole.removesuffix(text).splitlines())
             case File(name, text):
                 self.write(name, text)
+            case Script(text) if re.fullmatch(r"NODE=\$\([^)]*\)\n", text):
+                # Each step has a shell of its own, so the variable has to be carried over.
+                run = self.execute(["bash", "-ec", f'{text}printf %s "$NODE"'])
+                assert run.stdout, run.stderr
+                self.environment["NODE"] = run.stdout
             case Script(text):
                 self.check(text)
             case Command(argv, expected):
-                self.check(shlex.join(argv), expected)
+                node = self.environment.get("NODE", "$NODE")
+                self.check(shlex.join(word.replace("$NODE", node) for word in argv), expected)
 
 
 def changes(script):

@@ -79,7 +79,8 @@ def test_a_page_prints_what_it_says_and_undoes_it(cluster, reader, driver, name)
     cluster.kubectl("-n", DRIVER_NAMESPACES["fpga"], "delete", "daemonsets", "--all", "--cascade=foreground")
     cluster.kubectl("delete", "resourceslices,sas", "--field-selector", f"spec.driver={FPGA_DRIVER}")
     cluster.apply(*map(prometheus_kind, ("ServiceMonitor", "PrometheusRule")))
-    reader.follow(page(name), driver)
+    # tests/e2e/test_task_pages.py drains the nodes.
+    reader.follow(page(name).partition("\n## Upgrade the nodes")[0], driver)
     kinds = "deployments,poddisruptionbudgets,resourceclaimtemplates,devicetaintrules"
     assert cluster.kubectl("get", kinds, "-o", "name") == ""
 

@@ -157,7 +157,7 @@ def test_autoscaling(helm, kubectl, home):
 
 def test_the_manual_changes_the_pause_image_as_helm_does(helm, kubectl, home, tmp_path):
     (patches,) = re.findall(
-        r"```yaml\n(patches:.*?)```", (ROOT / "docs/reference/node-groups.md").read_text(), re.DOTALL
+        r"```yaml\n(patches:.*?)```", (ROOT / "docs/tasks/autoscaling.md").read_text(), re.DOTALL
     )
     overlay = os.path.relpath(ROOT / "manifests/overlays/autoscaling", tmp_path)
     (tmp_path / "kustomization.yaml").write_text(f"resources: [{overlay}]\n{patches}")
