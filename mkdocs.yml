@@ -3,16 +3,6 @@ site_name: Sharing affinity for Kubernetes
 docs_dir: docs
 hooks: [tools/pages.py]
 site_dir: .cache/site
-# Messages of earlier releases name these files, so each points to its page. The site has redirects instead.
-exclude_docs: |
-  /autoscaling.md
-  /cel.md
-  /drivers.md
-  /extended-resources.md
-  /install.md
-  /kueue.md
-  /uninstall.md
-  /upgrade.md
 theme:
   name: material
   font: false # nothing is fetched from elsewhere, neither when it is built nor when it is read
@@ -39,36 +29,70 @@ plugins:
         capacity.md: tasks/capacity.md
         cel.md: tasks/cel.md
         change-a-setting.md: tasks/change-a-setting.md
-        compatibility.md: reference/compatibility.md
-        credentials.md: reference/credentials.md
-        decisions.md: design/decisions.md
+        compatibility.md: tasks/upgrade.md
+        credentials.md: tasks/install.md
+        decisions.md: design/index.md
         density.md: tasks/density.md
+        design/decisions.md: design/index.md
+        design/gpu-trace.md: design/benchmarks.md
         drain.md: tasks/drain.md
         driver-contract.md: reference/driver-contract.md
         drivers.md: tasks/drivers.md
         extended-resources.md: tasks/extended-resources.md
         faq.md: concepts.md
         files.md: tasks/files.md
-        gpu-trace.md: design/gpu-trace.md
+        gpu-trace.md: design/benchmarks.md
         install.md: tasks/install.md
-        kubernetes-versions.md: reference/kubernetes-versions.md
+        kubernetes-versions.md: limitations.md
         kueue.md: tasks/kueue.md
         lock-limits.md: tasks/lock-limits.md
         monitoring.md: tasks/monitoring.md
-        native.md: tasks/native.md
-        neighbours.md: reference/neighbours.md
+        native.md: tasks/upgrade.md
+        neighbours.md: limitations.md
         network-recipes.md: tasks/network-recipes.md
         nvidia.md: tasks/nvidia.md
-        pending.md: tasks/pending.md
+        pending.md: troubleshooting.md
         placement.md: tasks/placement.md
-        platforms.md: tasks/platforms.md
+        platforms.md: tasks/install.md
         preemption.md: tasks/preemption.md
         python-driver.md: tasks/python-driver.md
-        real-hardware.md: tasks/real-hardware.md
-        rollouts.md: reference/rollouts.md
+        real-hardware.md: tasks/python-driver.md
+        reference/capacity.md: tasks/capacity.md
+        reference/cel.md: tasks/cel.md
+        reference/compatibility.md: tasks/upgrade.md
+        reference/credentials.md: tasks/install.md
+        reference/drain.md: tasks/drain.md
+        reference/drivers.md: tasks/drivers.md
+        reference/explain.md: troubleshooting.md
+        reference/extended-resources.md: tasks/extended-resources.md
+        reference/glossary.md: concepts.md
+        reference/installation.md: tasks/install.md
+        reference/kubernetes-versions.md: limitations.md
+        reference/kueue.md: tasks/kueue.md
+        reference/lock-limit-rules.md: tasks/lock-limits.md
+        reference/monitoring.md: tasks/monitoring.md
+        reference/neighbours.md: limitations.md
+        reference/node-groups.md: tasks/autoscaling.md
+        reference/outages.md: troubleshooting.md
+        reference/placement-rules.md: tasks/placement.md
+        reference/preemption-rules.md: tasks/preemption.md
+        reference/python-library.md: tasks/python-driver.md
+        reference/repacking-rules.md: tasks/density.md
+        reference/rollouts.md: tasks/change-a-setting.md
+        reference/simulation.md: tasks/files.md
+        rollouts.md: tasks/change-a-setting.md
         shared-devices.md: tasks/shared-devices.md
+        tasks/change-extractors.md: tasks/cel.md
+        tasks/example-driver.md: quick-start.md
+        tasks/gitops.md: tasks/install.md
+        tasks/native.md: tasks/upgrade.md
+        tasks/pending.md: troubleshooting.md
+        tasks/platforms.md: tasks/install.md
+        tasks/real-hardware.md: tasks/python-driver.md
+        tasks/upgrade-from-0-1.md: tasks/upgrade.md
+        tasks/upgrade-nodes.md: tasks/drain.md
         uninstall.md: tasks/uninstall.md
-        upgrade-nodes.md: tasks/upgrade-nodes.md
+        upgrade-nodes.md: tasks/drain.md
         upgrade.md: tasks/upgrade.md
 markdown_extensions:
   - admonition
@@ -90,17 +114,12 @@ nav:
           - tasks/shared-devices.md
           - tasks/change-a-setting.md
           - tasks/placement.md
-          - tasks/pending.md
           - tasks/files.md
       - Set up:
           - tasks/install.md
-          - tasks/platforms.md
           - tasks/pod-webhook.md
-          - tasks/example-driver.md
           - tasks/drivers.md
-          - tasks/gitops.md
           - tasks/cel.md
-          - tasks/change-extractors.md
           - tasks/nvidia.md
           - tasks/similar-pods.md
           - tasks/network-recipes.md
@@ -116,58 +135,24 @@ nav:
       - Maintain:
           - tasks/monitoring.md
           - tasks/drain.md
-          - tasks/upgrade-nodes.md
           - tasks/backup.md
           - tasks/upgrade.md
-          - tasks/upgrade-from-0-1.md
-          - tasks/native.md
           - tasks/uninstall.md
       - Write a driver:
           - tasks/python-driver.md
-          - tasks/real-hardware.md
   - troubleshooting.md
   - Reference:
-      - Interfaces:
-          - reference/commands.md
-          - reference/custom-resources.md
-          - reference/helm-values.md
-          - reference/metrics.md
-          - reference/glossary.md
-      - Workloads:
-          - reference/placement-rules.md
-          - reference/rollouts.md
-          - reference/preemption-rules.md
-          - reference/repacking-rules.md
-          - reference/lock-limit-rules.md
-          - reference/explain.md
-          - reference/simulation.md
-      - Clusters:
-          - reference/installation.md
-          - reference/monitoring.md
-          - reference/capacity.md
-          - reference/outages.md
-          - reference/node-groups.md
-          - reference/kueue.md
-          - reference/drain.md
-          - reference/credentials.md
-          - reference/neighbours.md
-          - security.md
-      - Drivers:
-          - reference/drivers.md
-          - reference/cel.md
-          - reference/extended-resources.md
-          - reference/driver-contract.md
-          - reference/python-library.md
-      - Support:
-          - reference/kubernetes-versions.md
-          - reference/compatibility.md
-          - reference/tested.md
+      - reference/commands.md
+      - reference/custom-resources.md
+      - reference/helm-values.md
+      - reference/metrics.md
+      - reference/driver-contract.md
+      - reference/tested.md
+      - design/benchmarks.md
+      - security.md
   - Contribute:
       - contributing.md
       - design/index.md
-      - design/decisions.md
-      - design/benchmarks.md
-      - design/gpu-trace.md
 validation:
   omitted_files: warn
   absolute_links: warn

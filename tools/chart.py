@@ -51,7 +51,7 @@ PLACEMENT = ("nodeSelector", "tolerations", "affinity")
 OPENING = '{{ "{{" }}'
 HEADER = "{{- /* Made by tools/chart.py from %s: change it there. */ -}}\n"
 #: `kubectl apply` leaves the policy of earlier versions in place, and Helm has to do the same.
-#: docs/tasks/upgrade-from-0-1.md says why, and when to delete it.
+#: docs/tasks/upgrade.md says why, and when to delete it.
 EARLIER_POLICY = """\
 {{- $name := "sharing-affinity-fence-classes" }}
 {{- range $kind := list "ValidatingAdmissionPolicy" "ValidatingAdmissionPolicyBinding" }}

@@ -82,7 +82,7 @@ def commands() -> Iterator[str]:
         ("3", "no access to the cluster"),
     )
     yield from _table(("code", "meaning"), codes)
-    yield from ("", "For the output of `-o json`, see the [JSON schemas](compatibility.md#json-output).")
+    yield from ("", "For the output of `-o json`, see the [JSON schemas](../tasks/upgrade.md#json-output).")
     program: Any = make_parser()[0]
     yield from ("", "For examples, run `sharing-affinity help COMMAND`.")
     shared = _shared(program)

@@ -63,7 +63,7 @@ subjects:
   - kind: ServiceAccount
     name: affinity-driver-fpga
     namespace: sharing-affinity-drivers-fpga
-  # A driver in the NIC driver's namespace keeps working until it is deleted: see docs/tasks/upgrade-from-0-1.md.
+  # A driver in the NIC driver's namespace keeps working until it is deleted: see docs/tasks/upgrade.md.
   - kind: ServiceAccount
     name: affinity-driver-fpga
     namespace: sharing-affinity-drivers

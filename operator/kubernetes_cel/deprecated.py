@@ -1,4 +1,4 @@
-"""What earlier releases offered: see docs/reference/compatibility.md."""
+"""What earlier releases offered: see docs/tasks/upgrade.md."""
 
 import sys
 import warnings

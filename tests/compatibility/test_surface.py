@@ -13,7 +13,7 @@ def offered(old_program):
 
 def test_nothing_has_gone(offered):
     assert surface.gone(surface.listed(), offered) == [], (
-        "users rely on these: forward them in the package's `deprecated`, see docs/reference/compatibility.md"
+        "users rely on these: forward them in the package's `deprecated`, see docs/tasks/upgrade.md"
     )
 
 

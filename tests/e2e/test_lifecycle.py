@@ -77,7 +77,7 @@ def emptied(two_nodes: Cluster) -> Iterator[Cluster]:
 def own_cluster() -> Iterator[Cluster]:
     """Before Kubernetes 1.38, an API server can finish the upgrade only once.
 
-    See docs/tasks/upgrade-from-0-1.md.
+    See docs/tasks/upgrade.md.
     """
     with own_nodes(backends.of_tests(), "life") as made:
         yield made

@@ -22,9 +22,8 @@ from tools import reference
 ROOT = Path(__file__).parents[2]
 TROUBLESHOOTING = ROOT / "docs/troubleshooting.md"
 SITE = yaml.load((ROOT / "mkdocs.yml").read_text(), Loader=yaml.BaseLoader)
-POINTERS = [ROOT / f"docs{name}" for name in SITE["exclude_docs"].split()]
-PAGES = [ROOT / "README.md", *sorted(set((ROOT / "docs").rglob("*.md")) - set(POINTERS))]
-ALL_PAGES = [*sorted(ROOT.glob("*.md")), *sorted(ROOT.glob("e*/README.md")), *PAGES[1:], *POINTERS]
+PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+ALL_PAGES = [*sorted(ROOT.glob("*.md")), *sorted(ROOT.glob("[be]*/README.md")), *PAGES[1:]]
 TASKS = sorted((ROOT / "docs/tasks").glob("*.md"))
 FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 DRIVER = "driver/affinity_driver"
@@ -138,7 +137,7 @@ def test_old_addresses_of_the_site_lead_somewhere(site: Path) -> None:
         if redirect := re.search(r'http-equiv="refresh" content="0; url=([^"]+)"', html):
             html = ((site / name).parent / redirect[1] / "index.html").read_text()
         lost += [f"{name}#{anchor}" for anchor in anchors if f' id="{anchor}"' not in html]
-    assert not lost, f'keep the heading, or add <a id="..."></a>: {" ".join(lost)}'
+    assert not lost, f"keep the heading, or add it to tools/old_anchors.txt: {' '.join(lost)}"
 
 
 def leads_somewhere(folder: Path, link: str) -> bool:
@@ -181,14 +180,21 @@ def test_pages_that_code_and_alerts_name_exist() -> None:
         "install.md",
         "kueue.md",
         "limitations.md#other-schedulers",
-        "troubleshooting.md",
+        "reference/cel.md",
+        "reference/drivers.md",
+        "reference/neighbours.md",
+        "troubleshooting.md#a-holder-does-not-end",
+        "tasks/native.md",
+        "tasks/upgrade-from-0-1.md#finish-the-upgrade",
         "tasks/upgrade.md#finish-the-upgrade",
         "uninstall.md",
         "upgrade.md#finish-the-upgrade",
     ],
 )
 def test_pages_that_released_messages_name_exist(link: str) -> None:
-    assert leads_somewhere(ROOT / "docs", link)
+    name, mark, anchor = link.partition("#")
+    redirects = SITE["plugins"][1]["redirects"]["redirect_maps"]
+    assert leads_somewhere(ROOT / "docs", redirects.get(name, name) + mark + anchor)
 
 
 @pytest.mark.parametrize("page", TASKS, ids=lambda path: path.name)

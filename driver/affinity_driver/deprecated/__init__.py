@@ -1,4 +1,4 @@
-"""What earlier releases offered: see docs/reference/compatibility.md. A new driver needs none of it."""
+"""What earlier releases offered: see docs/tasks/upgrade.md. A new driver needs none of it."""
 
 import importlib
 import sys

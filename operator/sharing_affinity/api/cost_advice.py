@@ -17,7 +17,7 @@ _MAX_SHOWN: Final = 300
 """Characters of a rewritten expression that a message repeats."""
 _NO_BOUND: Final = 2**60
 """An unknown size counts as 2**64, and reading a text costs a tenth of its size."""
-_MANUAL: Final = "docs/reference/cel.md says what to write instead"
+_MANUAL: Final = "docs/tasks/cel.md says what to write instead"
 _EXAMPLE: Final = "string(parameters.?vlan.hasValue() ? parameters.vlan : 0)"
 _OR_VALUE: Final = re.compile(
     r"""(?P<before>\bstring\(\s*|\+\s*)?

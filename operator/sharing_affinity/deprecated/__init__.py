@@ -1,1 +1,1 @@
-"""What earlier releases offered, forwarded to its successors. See docs/reference/compatibility.md."""
+"""What earlier releases offered, forwarded to its successors. See docs/tasks/upgrade.md."""

@@ -51,7 +51,7 @@ from sharing_affinity.manifests.new_pods import PodDefaults
 _UNKNOWN_FIELD: Final = "unknown field, or a value that this version does not know"
 _NATIVE_FIELD: Final = (
     "only the native feature reads this field; the answer assumes it, and uses the operator's rules "
-    "(docs/tasks/native.md)"
+    "(docs/tasks/upgrade.md)"
 )
 _SCHEMAS = {names.NODE_GROUP_KIND: ("",), names.DRIVER_KIND: ("spec.lockLimits", "spec.acceptedValues")}
 """By kind, the fields whose invalid values only the schema finds."""

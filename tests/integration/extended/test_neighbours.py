@@ -175,9 +175,7 @@ def test_a_rule_that_stops_applying_is_named_until_it_is_extended_as_in_the_manu
     assert check() == [tried, named]
 
     page = (
-        (MANIFESTS.parent / "docs/limitations.md")
-        .read_text()
-        .replace("gpu.example.com", stock.device_class)
+        (MANIFESTS.parent / "docs/limitations.md").read_text().replace("gpu.example.com", stock.device_class)
     )
     (rule,) = yaml.safe_load(re.search(r"```yaml\n(.*?)```", page, re.DOTALL)[1])
     patch = [add("/spec/validations/-", rule)]

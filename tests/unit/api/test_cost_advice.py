@@ -69,7 +69,7 @@ def test_other_optional_fields_get_an_example_that_is_admitted(refused):
 
 
 def test_other_causes_are_left_to_the_manual():
-    assert cost_advice("parameters.list.sort()[0]") == "docs/reference/cel.md says what to write instead"
+    assert cost_advice("parameters.list.sort()[0]") == "docs/tasks/cel.md says what to write instead"
     harmless = 'parameters.?a.orValue("") == "x" ? parameters.list.sort()[0] : ""'
     assert "so write" not in cost_advice(harmless)
 

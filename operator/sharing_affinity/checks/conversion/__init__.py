@@ -6,4 +6,4 @@ from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL
 
 CHECK: Final = "conversion"
 OPT_OUT: Final = f"label the namespace {EXTENDED_RESOURCES_LABEL}=keep"
-EXTEND_RULE: Final = f"let the rule read spec.resourceClaims too (docs/reference/neighbours.md), or {OPT_OUT}"
+EXTEND_RULE: Final = f"let the rule read spec.resourceClaims too (docs/limitations.md), or {OPT_OUT}"

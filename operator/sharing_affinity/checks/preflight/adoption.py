@@ -116,7 +116,7 @@ async def _fences(client: Client, options: Options) -> list[Finding]:
     (rules,) = await snapshot.served(client, [kinds.TAINT_RULES])
     group = await snapshot.get(client, f"/apis/{rules.group_version}") or {}
     if all(resource["name"] != rules.plural for resource in group.get("resources", ())):
-        remedy = "upgrade to Kubernetes 1.37, or turn on the beta version as docs/reference/drivers.md says"
+        remedy = "upgrade to Kubernetes 1.37, or turn on the beta version as docs/tasks/drivers.md says"
         return [Finding("fence", WRONG, "the API server serves no DeviceTaintRules", remedy)]
     if rules != kinds.TAINT_RULES and not options.rule_fences:
         remedy = "start the operator with --rule-fences"
