@@ -1,7 +1,7 @@
 """Earlier revisions, as trees of files: what an upgrade starts from.
 
-Benchmarks compare with a release too (`--other`). The exit codes of `instructions`, `scale` and `trace cost`
-assume that it is 0.2.0. That of `operator --admission` assumes 0.1.0-c.
+Benchmarks compare with a release too (`--other`). The exit code of `trace cost` assumes that it is 0.2.0, and
+that of `operator --admission` assumes 0.1.0-c.
 """
 
 import io

@@ -3,7 +3,8 @@
 Exit codes: 0 good, 1 something is wrong (``doctor``), 2 bad input, 3 no access to the
 API server or to the node's folders.
 
-Only ``run`` and ``doctor`` need the extra ``driver``, so they import the modules with gRPC themselves.
+``run``, ``doctor`` and the deprecated commands import gRPC only when they start. So the other commands work
+without the extra ``driver``.
 """
 
 import argparse

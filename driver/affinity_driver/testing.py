@@ -3,41 +3,22 @@
 ``Node`` writes an allocation in place of the operator, and reads the CDI file in place of the container
 runtime. Everything between these two steps is the code of a running driver (`prepare.py`, from step 2).
 
-* `Node(profile, directory, options=)`: starts the driver with these `ProfileOptions`. A second `Node` with
-  the same directory is a restart.
-* `prepare(claim, device, config)`: returns what a container gets: `env`, `device_nodes` and `mounts`. The
-  last two map paths in the container to paths on the host. `read_only` has the paths that it cannot write.
-* `prepare(..., class_config=, consumed=, admin=)`: adds parameters of the DeviceClass, exact amounts such
-  as `{"slots": "4"}`, or admin access.
-* `unprepare(claim)`: ends the claim.
-* `check_sharing(device, group, ...)`: tries every pair of configs. Those of one group must share the
-  device, and an extractor must separate all others.
-* `profile`: is the instance of your class.
+`Node` fails if a cluster would refuse the results of the profile:
 
-A refused claim raises a `PrepareError`. A mistake in the profile, such as a `KeyError`, raises
-`AssertionError`. `prepare` sets up each claim twice, because the kubelet may repeat its call.
+* an extractor that does not compile, returns no string, or costs too much, alone or with the others;
+* an invalid name of the driver, a device, an attribute or a capacity, or an invalid value of an attribute;
+* a variable or path that has a NUL character, or is not UTF-8;
+* a `DeviceNode` whose source is a symbolic link or a folder.
 
-`Node` also fails if a cluster would refuse the results of the profile. Each entry says who would refuse,
-what, and what `Node` raises:
+These raise `AssertionError`. A `name` that CDI refuses raises `ProfileError`. `Node.prepare` sets up each
+claim twice, because the kubelet may repeat its call.
 
-* admission: an extractor that `lint` reports: it does not compile, returns no string, or costs too much,
-  alone or with the others; `AssertionError`.
-* the API server: the name of the driver, a device, an attribute or a capacity; the value of an attribute;
-  `AssertionError`.
-* CDI: the profile's `name`; `ProfileError`.
-* CDI or runc: a variable or path with a NUL character, or that is not UTF-8; a `DeviceNode` whose source is
-  a symbolic link or a folder; `AssertionError`.
+`Node` warns about a `DeviceNode` whose source is a regular file. It also warns about a `Mount` from `/dev`,
+except from `/dev/shm`, which can stop pods with `hostUsers: false`. A source may be missing, so tests need no
+hardware. The numbers in a `requestPolicy` and the contents of taints are not checked.
 
-It warns about a `DeviceNode` whose source is a regular file, and about a `Mount` from `/dev`, which can
-stop pods with `hostUsers: false`.
-A source may be missing, because your machine need not have the hardware. `Node` does not check the numbers
-in a `requestPolicy`, or the contents of taints.
-
-In a driver's tests, its author lists the configurations that may share a device. The library refuses by the
-same extractors as the operator, so comparing only these two would always pass. `check_sharing` takes groups
-of configs instead.
-
-A running driver leaves the rules of admission to its cluster. Only `testing.Node` applies them.
+Library and operator use the same extractors, so a comparison of the two would always pass. Therefore
+`Node.check_sharing` needs the groups of configs that may share a device.
 """
 
 import json

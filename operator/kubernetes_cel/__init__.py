@@ -9,9 +9,9 @@ Expressions are parsed by cel-python's parser (its grammar extended), then check
 here, so that values, errors and costs are cel-go's. The package knows nothing of DRA apart from
 `Environment.device()`.
 
-The package gives one answer on all versions of Kubernetes, so that an upgrade changes no lock.
-From 1.38 it has `cidr(x).isMask()`, and the estimated sizes of types and of parts of URLs.
-It follows 1.37 in these points:
+The package gives one answer on all versions of Kubernetes, so that an upgrade changes no lock. Of the
+additions in 1.38, it has `cidr(x).isMask()`, and the estimated sizes of types and of parts of URLs. It
+follows 1.37 in these points:
 
 * The estimate counts nothing for a field of a value of unknown type.
 * The actual cost of comparing optionals, and of calls with a failed argument, is that of 1.37.

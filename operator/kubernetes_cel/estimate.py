@@ -7,11 +7,8 @@ so the estimate can be too low; a string that is built and then read has no know
 The numbers are those of Kubernetes 1.37, with the sizes that 1.38 added: of a type, and of a part of a URL.
 1.38 also counts a selection on a dynamic value. That is left out, so that no estimate is higher than before.
 
-CEL is the same for all Kubernetes versions, so all programs agree without asking the server. The higher
-estimate of 1.38 could push an accepted pool over its budget.
-
-The cost estimate of `orValue()` stays unbounded. With a better estimate, an older operator would stop using
-the driver after a rollback.
+A higher estimate could push an accepted pool over its budget. A lower one could accept an extractor that an
+older operator refuses after a rollback. So the size of the result of `orValue()` stays unknown.
 """
 
 from __future__ import annotations

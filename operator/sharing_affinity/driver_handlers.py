@@ -7,8 +7,8 @@ there with what there has to be, for every event but a heartbeat.
 
 They run only while this replica leads; a new leader sees all objects again.
 
-Nothing is reported before all objects are listed. A new fence waits for the lists too, but for at most 30
-seconds, because it must not depend on advice.
+A new fence waits for the report of :mod:`others_affected`, which needs the lists of all objects. That wait
+ends after 30 seconds, because a fence must not depend on advice.
 """
 
 from __future__ import annotations

@@ -24,12 +24,12 @@ leaves it without a value. :func:`extract` ignores preferred keys, so they never
 
 An expression reads the config as ``parameters``, upstream's name for it, or as ``object``, the KEP's.
 
-`Last` means the last configuration of an extractor's kind, because drivers such as NVIDIA's skip other kinds.
-A default does not hide an error of the expression. There is no `First`: two values make the pod wait, which
-is safe.
+`Last` counts by kind, because drivers such as NVIDIA's skip other kinds. There is no `First`: two values make
+the pod wait, which is safe. A default does not hide an error of the expression.
 
-A misspelt field in a claim is still an error of the extractor. An unguarded extractor still fails, as the KEP
-demands. The message names the user's remedy first, and `lint` only warns, because the extractor is valid.
+An expression that reads a missing field without a guard fails, as the KEP demands. The cause may be a typo in
+the claim, so the message names that remedy first. `lint` only warns of such an extractor, because it is
+valid.
 """
 
 from __future__ import annotations

@@ -15,8 +15,8 @@ has. So no claim joins until one value is left.
 
 The namespace is a key of the lock, but not of the record. So placement, preemption and node groups need no
 second check, and `shareWithin` can change under running pods. It also covers pools with their own extractors,
-because administrators expect no exception. Rejected: a variable for extractors, which drivers and the native
-field lack.
+because administrators expect no exception. A variable for extractors would not do, because drivers and the
+native field lack it.
 """
 
 from __future__ import annotations

@@ -14,7 +14,7 @@ The names of a profile:
 CDI devices have the kind `DRIVER/NAME`. CDI allows no digit at the start, so the driver `5g.example.com`
 gets the kind `dra_5g.example.com/NAME`. Claims and slices use the plain name.
 
-`devices` returns a list of `affinity_driver.profiles.base.Device`:
+`devices` returns a list of `Device`:
 
 * `name`: a DNS label, such as `eth1`.
 * `attributes`: as in a ResourceSlice, such as `{"numaNode": {"int": 0}}`.
@@ -39,21 +39,20 @@ gets the kind `dra_5g.example.com/NAME`. Claims and slices use the plain name.
 * `text(limit)`: a printable string of 1 to `limit` characters.
 * `integer(lowest, highest)`: an integer within these bounds.
 * `boolean()`: `true` and `false`.
-* your own function: it returns the value, such as a decimal number or one of several words. To
-  refuse, it raises `ValueError`.
+* any other function: it returns the value, such as a decimal number or one of several words. To refuse, it
+  raises `ValueError`.
 
 A `Field` only checks a config. To keep pods with different values apart, add an extractor.
 
-`extractors` returns a list of `sharing_affinity.api.Extractor(name, expression, api_group, kind)`. You need
-no CEL for a field with text, a number or a boolean: `expression_for` returns its expression.
-For `frequencyMHz: 1090` and `biasTee: false`, `configure` gets the keys `{"frequencyMHz": "1090",
-"biasTee": "false"}`. Write a nested field with dots, as in `tuner.frequencyMHz`.
-A claim must set each key, in its own config or through its DeviceClass. Only a SharingAffinityDriver can
-give a key a default.
+`extractors` returns a list of `sharing_affinity.api.Extractor(name, expression, api_group, kind)`. For a
+field with text, a number or a boolean, `sharing_affinity.api.extractors.expression_for(field)` returns the
+expression. For `frequencyMHz: 1090` and `biasTee: false`, `configure` gets the keys `{"frequencyMHz": "1090",
+"biasTee": "false"}`. A nested field has dots, as in `tuner.frequencyMHz`. A claim must set each key, in its
+own config or through its DeviceClass. Only a SharingAffinityDriver can give a key a default.
 
 `self.options` is an `affinity_driver.profiles.ProfileOptions` with these flags of `affinity-driver`:
 
-* `devices=2`: `--devices`, read by your `devices`, if it simulates them.
+* `devices=2`: `--devices`, read by a profile that simulates its devices.
 * `slots=None`: `--slots`, read by `slot_capacity()`, in place of `default_slots`.
 * `program_seconds=None`: `--program-seconds`, read by `self.hardware`, in place of the class value.
 * `pkey=False`: `--pkey`, read by the example NIC driver.
@@ -67,12 +66,7 @@ They survive a restart of the driver, and with `survives_reboot = True` also a r
 * `reset(device)`: removes them.
 * `fault(device)`: returns the text of the file `DEVICE.fault` in `directory`, or `""`. Create this file to
   break a device. The inherited `Profile.fault` calls this.
-* `directory`: is the folder of these files, below the driver's plugin directory. It may not exist yet.
-
-If the cluster's custom resource definitions do not know `keepsSetting`, the driver publishes its pool
-without it, and writes the Event DroppedFields.
-It sends the field again after a minute or more, until the API server stores it. This changes no generation,
-so no pod waits.
+* `directory`: the folder of these files, below the driver's plugin directory. It may not exist yet.
 
 Shares need the base class `ShareProfile`. New methods of `Profile` could collide with those of existing
 profiles, and a misspelt one would go unnoticed.

@@ -7,10 +7,10 @@ A container gets the FPGA's device file, and a folder that belongs to its share.
 node's /dev/zero, so the mock needs no privileges. ``FPGA_DEVICE_FILE`` has its path: in a user namespace,
 neither a device node nor a mount can give it another name.
 
-The share's folder has the file `/run/fpga/$FPGA_SHARE_ID/bitstream`. `/dev/$FPGA_DEVICE` is a read-only
-file with 64 MiB of zeros, for programs that look for the device by its name. To write, open
-`$FPGA_DEVICE_FILE`.
-A class that derives from this profile gets these only if it also names `ShareProfile` as a base.
+The share's folder has the file `/run/fpga/$FPGA_SHARE_ID/bitstream`. `/dev/$FPGA_DEVICE` is a read-only file
+with 64 MiB of zeros, for programs that look for the device by its name. Admin access gets no folder, and
+cannot write the device file. A class that derives from this profile gets these only if it also names
+`ShareProfile` as a base.
 """
 
 import shutil

@@ -2,6 +2,9 @@
 
 Devices that were open to kube-scheduler are fenced first. Their extractors follow after the settle time,
 when all schedulers have seen the fence: until then kube-scheduler may still allocate a device.
+
+An old custom resource definition drops ``keepsSetting``. The pool is then published without it, with the
+Event ``DroppedFields``. The field is sent again after `RESEND_SECONDS`, until the API server stores it.
 """
 
 import time

@@ -4,8 +4,7 @@ The first line is JSON with format, version, checksum and length of the rest; th
 The checksum covers bytes, so that another driver version can read the file even if it does not know every
 field. A change of meaning needs a new version.
 
-Device nodes and mounts are not stored. The profile is asked again, so the checkpoint keeps its format, and an
-older process cannot drop them from it during an upgrade.
+Device nodes and mounts are not stored, because an older process would drop them during an upgrade.
 """
 
 import hashlib

@@ -9,9 +9,8 @@
 
 Devices and nodes are ordered by the same rule, :func:`rank`.
 
-A clean device can be spared if half of the devices that the pod could use stay clean (`--clean-reserve`).
-It can always be spared if the driver has neither required keys nor `shareWithin`.
-The points of several keys and devices are added.
+The points of several keys and devices are added. `has_spare_devices` of the engine says whether clean devices
+are spare.
 """
 
 from __future__ import annotations

@@ -6,7 +6,8 @@
 Both apply to new allocations only, so they never change the lock of a device.
 
 A claim with a value outside `acceptedValues` cannot join an existing lock either, so a wrong lock ends with
-its holders. The message lists accepted values, because a tenant cannot read the SharingAffinityDriver.
+its holders. The message lists accepted values, because a tenant cannot read the SharingAffinityDriver. Only
+`explain` and `simulate` show the refused value; Events do not.
 """
 
 from __future__ import annotations

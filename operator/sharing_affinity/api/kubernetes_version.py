@@ -1,6 +1,6 @@
 """The minor version of Kubernetes. Where releases allocate differently, the engine follows this version.
 
-These cases differ:
+These cases differ, apart from the rollouts of StatefulSets (:mod:`stateful_sets`):
 
 * A request for `slots` on a device with `DRIVER/slots`, or the reverse. Before 1.38: does not fit. In 1.38:
   fits, in the device's spelling.
@@ -15,9 +15,10 @@ These cases differ:
   the pod requests none of that resource. In 1.38: counts.
 * A spread constraint with `labelSelector: {}`. Before 1.38: counts no pod. In 1.38: counts every pod of the
   namespace.
-* In preemption, a budget with `selector: {}`, or for a pod without labels. Before 1.38: is ignored. In 1.38:
-  counts.
-* The victim at equal priority and age. Before 1.38: undefined. In 1.38: the higher UID.
+* In kube-scheduler's preemption, a budget with `selector: {}`, or for a pod without labels. Before 1.38: is
+  ignored. In 1.38: counts.
+* The victim at equal priority and age. Before 1.38: undefined in kube-scheduler, and by name here. In 1.38:
+  the higher UID.
 
 These work wherever the API server stores the field:
 

@@ -1,9 +1,8 @@
 """The last setting of a device, and how the status of a SharingAffinityPool stores it.
 
-A last setting is stored in the SharingAffinityPool, which is written after each change of a lock anyway. A
-retention alone causes no write, so a new leader may get an outdated one. Rejected: an attribute that the
-driver publishes, which costs a new ResourceSlice for each load and a `firstAvailable` in each claim, and
-keeps no popular setting from being replaced.
+That object is written after each change of a lock anyway. An attribute that the driver publishes would cost a
+write of a ResourceSlice for each load, and a `firstAvailable` in each claim. It would also keep no popular
+setting from being replaced.
 """
 
 from __future__ import annotations

@@ -3,8 +3,8 @@
 A leader can end before it has removed a mark. So the next leader and ``cleanup`` have to recognize them.
 
 The mark that wakes a pod is the label `sharingaffinity.dev/waking` after a refusal for inter-pod affinity,
-and otherwise `nominatedNodeName: waking.sharingaffinity.invalid`. The real node's name would hide a bind from
-releases, because kube-scheduler would not write it again. A mark counts as neither nomination nor label.
+and otherwise `nominatedNodeName: waking.sharingaffinity.invalid`. The real node's name would not do:
+kube-scheduler would not write it again, so the operator could release a claim during the bind.
 """
 
 from __future__ import annotations

@@ -7,13 +7,15 @@
 
 Their node group is the controller, so they go with it, and `kubectl drain` needs no --force.
 
-Autoscalers get pause pods without claims, which both understand, also at zero nodes. Rejected: a claim for a
-whole device, which needs a provider that describes devices; avoiding nodes by host name, which Karpenter
-ignores, or by label, which Cluster Autoscaler copies into its template; CapacityBuffers, ProvisioningRequests
-and NodeClaims, which are off by default or serve one autoscaler, and keep no node.
+Both autoscalers understand pods without claims, also at zero nodes. Other ways fall short:
 
-An idle node gets a block pod, not a keep pod. A keep pod would pay for a drained node, and could take the
-last place below the autoscaler's own limit.
+* A claim for a whole device needs a provider that describes devices.
+* Karpenter ignores pods that avoid nodes by host name. Cluster Autoscaler copies labels into its template.
+* CapacityBuffers, ProvisioningRequests and NodeClaims are off by default or serve one autoscaler, and keep no
+  node.
+
+A keep pod cannot replace a block pod. The idle node would stay, and could take the last place below the
+autoscaler's own limit.
 """
 
 from __future__ import annotations

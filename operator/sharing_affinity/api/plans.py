@@ -12,12 +12,12 @@ its pods. A version without repacking takes it for a plan that evicts, and ends 
 ``"together":["UID"]`` are the controllers whose pods were all on one node, and need not end up on two.
 With ``evicted``, such a plan has failed, and keeps its devices for a replacement. Version 0.2.0 ends it.
 
-A plan is stored in its pod's condition. It goes with the pod, tenants cannot usually write it, and the
-resourceVersion orders two leaders. Rejected: `nominatedNodeName`, which kube-scheduler clears; an object of
-its own, which can outlive the pod.
+A condition is deleted with its pod, tenants cannot usually write it, and the resourceVersion orders the
+writes of two leaders. kube-scheduler would clear a `nominatedNodeName`, and a separate object could outlive
+the pod.
 
-A plan names devices, namely each one whose holders have to go, also if its pod does not get it. A list of
-claims would need a new format, and be outdated after the first replacement.
+A plan names each device whose holders have to go, also if its pod does not get it. A list of claims would be
+outdated after the first replacement.
 """
 
 from __future__ import annotations

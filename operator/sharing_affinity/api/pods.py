@@ -5,9 +5,8 @@ replicas have in common are read `once`, and their views share the result.
 
 The operator's watch decodes only the fields in `pod_fields`.
 
-The cache of common parts has 1,024 entries with keys of at most 4 KiB. Errors are never cached. A bound pod
-whose extended resource was not converted has kube-scheduler's claim among its claims, so it is a holder like
-any other.
+A bound pod whose extended resource was not converted has kube-scheduler's claim among its claims. So it is a
+holder like any other.
 """
 
 from __future__ import annotations

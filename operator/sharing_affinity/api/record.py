@@ -13,8 +13,8 @@ That is empty if the devices belong to no node.
 Locks do not come from the record. But if the record belongs to the stored allocation, and its keys differ
 from those extracted now, the device is Unreconstructable until it is drained.
 
-A replaced claim keeps its record and finalizer. Refusing `kubectl replace` would stop Argo CD's
-`Replace=true`.
+An admission policy lets a replaced claim keep its record and finalizer. Refusing `kubectl replace` would stop
+Argo CD's `Replace=true`.
 """
 
 from __future__ import annotations

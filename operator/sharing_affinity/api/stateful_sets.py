@@ -6,8 +6,8 @@ Since 1.38, the limit concerns only the pods from the partition on, and ``Recrea
 
 * With `OrderedReady`, old pods go only while all pods are available. A batch returns one pod at a time, from
   its lowest ordinal.
-* With `Parallel` and without `maxUnavailable`, the highest old pod goes when all pods above it are available.
-* With `Parallel` and `maxUnavailable`, an old pod that is not available goes at once.
+* With `Parallel` and without the gate, the highest old pod goes when all pods above it are available.
+* With `Parallel` and the gate, an old pod that is not available goes at once, since 1.37.
 * `partition` counts from `ordinals.start`.
 """
 

@@ -5,8 +5,8 @@ that the next member sees it, and all are taken back at the end. Members that ne
 fitting. Members that only join locks come last, because another member may set their lock. Once enough
 members are placed, further ones are single pods.
 
-The single step keeps two gangs from holding half of the devices each. Members count on their nodes without an
-entry in `reservedFor`, because each attempt of kube-scheduler would remove it.
+The single step keeps two gangs from holding half of the devices each. Their claims have the guard in
+`reservedFor`, because each attempt of kube-scheduler would remove the entry of a pod.
 """
 
 from __future__ import annotations

@@ -3,9 +3,8 @@
 Only a pod whose replacement would be alike is played (`Workloads.replacement`). It leaves with the claims
 that it owns, and is placed again.
 
-Only a pod whose replacement would be alike moves. A larger pod might fit elsewhere, but not back in its old
-place if the move fails. Rejected: creating the replacement as a dry run. That would show all of admission,
-but needs the right to create any pod.
+A larger replacement might fit elsewhere, but not back in its old place if the move fails. Creating it as a
+dry run would show all that admission changes, but needs the right to create any pod.
 """
 
 from __future__ import annotations

@@ -1,12 +1,7 @@
 """Finds out which nodes are down, also for callers who may not list nodes.
 
 Such callers learn it from the SharingAffinityPools. That needs a running operator, and works only for pools
-of one node. In a file, a Node is also down if its condition ``Ready`` is ``False`` or ``Unknown``.
-
-A device is down only if all nodes that reach it are. It has no free capacity, does not count for the reserve
-of clean devices, and is never planned for a pod. It is not kept for a restarting workload, but its part of a
-lock limit is. A waiting pod gets the cause ``NODE_DOWN`` only for a node that could serve it when it is up
-and has room. For an Event, at most 32 down nodes are examined.
+of one node.
 """
 
 from __future__ import annotations

@@ -8,8 +8,8 @@ Only the first batch of a rollout is known. The size of later batches, and so th
 pods become ready. So a rollout has an unlucky order, which frees each device as late as possible, and a lucky
 one, which frees one device after the other.
 
-`simulate` plays the worst order of a rollout. After the first batch, timing and UIDs decide which old pods
-go. A likely order would promise rollouts that stop, and a needless warning costs less.
+`simulate` plays the unlucky order. A likely order would promise rollouts that stop, and a needless warning
+costs less.
 """
 
 from __future__ import annotations

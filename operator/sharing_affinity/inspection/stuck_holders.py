@@ -2,8 +2,7 @@
 
 `engine/state/stuck.py` has the rule. Only callers who may read the pods get these answers.
 
-An Event names no holder, which may belong to another namespace. Files have no clock, so their time is the
-creation of the youngest pod. ``explain`` of the holder itself ends with 0, because the pod is placed.
+``explain`` of the holder itself exits with 0, because the pod is placed.
 """
 
 from __future__ import annotations

@@ -8,7 +8,7 @@ Who warns of what:
 * A workload has the `podLabel`, but its pod template lacks it: `preflight -f`, `simulate` and `lint`.
 * A change removes a key or `shareWithin`, or makes a key preferred: `preflight -f` and kubectl.
 * An earlier key kept claims apart that can now share a device: `preflight -f`, `doctor`, and the condition.
-* The list is not empty, but the driver publishes its own extractors, which win: `preflight -f` and
+* The SharingAffinityDriver has extractors, but the driver publishes its own, which win: `preflight -f` and
   `doctor`.
 
 The condition follows new claims within a minute, and later in a large cluster. It names fields and the keys

@@ -4,11 +4,10 @@ kubeconfig of a flag, from ``$KUBECONFIG``, from ``~/.kube/config``, or from the
 The official ``kubernetes`` package loads them. Where it differs from kubectl, kubectl is right. The package
 is slow to import, so only a login imports it.
 
-The official `kubernetes` package logs in, but merging of files, certificates, plugins and TLS are ours. The
-package takes the wrong context, keeps keys in temporary files, continues after a failed plugin, and renews
-OIDC tokens without verifying the issuer.
+:mod:`files`, :mod:`loader` and :mod:`plugin` say which parts of the package they replace, and why.
 
-* Empty and missing files of ``$KUBECONFIG`` are skipped. A path in a kubeconfig is relative to that file.
+* Empty and missing files of ``$KUBECONFIG`` are skipped, but one has to exist. A path in a kubeconfig is
+  relative to that file.
 * ``--as``, ``--as-uid`` and ``--as-group`` each replace their field of the kubeconfig.
 * A credential plugin does not run if the user also has a token, password or certificate.
 * ``tls-server-name`` and ``insecure-skip-tls-verify`` apply. The certificate authority may be an intermediate

@@ -4,7 +4,7 @@ A field of the manifest replaces the stored one. A stored field stays, unless th
 this one does not. kubectl keeps the previous manifest in an annotation. Status and identity always stay.
 
 `simulate --cluster` merges in memory. A dry run on the server needs the right to write, and cannot see the
-other new objects. A StatefulSet gets all pods at once, because the question is whether all fit.
+other new objects.
 """
 
 from __future__ import annotations

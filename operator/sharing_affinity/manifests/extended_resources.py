@@ -6,12 +6,12 @@ still lack. A container uses the requests from its own place in the line on, unt
 container borrows only from containers that start after it.
 
 A policy converts extended resources, so no pod depends on a webhook, and a failure changes nothing. It needs
-a label, because converted pods never use a device plugin. Rejected: creating kube-scheduler's claim, which it
-deletes; advertising the resource on nodes, which binds pods without devices.
+a label, because converted pods never use a device plugin. If the operator created kube-scheduler's claim,
+kube-scheduler would delete it. If nodes advertised the resource, pods would be bound without devices.
 
 The conversion waits for the second round of admission, so webhooks see the pod as it was written. This relies
-on the API server running a policy again after its own change; `doctor` tries it. Rejected: leaving an amount
-of 0, because a kubelet that remembers a device plugin refuses such a pod.
+on the API server running a policy again after its own change; `doctor` tries it. No amount of 0 is left in
+the pod, because a kubelet that remembers a device plugin refuses such a pod.
 """
 
 from __future__ import annotations

@@ -6,8 +6,7 @@ Kubernetes.
 
 `simulate` only warns of what the API server refuses. One wrong manifest should not hide the answer for the
 others, so only `--fail-on-pending` fails. The known fields come from the package `kubernetes`, as a generated
-table, because importing its models takes a second. Dumps get fewer checks, because they can come from a newer
-Kubernetes.
+table, because importing its models takes a second.
 """
 
 from __future__ import annotations

@@ -17,9 +17,8 @@ The loop never waits for the API server. Loop and engine exchange values only.
 The engine decides only while `Controller.obstacles` is empty: this replica is the leader and has taken over
 (:mod:`take_over`), every watch is up to date, and no problem is known that would stop all writes.
 
-Bursts. While 32 or more allocations wait for the API server, events are applied ten times a second, and
-releases are searched every 5 seconds. So a new pod waits up to 0.1 seconds longer. While any write is in
-progress, SharingAffinityPools and the metrics of locks are updated only every 15 seconds.
+While `BURST` or more writes are in progress, turns and searches for releases are rarer. So a new pod waits up
+to `BURST_GATHER` longer.
 """
 
 from __future__ import annotations

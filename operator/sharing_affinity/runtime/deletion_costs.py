@@ -1,7 +1,5 @@
 """Writes the deletion costs of pods that ask for one, with the requests that allocations leave over.
 
-The patch tests that the pod has no cost. So it needs no resourceVersion, which the kubelet would outdate.
-
 Deletion costs are opt-in, by an annotation. They cost a write for each pod, and a scale-down no longer keeps
 the replicas spread.
 """

@@ -7,8 +7,7 @@ Verdicts that are missing or in doubt get a quarter of the time while new pods, 
 writes wait. They get half while refused pods are tried again, and otherwise all. Periodic renewals are left
 to spare time. So are all verdicts while more than 200 pods wait for their turn.
 
-An error ends one plan. The engine drops the plan and raises the error, so commands and tests see it. The
-operator counts it, and goes on.
+The engine raises the error of a plan, so that commands and tests see it. The operator counts it, and goes on.
 """
 
 from __future__ import annotations

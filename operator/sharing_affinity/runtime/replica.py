@@ -6,7 +6,7 @@ election. Watches and controller follow. `stop` goes in reverse order, and relea
 last write has ended.
 
 After a restore of etcd, the operator restarts, because its outdated memory would cause double allocations.
-Rejected: correcting it in place, and comparing the UID of `kube-system`, which a restore keeps.
+The watches detect the restore. The UID of `kube-system` would not show it, because a restore keeps that.
 """
 
 from __future__ import annotations

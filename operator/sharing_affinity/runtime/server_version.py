@@ -4,8 +4,7 @@ API servers are upgraded before kube-scheduler, one at a time. So the version ca
 kube-scheduler can be one version behind. Both are safe: only the operator allocates shared devices, consumed
 capacity counts alike on every version, and every scheduler can read the results of both.
 
-The version of kube-scheduler is not used, because managed clusters do not show it. An emulated version does
-not count, because the differences have no feature gate.
+The version of kube-scheduler is not used, because managed clusters do not show it.
 """
 
 from __future__ import annotations

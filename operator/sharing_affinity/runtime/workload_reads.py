@@ -1,7 +1,6 @@
 """Reads the controllers and templates that the engine asks for. Allocation never waits for this.
 
-Plans accept reads of the last 5 seconds. An eviction needs reads that began after it became due. Reads are
-limited to half of `--kube-api-qps`, beside the writes.
+Reads have a rate limit of their own, half of `--kube-api-qps`.
 """
 
 from __future__ import annotations

@@ -2,8 +2,8 @@
 
 Stored conditions stay as they are when the operator stops. So an engine judges the objects again.
 
-The operator deletes no slices of a removed driver. It looks like a driver that restarts, and its slices may
-carry held extractors. `doctor` prints the command instead.
+The operator deletes no slices of a removed driver. Such a driver looks like one that restarts, and its slices
+may carry held extractors. `doctor` prints the command instead.
 """
 
 from __future__ import annotations

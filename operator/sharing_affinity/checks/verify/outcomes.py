@@ -1,8 +1,4 @@
-"""What has happened to a pod of ``sharing-affinity verify``, by the pod, its claim and its Events.
-
-`verify` says `wrong` only with proof: the driver accepted an equal claim on the same device, and keeps
-refusing. An unfinished test exits with 1, because otherwise a driver that prepares nothing would pass.
-"""
+"""What has happened to a pod of ``sharing-affinity verify``, by the pod, its claim and its Events."""
 
 from __future__ import annotations
 

@@ -9,9 +9,7 @@ With ``repacking``, pods move by the rules of :mod:`repacker` instead, whether o
 
 Everything is taken back at the end. The work is bounded, but not sliced, so it is for commands.
 
-Devices with few claims are tried first. The search ends after 20 drains, 200 devices or 2,000 decisions. A
-Job waits before it replaces a pod, so the replacement can get any device with its lock. Each later drain of
-such a device counts as a further eviction.
+Devices with few claims are tried first.
 """
 
 from __future__ import annotations

@@ -1,19 +1,17 @@
 """The table of all reservations, and the one computation of what a lock limit leaves.
 
-* A plan that closes reserves whole devices for the waiting pod. It admits more important pods, older pods,
-  and running workloads.
+* A plan that closes reserves whole devices for the waiting pod. :mod:`preemption.plans` lists whom it admits.
 * A plan that evicts or repacks also reserves the devices' counters, room on the node, and a part of the lock
   limit. It admits newer pods of higher priority.
 * A moved workload has shares and room for its replacements, and the part of the lock limit for their way
-  back. It admits nobody.
+  back. It admits nobody. The way back outlasts a failed plan.
 * A restarting workload keeps shares or a whole device, its counters, and a part of the lock limit. It admits
-  pods of higher priority.
+  pods of higher priority, and ends when the workload makes no progress.
 
-The first three end with their plan. The last ends when the workload makes no progress.
+A pod to which unbound pods give way also reserves their devices, against lower priorities.
 
 A reservation never lifts a lock limit. Instead, no pod of the namespace may use up the part of the limit that
-the owner needs. Rejected: letting a workload lock any device that is reserved for it, by which a tenant could
-collect devices.
+the owner needs. If a workload could lock any device that is reserved for it, a tenant could collect devices.
 """
 
 from __future__ import annotations

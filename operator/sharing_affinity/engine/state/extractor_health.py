@@ -3,9 +3,9 @@
 The result of every extraction is noted here. A failure counts as long as its claim exists. Pools with the
 same extractors have the same failures.
 
-A driver becomes unready only if an extractor fails for all claims. This shows a misspelt field, though on an
-unused driver one wrong claim looks the same. If every failure counted, any tenant could make a driver
-unready.
+Failures make a driver unready only while its extractors have given keys to no claim (:mod:`lock_table`). This
+shows a misspelt field, though on an unused driver one wrong claim looks the same. If every failure counted,
+any tenant could make a driver unready.
 """
 
 from __future__ import annotations

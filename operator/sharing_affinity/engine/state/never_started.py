@@ -1,10 +1,6 @@
 """Finds the holders whose pods never started, and the devices on which no pod starts.
 
 The answers follow from the objects and the time alone, so a restart of the operator changes none.
-
-A device on which no pod starts comes after clean devices. As their equal it would still get every pod, if it
-is the first of its node. The price is that a broken workload locks further devices. So after three devices,
-it stops at the reserve. Rejected: closing the device, because the fault may be in the pods.
 """
 
 from __future__ import annotations

@@ -7,9 +7,7 @@ of 0.5. The pressures of all selections add up. Pending pods do not count.
 A decision evaluates no selector. The device index has evaluated those of each claim that this process placed.
 After a restart, :meth:`Scarcity.work` evaluates the others, before the index serves the first pod.
 
-Selectors of requests and of DeviceClasses count. So do node selectors that follow the model. The 32
-selections that hold most are evaluated, and the others are estimated from them. A selector does not count if
-it tells more than 64 groups of nodes or 256 devices apart, as one for a UUID does.
+Selectors of requests and of DeviceClasses count. So do node selectors that follow the model.
 """
 
 from __future__ import annotations

@@ -12,13 +12,13 @@ The states of a stuck holder, each with the time at which it was due:
 * ``Finished``: its pod has finished, and the claim is still allocated (the last change of a condition).
 * ``Gone``: the pod that owned the claim is gone (the claim's ``deletionTimestamp``).
 
-A finished pod without a time in its conditions is not found. Neither is a claim that has lost its pod and is
-not being deleted. A plan that waits for them ends after `Options.reopen_after`.
+A finished pod without a time in its conditions is found only once it is being deleted. So is a claim that has
+lost its pod. A plan that waits for them ends after `Options.reopen_after`.
 
 Closing, eviction, repacking, suggested drains and rollout remedies do not expect a stuck holder's device to
-become free. A pod with the holder's setting can still get the shares of the other holders. A running plan
-ends at its next check, and backs off if it has evicted pods. A restarting workload keeps no share for a stuck
-pod, and ``Recreate`` is no remedy for that workload.
+become free. A pod with the holder's setting can still get the shares of the other holders. A plan that needs
+the stuck holder to leave ends at its next check, and backs off if it has evicted pods. A restarting workload
+keeps no share for a stuck pod, and ``Recreate`` is no remedy for that workload.
 """
 
 from __future__ import annotations

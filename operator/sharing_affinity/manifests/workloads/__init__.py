@@ -1,6 +1,8 @@
 """The pods of Deployments, ReplicaSets, StatefulSets, DaemonSets and Jobs, as their controllers make them.
 
 Only missing pods are made. If a manifest changes a workload of a dump or a cluster, its pods are replaced.
+
+A new StatefulSet gets all pods at once, because the question is whether all fit.
 """
 
 from __future__ import annotations

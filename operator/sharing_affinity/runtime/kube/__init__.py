@@ -1,8 +1,7 @@
 """Talks to the API server: login, requests, lists and watches.
 
-A throttled API server answers with 429. All programs then wait for its ``Retry-After``, at most 60 seconds,
-and repeat that one request. A list starts again only if its continue token has expired. Requests are repeated
-as follows:
+A throttled API server answers with 429. A request is then repeated after its ``Retry-After``, but after 60
+seconds at the latest. A list starts again only if its continue token has expired. The limits differ:
 
 * A request of a command: up to 10 times. A read is also repeated after a 5xx with ``Retry-After``.
 * A page of a list that the operator or the webhook watches: until it comes. Other reads: up to 10 times.

@@ -7,9 +7,6 @@ Every request has a deadline. :mod:`errors` says what a failure means for a writ
 
 A throttled request (429) is repeated after its ``Retry-After``, so that a caller does not begin a whole list
 or round again. A request with a deadline of its own is sent once, because its caller has to keep to a Lease.
-
-A throttled write is repeated for at most 30 seconds, and only while the replica stays the leader. After that
-it may be outdated, so its writer starts from the current state.
 """
 
 from __future__ import annotations

@@ -6,8 +6,7 @@ variables. msgspec skips these without building objects. The result is plain JSO
 msgspec is stricter than the API server, for example about invalid Unicode. If it refuses a text, the full
 decoder gets that text. So msgspec never decides what is an error.
 
-msgspec skips fields only in pods. With pods of real size, this saves most of the decoding. It returns plain
-dictionaries, so files and watches have one parser. Claims are decoded whole: they are small, and their opaque
+With plain JSON, files and watches have one parser. Claims are decoded whole: they are small, and their opaque
 parameters decide the keys.
 """
 

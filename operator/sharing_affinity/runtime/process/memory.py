@@ -1,12 +1,6 @@
 """The memory limit of the process, the part of it for caches, and when to look for old garbage.
 
-Garbage is collected only after growth. A full garbage collection stops all threads. It runs only if the
-objects or the resident memory have grown by 2 %, and at most every ten minutes. Each minute, a cache of
-parsed parts is emptied if it has more entries than the cluster has pods, and free pages go back to the
-system.
-
-Caches share at most a quarter of the memory limit. A compiled expression needs 2 KiB to 17 MiB, so counting
-entries does not help.
+Caches are limited in bytes. A compiled expression needs 2 KiB to 17 MiB, so counting entries does not help.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Counts the waiting pods by cause, and measures how long pods wait.
-
-Delays are measured. Two gauges show the oldest undecided pod and the longest turn. They are computed at the
-scrape, so they also grow while the engine is stuck.
-"""
+"""Counts the waiting pods by cause, and measures how long pods wait."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Creates and deletes the placeholders of a node group. Each write may be repeated.
 
-`maxNodes` is checked against real objects. The maximum is compared with nodes and freshly listed ask pods,
-never with a counter. Names are numbered, so a repeated request creates no second pod.
+Ask pods are listed again before new ones are created, so an outdated watch cannot exceed `maxNodes`. Their
+names are numbered, so a repeated request creates no second pod.
 """
 
 from __future__ import annotations

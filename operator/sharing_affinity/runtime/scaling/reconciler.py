@@ -3,9 +3,6 @@
 kopf's handler starts a task for a group, because nodes, holders and plans change without an event of the
 group. The task ends when the group is gone. The garbage collector then deletes the placeholders. While no
 deadline runs, it waits for a change.
-
-Placeholders are deleted only after a complete plan. No pause pod is surplus until a new leader has tried all
-waiting pods.
 """
 
 from __future__ import annotations

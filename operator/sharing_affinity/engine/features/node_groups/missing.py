@@ -1,7 +1,7 @@
 """The nodes that a plan needs, less those that are under way.
 
-A label pairs an ask pod with its missing node. Admission may change an ask pod. So the label has a hash of
-what the operator asked for. The spec counts only if no hash matches.
+Admission may change an ask pod. So a label has a hash of the wish, and the spec counts only if no hash
+matches.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Gives the places below a group's maximum to the most urgent needs.
 
-A gang gets all its nodes or none.
+A gang gets all its nodes, or none that only its members would use.
 """
 
 from __future__ import annotations

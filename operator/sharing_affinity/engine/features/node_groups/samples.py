@@ -6,10 +6,8 @@ on a node does not ask for it again. A change of the group's spec forgets them.
 
 A node from which a driver has withdrawn devices is no sample for the pods of this driver.
 
-Back-offs and sample nodes are not stored. So a new leader gives each pod in a back-off one more try, which
-can cost a node. After a restart of all replicas at zero nodes, a scale-up takes two starts of a node.
-Rejected: a list of pods in the group's status, which has no bound; a node template in the group, which goes
-out of date.
+Samples are not stored. So after a restart of all replicas at zero nodes, one node has to start before the
+others are asked for. A node template in the group would go out of date.
 """
 
 from __future__ import annotations

@@ -33,9 +33,11 @@ A plan takes time, so it may count pods that have a node by now. Therefore a nod
 since the plan began counts as one of the needed nodes. So does one on which an ask pod took room. A node
 that lost its last holder meanwhile waits for the next plan.
 
-An ask pod has the node constraints of the pods that it stands for. For Karpenter, it also has the sum of
-their requests. Cluster Autoscaler would count these twice. The group owns its placeholders, so they are
-deleted with it, and `kubectl drain` needs no `--force`.
+An ask pod has the node constraints of the pods that it stands for. With `NodeGroup.sizes_nodes`, it also has
+the sum of their requests.
+
+The rests of pods are not stored, because such a list has no bound. So a new leader gives each resting pod one
+more try, which can cost a node.
 """
 
 from __future__ import annotations

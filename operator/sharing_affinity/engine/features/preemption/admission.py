@@ -10,6 +10,9 @@
 6. A device rests after a plan has failed there. So does a pod for which pods were evicted in vain: meanwhile
    it can only close.
 7. Unbound pods give way first (:mod:`giving_way`). Then come evictions, and then closing.
+
+A device rests for `Options.reopen_after`. That time doubles with each further failure, up to 16-fold. A
+restart of the operator forgets the failures.
 """
 
 from __future__ import annotations

@@ -10,10 +10,6 @@ one resourceVersion, so only one of them succeeds.
    schedules by priority, and searches again.
 3. If kube-scheduler binds a victim first, the pod searches again.
 4. A victim cannot change its node for a while (:mod:`cool_downs`). It seeks its own victims on any node.
-
-A claim that pods share has the priority of the most important one, and stays if one of them has a node. The
-replacement of a moved pod does not give way. A pod for which others were evicted or moved gives way only to a
-pod that has come since.
 """
 
 from __future__ import annotations

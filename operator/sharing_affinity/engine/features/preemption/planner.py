@@ -7,9 +7,9 @@
 Each choice is simulated (:mod:`outcome`), so the preemptor fits once these pods are gone. The result becomes
 the preemptor's *plan* (:mod:`plans`).
 
-The choice of victims is exact for up to eight holders of a device. A pod is long-running if it has
-`restartPolicy: Always` and no `activeDeadlineSeconds`. For a workload with several revisions, no device is
-closed on which another replica runs: a canary would wait there for its own stable pod.
+A pod is long-running if it has `restartPolicy: Always` and no `activeDeadlineSeconds`. A workload with
+several revisions closes no device on which a Deployment or the like runs, whether it is that workload or
+another.
 """
 
 from __future__ import annotations

@@ -18,11 +18,10 @@ also open to:
 
 Every replica follows the plans in the conditions of pods. So a new leader has them before its first decision.
 
-A device that evictions have freed goes to the pod that caused them, not to a more important one that was
-already waiting. That one could not evict, or has victims of its own. kube-scheduler would give it the room,
-but then the first pod had evicted in vain. A newer pod of higher priority does get the device.
+A more important pod that was already waiting does not get a device that evictions have freed. kube-scheduler
+would give it the room, but then the evictions would have been in vain.
 
-A restarting workload outranks a pod of equal priority that has closed the device. A workload that runs loses
+A restarting workload outranks a waiter of equal priority, unless the plan repacks. A workload that runs loses
 more than a pod that only waits.
 """
 

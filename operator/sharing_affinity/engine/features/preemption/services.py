@@ -5,8 +5,8 @@ Their new pods replace holders. Keeping these off a closed device would drain a 
 Any new pod of a workload counts as a replacement, because Kubernetes does not say which pod replaces which.
 So a growing workload can join a closed device, and repacking gives the kept room to the first pod that waits.
 
-A workload counts for 15 minutes after its last holder. All ReplicaSets or StatefulSets of another project's
-controller count as one workload.
+A workload counts for `RUNNING_WORKLOAD_MEMORY` after its last holder. All ReplicaSets or StatefulSets of
+another project's controller count as one workload.
 """
 
 from __future__ import annotations

@@ -28,9 +28,6 @@ leader continues where the last one stopped.
 
 * A plan is stored first, for one resourceVersion of its pod. So no plan replaces one that was not seen.
 * Victims are evicted only while the stored plan names them, and the waiter would fit without them.
-
-A reopened device stays open for `reopen_after`. That time doubles with each repetition, up to 16-fold. A
-restart of the operator forgets these repetitions.
 """
 
 from __future__ import annotations

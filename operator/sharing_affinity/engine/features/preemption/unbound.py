@@ -3,6 +3,10 @@
 :mod:`victims` compares the nodes. Those with the least important and youngest unbound pod are tried first.
 The preemptor is waiting, so the search ends after `_FEW` nodes, unless a further node could spare a running
 pod or have victims of lower priority.
+
+A claim that pods share has the priority of the most important one, and stays if one of them has a node.
+Members of a PodGroup do not give way, and neither do the pods of a workload that repacking moves. A pod for
+which others were evicted or moved gives way only to a pod that has come since.
 """
 
 from __future__ import annotations

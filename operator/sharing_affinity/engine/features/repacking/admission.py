@@ -1,8 +1,6 @@
 """Tries repacking for a refused pod before evictions and closing, because it costs no pod its place.
 
 Nobody moves, and nobody is evicted, for a pod whose room is coming (:mod:`coming_room`).
-
-A waiting pod is looked at every 30 seconds. At most 8 plans repack at a time.
 """
 
 from __future__ import annotations

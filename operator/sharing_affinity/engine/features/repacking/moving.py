@@ -3,9 +3,9 @@
 The plan evicts one victim at a time, and its deadlines count from the last move. It also fails if a
 replacement has no room, and no node or pool is away.
 
-Repacking moves one pod at a time, because each move under way is wasted when a plan fails.
+Several moves at a time would all be wasted when the plan fails.
 
-The replacement of a moved pod outranks all priorities on its old device, for a bounded time. Otherwise
+If the plan fails, the replacement outranks all priorities on its old device, for a bounded time. Otherwise
 repacking would preempt it, although preemption may be off.
 """
 

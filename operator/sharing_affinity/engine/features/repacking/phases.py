@@ -3,12 +3,12 @@
 Pods of one workload are alike. So once a victim has begun to end, the plan *owes* a replica to each of its
 workloads that has fewer bound pods than it wants.
 
-* due: the next victim may go. The plan's devices are open to newer pods of higher priority.
-* ending: a victim is terminating, and has no replacement yet. The devices are open to nobody.
-* owed: a replacement is missing, or has no node. The devices are open to nobody.
-* starting: all replicas are bound, but one is not available. The devices are open as in the first phase.
-* returning: the plan has ended while a replica was owed. The devices are open to pods of that workload.
-* done: nothing is owed, and no victim is left. The devices are open to the waiting pod.
+The plan's devices are open to these pods:
+
+* `DUE` and `STARTING`: newer pods of higher priority, unless an eviction is under way.
+* `ENDING` and `OWED`: none, unless the waiter already has one of them.
+* `RETURNING`: the replacements.
+* `DONE`: the waiter, and newer pods of higher priority.
 """
 
 from __future__ import annotations

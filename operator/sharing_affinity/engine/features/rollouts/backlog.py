@@ -13,9 +13,8 @@ and the reservations could expire meanwhile.
 Devices that are kept for a restarting workload are not stored. That would cost a write for each pod that
 ends, to cover a restart of all replicas of the operator during a workload's restart.
 
-A new process guesses which workloads have restarted, from their pods and `metadata.generation`. So a scale-up
-during an outage can overtake an older pod of equal priority. The other mistake would cost a running workload
-its replicas.
+The order is a guess, so a scale-up during an outage can overtake an older pod of equal priority. The other
+mistake would cost a running workload its replicas.
 """
 
 from __future__ import annotations

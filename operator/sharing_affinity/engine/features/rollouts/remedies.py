@@ -8,7 +8,8 @@ could take their devices: not even a rollback would bring these replicas back.
 
 Remedies hold for the worst order of old pods, and if one sharer starts faster than the others. Sharers that
 change to different values do not count on their shared devices. The remedies of other workloads change no
-DaemonSet. Clean devices are counted like those of a node that the pods use now.
+DaemonSet. Added devices are modelled on a node of the old pods, or else on another node that the new pods
+could use.
 """
 
 from __future__ import annotations

@@ -4,8 +4,8 @@
 every pod that is ending or ends by itself, the victims of plans, and the old pods of every rollout that can
 still go on. A rollout of which the rules are not known can go on. No feature may be at work for the pod.
 
-In doubt, a rollout gets no verdict. Owners carry out remedies, and most remedies take replicas down. So a
-rollout that a Job or another rollout may still unblock gets no verdict, even if it then waits for long.
+The proof is strict because most remedies take replicas down. So a rollout may wait for long without a
+verdict.
 
 The operator reports a stopped rollout, but does not force it. Evicting its old pods would take more replicas
 down than its owner has allowed.

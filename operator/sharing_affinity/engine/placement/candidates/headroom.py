@@ -7,12 +7,11 @@
 4. A device does not count while the namespace has to leave it (:mod:`exemptions`). But for a lock on a node
    that is out of service, every device counts. Otherwise each such lock could free the limit for the next.
 
-Unconfirmed allocations count too. A search whose solution exceeds the limit is repeated with the limit as a
-constraint.
+Unconfirmed allocations count too. If a solution exceeds the limit, `Attempt` repeats the search with the
+limit as a constraint.
 
-Each device with a claim of a namespace counts for its lock limit, and joining is always allowed. Counting
-only the locks that it set would need stored state. Counting only the devices that it has alone would let two
-namespaces lock all.
+Counting only the locks that a namespace has set would need stored state. Counting only the devices that it
+has alone would let two namespaces lock all.
 """
 
 from __future__ import annotations

@@ -4,9 +4,10 @@ Only devices that the pod could get count. The index has sums over all matching 
 subtracted: those on nodes that are down, exclude the pod or are too small, and devices that are tainted or
 too small.
 
-A preferred key takes clean devices only down to `--clean-reserve`. If packing always won, all values would
-mix on one device. If the preference always won, it would lock the last clean devices, and pods with other
-required values would wait.
+The reserve is the share `--clean-reserve` of these devices. If packing always won, all values of a preferred
+key would mix on one device. If the preference always won, it would lock the last clean devices, and pods with
+other required values would wait. Pools without required keys and `shareWithin` have no locks, and need no
+reserve.
 """
 
 from __future__ import annotations

@@ -1,11 +1,7 @@
 """The claims of a pending pod: whether the operator has to allocate them, and their affinity keys.
 
 Each decision starts with :meth:`ClaimReader.open`. It returns the claims that need affinity pools, or why
-there is nothing to decide.
-
-A claim with unknown fields goes to kube-scheduler if ordinary devices match every request, because the field
-may exclude the shared ones.
-"""
+there is nothing to decide."""
 
 from __future__ import annotations
 

@@ -5,6 +5,9 @@
 3. The second winner counts if it is as good in what the pod states. Otherwise the pod gets the device.
 4. A setting that starts on none of several devices is probably at fault itself. It locks further devices only
    while the reserve of clean devices stays.
+
+If such a device ranked like a clean one, it would still get every pod as the first of its node. It is not
+closed for good, because the fault may be in the pods.
 """
 
 from __future__ import annotations

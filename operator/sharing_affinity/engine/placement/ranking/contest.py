@@ -13,6 +13,9 @@ A replica takes an unused device only to spread while all of these hold:
 With LeastAllocated or MostAllocated, free CPU can outweigh a pod's preferences, as in kube-scheduler. A node
 then only has to meet them as well as the node with the best total score. That does not apply while rule 1
 holds for a further replica, or if the driver keeps its setting.
+
+The default of --spread-devices is enough for three zones. Without a limit, the first few settings would lock
+every device. Joining a lock costs no device, so it is not limited.
 """
 
 from __future__ import annotations

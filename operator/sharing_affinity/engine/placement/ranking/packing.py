@@ -3,9 +3,6 @@
 The first claim on an unused device locks it to one setting, and so takes it from pods with other settings.
 Packing avoids that, but never at the cost of the pod's own preferences. kube-scheduler's default spreading
 of replicas may take an unused device only while the share --clean-reserve of the devices stays unused.
-
-Default spreading takes three devices, enough for three zones. Otherwise the first few settings lock every
-device. Joining a lock costs nothing, so it is not limited.
 """
 
 from __future__ import annotations

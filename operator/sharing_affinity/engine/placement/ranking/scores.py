@@ -3,8 +3,7 @@
 Replicas are recognised by their owner. This gives the same pods as kube-scheduler's selectors unless they
 overlap, and needs no watch or permission.
 
-The plugins are those of Kubernetes 1.37, also on 1.36. TaintToleration has the weight 3. NodeAffinity,
-InterPodAffinity, PodTopologySpread and DynamicResources have 2, and the others have 1.
+The plugins are those of Kubernetes 1.37, also on 1.36.
 """
 
 from __future__ import annotations

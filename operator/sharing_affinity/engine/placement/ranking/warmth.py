@@ -17,13 +17,10 @@ The larger pods themselves get only the -0.1.
 Warm placement is an option of the driver, because it leaves fewer nodes empty, and gains nothing if a device
 forgets its setting.
 
-While large pods lack room, a warm device raises a node's score, but does not put it first. Pods that always
-take a warm device strand CPU and keep nodes from emptying, so larger pods wait longer. They mostly wait for
-the few nodes with much CPU, so using such a node lowers the score more. Rejected: ranking whole nodes last,
-which strands more.
+Pods that always take a warm device strand CPU and keep nodes from emptying. Larger pods mostly wait for the
+few nodes with much CPU, so these have the highest surcharge. Ranking whole nodes last would strand more.
 
-A model counts as needed more if the pod accepts another one whose pressure is at least 0.5 lower. Pods are
-placed one by one, so a cold start can take the warm device of a pod that waits behind it.
+Pods are placed one by one, so a cold start can take the warm device of a pod that waits behind it.
 """
 
 from __future__ import annotations

@@ -11,17 +11,14 @@
 The constants come from `bench trace`, with seeds 1 to 5.
 
 Waste replaces the scores for CPU and memory. LeastAllocated leaves no node whole. MostAllocated strands
-devices when kube-scheduler spreads other pods over the same nodes. Rejected: FGD, which has to know the
-typical pods beforehand, and to score every node.
+devices when kube-scheduler spreads other pods over the same nodes. Fragmentation gradient descent (FGD) would
+have to know the typical pods beforehand, and to score every node.
 
 Using an empty node lowers its score, but does not put it last. If nodes in use always came first, pods with
-little CPU could not save the devices of a node that is short of it. With pods of kube-scheduler on the same
-nodes, that cost several points in a model of the trace.
+little CPU could not save the devices of a node that is short of it.
 
-A device of a scarce model costs 0.4 times the model's pressure, and at most 0.8. Nodes are of one type if
-they agree in CPU, memory, and the number, capacity and model of their devices. The devices of all served
-drivers count, so a pod with a NIC leaves CPU for the node's GPUs. Devices that several nodes reach fill no
-node, so a pod with only such requests is scored by LeastAllocated.
+The devices of all served drivers count, so a pod with a NIC leaves CPU for the node's GPUs. Devices that
+several nodes reach fill no node, so a pod with only such requests is scored by LeastAllocated.
 """
 
 from __future__ import annotations

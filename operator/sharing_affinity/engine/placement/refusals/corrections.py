@@ -4,9 +4,6 @@ A correction is about a request, so its amounts do not split the reasons of node
 after the refusal, so placements and planners do not pay for it.
 
 Equal pods share corrections, and Events show them. So they name no claim and no value of a config.
-
-Events never show a refused value. They name the accepted value that a typo resembles. `explain` and
-`simulate` show the value.
 """
 
 from __future__ import annotations

@@ -3,11 +3,14 @@
 A node counts as down for a pod only if the pod could use it otherwise. So a dead node neither hides a mistake
 in a claim, nor raises the alert for a shortage. Events show these reasons, so they name no holder.
 
-After a refusal, each down node is tried as if it were up. Planners use a `LiveAttempt`, which refuses a down
-node whatever the pod tolerates.
+After a refusal, down nodes are tried as if they were up. Devices are searched on only some of them. Planners
+use a `LiveAttempt`, which refuses a down node whatever the pod tolerates.
 
 A pod that tolerates a down node can still get it, but last. kube-scheduler allows that, and the DaemonSets of
-a new node need it. No plan uses such a node.
+a new node need it.
+
+A device is down only if all nodes that reach it are. It has no free capacity, and does not count for the
+reserve of clean devices. It is not kept for a restarting workload, but its part of a lock limit is.
 """
 
 from __future__ import annotations
