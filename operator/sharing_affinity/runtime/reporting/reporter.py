@@ -46,8 +46,8 @@ VIEWS: Final = 0.5
 """Seconds from the last update of the views, and from the last placement, to the next update."""
 BUSY_VIEWS: Final = 15.0
 """Seconds between two updates while pods are being placed, or allocations are being written."""
-FIGURES: Final = 2.0
-"""Seconds between two updates of the metrics that are read from the engine, while views are put off."""
+FIGURES: Final = 0.5
+"""Seconds between two updates of the metrics that are read from the engine."""
 UNTOLD: Final = 30.0
 """Seconds for which a standby keeps notices. During this time there may be no leader."""
 

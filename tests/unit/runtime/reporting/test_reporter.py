@@ -113,11 +113,11 @@ async def test_a_fence_breach_without_a_leader_is_reported(later: float, told: l
 async def test_waiting_pods_are_not_counted_in_every_turn_while_views_are_put_off() -> None:
     reporting = controller().reporting
     counted = []
-    for now in (2.0, 2.1, 3.9, 4.0, 4.1):
+    for now in (1.0, 1.1, 1.2, 1.5, 1.6):
         reporting._clock = lambda now=now: now
         if reporting.due(busy=True) is not None:
             counted.append(now)
-    assert counted == [2.0, 4.0]
+    assert counted == [1.0, 1.5]
 
 
 async def test_pools_are_shown_when_placements_pause_and_at_least_every_15_seconds() -> None:
