@@ -63,12 +63,13 @@ def of_objects(objects: list[dict[str, Any]], options: Options, now: float) -> S
     engine = Engine(options)
     engine.workloads.objects.on_demand = True
     simulation = Simulation(engine, {}, {}, {}, now=now)
+    pods = []
     for raw in objects:
         problem = engine.observe(Applied(raw), now).problem
         if problem is not None:
             print(f"warning: ignored: {problem}", file=sys.stderr)
         elif raw["kind"] == "Pod":
-            simulation.add(pod := parse_pod(raw))
+            pods.append(pod := parse_pod(raw))
             conditions = (raw.get("status") or {}).get("conditions") or ()
             if false := {one["type"]: one for one in conditions if one.get("status") == "False"}:
                 simulation.conditions[pod.key] = false
@@ -76,6 +77,10 @@ def of_objects(objects: list[dict[str, Any]], options: Options, now: float) -> S
                 simulation.in_topology.add(pod.key)
         elif raw["kind"] == "ResourceClaim":
             simulation.claims[raw["metadata"]["namespace"], raw["metadata"]["name"]] = raw
+    # The engine also knows the generated claims that a pod's status does not name yet.
+    claims = {pod.key: pod.claims for pod in engine.inventory().pods}
+    for pod in pods:
+        simulation.add(pod if pod.claims == claims[pod.key] else replace(pod, claims=claims[pod.key]))
     engine.resume_plans(now)
     snapshot.settle(engine)
     return simulation

@@ -7,7 +7,9 @@ from harness import objects as o
 from harness.worlds import nics
 
 from sharing_affinity.api.findings import Cause
+from sharing_affinity.cli._live import of_objects
 from sharing_affinity.engine.core import is_decided
+from sharing_affinity.inspection import offline
 
 
 def pod(*entries, uid="uid-web", **named):
@@ -36,6 +38,15 @@ def test_a_pod_is_placed_when_its_last_claim_exists(order):
     assert len(world.engine.assumed()) == 2
     assert is_decided(world.engine, ("default", "web"), "uid-web")
     assert not is_decided(world.engine, ("default", "web"), "uid-of-its-successor")
+
+
+@pytest.mark.parametrize("step", [1, -1])
+def test_commands_find_the_claim_as_the_operator_does(step):
+    world = nics(*[pod(), claim("one")][::step])
+    simulation = of_objects(list(world.objects.values()), world.options, world.now)
+    offline.settle(simulation)
+    assert simulation.users == {("default", "one"): [("default", "web")]}
+    assert simulation.node_of(("default", "web")) == "node-a"
 
 
 def test_the_status_causes_no_second_decision():
