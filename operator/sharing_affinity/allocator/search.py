@@ -4,7 +4,8 @@ A device is refused for its lock in `Search._lock`. A device of an affinity pool
 has a value for every key, and the device is clean or locked to the same values. Both existing claims and the
 devices that this search has chosen so far lock a device. Requests for admin access skip the check. A claim
 that only joins locks gets no clean device, unless the device has no keys and so no lock. Neither does any
-claim once the search has used up the headroom of the namespace.
+claim once the search has used up the headroom of the namespace. A claim that only joins locks may join one
+that another claim of the same pod sets.
 
 The search tries claims, requests, alternatives and devices in order. Each device of a request comes after the
 one before; each request starts with the first device again. The first complete solution wins. Only the

@@ -2,6 +2,24 @@
 
 The engine does no I/O and has no clock and no randomness. Time and UUIDs are passed in, objects are decoded
 JSON, and decisions are values. So every decision can be repeated from files.
+
+`features/` and `adoption/` build on the core. There, `cycle.py`, `placement/` and `reports/` build on
+`state/`, `reservations/`, `queue/` and `workloads/`. Each folder of `placement/` is a phase, and imports only
+earlier ones.
+
+Where to add something, with paths below `operator/sharing_affinity`:
+
+* A node score: `nodes/scores.py` and `engine/placement/ranking/scores.py`.
+* A rule for the order of nodes: a field of `Rank`, filled in `engine/placement/ranking/contest.py`.
+* A duration: `engine/durations.py`, and its relations to others in `tests/unit/engine/test_durations.py`.
+* A reason to skip a node: `nodes/node_fit.py`, or `engine/placement/filters/attempt.py` for a back-off.
+* A prediction: a `WhatIf`, and `tests/harness/closed_loop/predictions.py`.
+* A reason why a pod waits: `api/findings.py` and `engine/reports/waiting.py`.
+* A rule of a controller: `api/controllers.py` and `engine/workloads/`.
+* A promise of capacity: a subclass of `Reservation`, in the folder of its feature.
+* A field of a pod: `api/pods.py` and `api/pod_fields.py`.
+* A report or planner: steps in `engine/`, and a task that uses `Controller.ask_later`.
+* A kind of object: `api/`, `engine/state/cluster_state.py` and `runtime/kube/kinds.py`.
 """
 
 from __future__ import annotations

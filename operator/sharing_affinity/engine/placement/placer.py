@@ -10,6 +10,9 @@ works in this order:
    ordinary devices first, and these are free, the claim is left to kube-scheduler (:mod:`hand_over`).
 4. Return the allocations to write, or the reason for each node (:mod:`refusal`).
 
+A bound pod whose claim has lost its allocation is *repaired*: it gets devices on its own node, or waits. A
+claim that only joins locks can then only join one on that node.
+
 A decision changes no state but the queues of evaluations.
 """
 

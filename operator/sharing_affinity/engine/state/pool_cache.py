@@ -1,11 +1,12 @@
 """All pools of the cluster, validated from ResourceSlices, SharingAffinitySlices, SharingAffinityDrivers and
 DeviceTaintRules.
 
-
 A pool is validated again when one of its slices changes. A taint rule may select every pool of the cluster,
 so the caller can mark pools as stale and refresh them step by step.
 
-The cache also knows the pools of each node, and since when each device has been tainted.
+The cache also knows the pools of each node, and since when each device has been tainted. A driver's taint
+counts after `--fence-settle`, so that schedulers have seen it. The operator's own rule also waits for
+`--cool-down`, because kube-scheduler may still be binding pods to the devices.
 """
 
 from __future__ import annotations

@@ -1,1 +1,9 @@
-"""Nodes for waiting pods: how many are missing, and the placeholders that tell an autoscaler."""
+"""Nodes for waiting pods: how many are missing, and the placeholders that tell an autoscaler.
+
+There are three kinds of placeholder pods. An *ask pod* asks for a node, a *keep pod* keeps a node with
+holders, and a *block pod* keeps ask pods off an idle node.
+
+A *scale-up plan* lists the missing nodes. It takes an existing node, a *sample*, as the model for new ones.
+Planning runs in a task of its own and spans events, so it works on a fork of the `Population`. The core only
+learns which DeviceClasses will get devices.
+"""

@@ -13,6 +13,9 @@
 
 A device rests for `Options.reopen_after`. That time doubles with each further failure, up to 16-fold. A
 restart of the operator forgets the failures.
+
+Pods do not evict each other in turn: evictions go strictly down in priority, age never evicts, and rests
+grow.
 """
 
 from __future__ import annotations

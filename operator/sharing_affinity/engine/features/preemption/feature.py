@@ -1,4 +1,7 @@
-"""Attaches the preemption of locks to the core. It is on with `--lock-preemption`."""
+"""Attaches the preemption of locks to the core. It is on with `--lock-preemption`.
+
+With neither that flag nor `--repack`, it runs only if a new leader finds stored plans, to remove them.
+"""
 
 from __future__ import annotations
 
