@@ -32,7 +32,7 @@ from sharing_affinity.runtime.reporting.series import OTHER, BoundedLabel, Serie
 DRIVERS: Final = 32
 """Maximum number of drivers with series of their own."""
 CAPACITIES: Final = 8
-"""Maximum number of capacities of a driver. Others are left out, because their units differ."""
+"""Maximum number of capacities of a driver, the first by name. Others are left out: their units differ."""
 
 Labels = tuple[str, ...]
 WaitingPods = Counter[tuple[str, Category, Cause]]

@@ -1,6 +1,12 @@
 """Prometheus metrics. Those that KEP-5981 names have the names of the KEP.
 
 No metric has a label whose values a tenant controls.
+
+* ``pod_wait_seconds`` ends with a pod's last allocation, so a reallocated pod counts twice. A
+  creationTimestamp has whole seconds, which adds up to a second.
+* ``device_starts_total`` counts a clean device when the API server confirms its allocation. It omits pods
+  that join a lock, and writes whose answer is lost.
+* ``evictions_total`` counts a dry run only if it is refused or fails.
 """
 
 from __future__ import annotations
