@@ -2,6 +2,9 @@
 
 Custom resources come from their schemas, commands from the parsers, Helm values from the comments in
 values.yaml, and metrics from the registries of the processes. A test fails when a page is out of date.
+
+The pages name every command, flag, field, value and metric. They explain each thing once, and leave those
+that few readers need to `--help` and `kubectl explain`.
 """
 
 from __future__ import annotations
@@ -28,8 +31,61 @@ from sharing_affinity.webhook.metrics import Metrics as WebhookMetrics
 ROOT = Path(__file__).resolve().parent.parent
 FOLDER = ROOT / "docs/reference"
 #: Objects of Kubernetes' own types, which its documentation describes.
-KNOWN = frozenset({"conditions", "metadata", "nodeSelector", "apiVersion", "kind"})
-CLUSTER_FLAGS = frozenset({"--kubeconfig", "--context", "--as", "--as-group", "--as-uid"})
+KNOWN = frozenset({"conditions", "metadata", "nodeSelector", "tolerations", "apiVersion", "kind"})
+#: The fields of a status that have a limit, or that a reader acts on. The others are only named.
+DESCRIBED_STATUS = frozenset(
+    f"status.{name}"
+    for name in (
+        "conditions",
+        "devices",
+        "devices[].holders",
+        "devices[].lock",
+        "keyHistory",
+        "lastHeartbeatTime",
+        "pausedUntil",
+    )
+)
+#: Sets of flags that commands have as a whole.
+FLAG_SETS = {
+    "cluster": frozenset({"--kubeconfig", "--context", "--as", "--as-group", "--as-uid"}),
+    "operator": frozenset(
+        {
+            "--clean-reserve",
+            "--closed-share",
+            "--extractor-errors",
+            "--feature-gates",
+            "--lock-preemption",
+            "--packing",
+            "--repack",
+            "--repack-moves",
+            "--rule-fences",
+            "--scheduler-names",
+            "--scoring-strategy",
+            "--spread-devices",
+        }
+    ),
+}
+#: Commands and groups of flags that the manifests set up. Their flags have only their default here.
+SELDOM_SET = frozenset({"sharing-affinity webhook", "leader election", "API server"})
+#: The commands whose summaries say when to use which. Other summaries only repeat the description.
+CHECKS = "checks for administrators and authors of drivers"
+#: Parts of help texts that the top of the page says once for all commands.
+SAID_ONCE = re.compile(
+    r" Durations are written like [^;]*; a plain number is in seconds\."
+    r"| (?:In a cluster|With --cluster), the flags that imitate the operator default to its settings\."
+    r"|^Exit code: 0 if nothing is wrong, 1 if something is\.$"
+    r"|, 2 for bad input, 3 without access to the cluster"
+    r"| \(YAML or JSON files, or directories; - for standard input; repeatable\)"
+)
+#: Flags with nearly the same meaning in each command. `--help` has the differences.
+USUAL = {
+    "--driver": ("`--driver` `NAME`", "the DRA driver"),
+    "-n": ("`-n`, `--namespace` `NAMESPACE`", "the namespace; `--help` has its use and default"),
+    "-A": ("`-A`, `--all-namespaces`", "read all namespaces"),
+    "-o": ("`-o`, `--output` `FORM`", "form of the output, such as json or wide; `--help` lists the forms"),
+}
+#: Operands that explain themselves.
+DEVICE = "device POOL/DEVICE"
 #: A flag with its value, and its meaning.
 Row = tuple[str, str]
 
@@ -47,13 +103,23 @@ def pages() -> dict[str, str]:
 
 def custom_resources() -> Iterator[str]:
     yield from ("# Custom resources", "", "All objects have the API version `sharingaffinity.dev/v1alpha1`.")
+    yield "`kubectl explain` describes every field, as in `kubectl explain sap.status.counts`."
+    first: dict[tuple[str, str], str] = {}
     for path in sorted((ROOT / "crds").glob("sharingaffinity.dev_*.yaml")):
         spec = yaml.safe_load(path.read_text())["spec"]
-        schema = spec["versions"][0]["schema"]["openAPIV3Schema"]
+        schema, kind = spec["versions"][0]["schema"]["openAPIV3Schema"], spec["names"]["kind"]
         names = ", ".join(f"`{name}`" for name in spec["names"]["shortNames"])
-        yield from ("", f"## {spec['names']['kind']}", "", _line(schema["description"]), "")
-        yield from (f"Short name: {names}.", "")
-        yield from _table(("field", "type", "description"), _fields(schema, ""))
+        yield from ("", f"## {kind}", "", _line(schema["description"]), "", f"Short name: {names}.", "")
+        rows, named = [], []
+        for field, form, description in _fields(schema, ""):
+            if field.startswith("status.") and field not in DESCRIBED_STATUS:
+                named.append(f"`{field.removeprefix('status.')}`")
+            elif field != "status":
+                # The descriptions of one field in two kinds differ in what they call their object.
+                owner = first.setdefault((field, description.replace("this slice", "this object")), kind)
+                rows.append((f"`{field}`", form, description if owner == kind else f"As in {owner}."))
+        yield from _table(("field", "type", "description"), rows)
+        yield from ("", f"`status` also has {', '.join(named)}.")
 
 
 def _fields(schema: dict[str, Any], path: str) -> Iterator[tuple[str, str, str]]:
@@ -68,35 +134,44 @@ def _fields(schema: dict[str, Any], path: str) -> Iterator[tuple[str, str, str]]
         where = f"{path}{name}"
         description = _line(field.get("description", ""))
         if path or description:
-            yield f"`{where}`", kind + (", required" if required else ""), description
+            yield where, kind + (", required" if required else ""), description
         if name not in KNOWN:
             yield from _fields(items, f"{where}[]." if "items" in field else f"{where}.")
 
 
 def commands() -> Iterator[str]:
-    yield from ("# Commands", "", "Durations are written like `90s`, `5m` or `1d`. Exit codes:", "")
+    yield from ("# Commands", "", "For examples, run `sharing-affinity help COMMAND`.", "")
+    yield "* Durations are written like `90s`, `5m` or `1d`. For `run` and `webhook`, a number is in seconds."
+    yield "* `-f FILE [FILE ...]` reads YAML or JSON files, directories, or `-` for standard input."
+    yield from ("  It can be repeated.", "* In `POOL/DEVICE`, the name of the pool may have slashes.")
+    yield from ("* The output of `-o json` has [schemas](../tasks/upgrade.md#json-output).", "")
     codes = (
         ("0", "success"),
         ("1", "a problem was found"),
         ("2", "wrong input"),
         ("3", "no access to the cluster"),
     )
-    yield from _table(("code", "meaning"), codes)
-    yield from ("", "For the output of `-o json`, see the [JSON schemas](../tasks/upgrade.md#json-output).")
+    yield from _table(("exit code", "meaning"), codes)
     program: Any = make_parser()[0]
-    yield from ("", "For examples, run `sharing-affinity help COMMAND`.")
     shared = _shared(program)
-    yield from _program(program, shared)
+    yield from _program(program)
+    yield from _shared_tables(shared)
     for title, names in GROUPS.items():
-        yield from ("", f"## {title.capitalize()}", "")
-        yield from (f"* [`{name}`](#{program.prog}-{name}) - {program.summaries[name]}" for name in names)
+        yield from ("", f"## {title.capitalize()}")
+        if title == CHECKS:
+            yield ""
+            yield from (f"* [`{name}`](#{program.prog}-{name}) - {program.summaries[name]}" for name in names)
         for name in names:
             yield from _command(_commands_of(program)[name], f"{program.prog} {name}", 3, shared)
     driver = driver_cli.parser()
-    shared = _shared(driver)
-    yield from _program(driver, shared)
-    for name, below in _commands_of(driver).items():
-        yield from _command(below, f"{driver.prog} {name}", 3, shared)
+    yield from _program(driver)
+    yield f"`{driver.prog} COMMAND --help` explains the flags."
+    (choice,) = (action for action in driver._actions if isinstance(action, argparse._SubParsersAction))
+    for command in choice._choices_actions:
+        flags = ", ".join(map(_long_flags, filter(_is_shown, choice.choices[command.dest]._actions)))
+        summary = str(command.help)
+        yield from ("", f"### {driver.prog} {command.dest}", "")
+        yield f"{summary[0].upper()}{summary[1:]}. Flags: {flags}."
 
 
 def _shared(program: argparse.ArgumentParser) -> dict[Row, str]:
@@ -116,14 +191,17 @@ def _flags_below(parser: argparse.ArgumentParser) -> Iterator[tuple[str, Row]]:
         yield from _flags_below(below)
 
 
-def _program(parser: argparse.ArgumentParser, shared: Mapping[Row, str]) -> Iterator[str]:
-    yield from ("", f"## {parser.prog}", "", f"{parser.description} `--version` shows the version.", "")
-    yield from ("Several commands share these flags. Each command below names those that it has.", "")
-    rows = list(shared)
-    if CLUSTER_FLAGS.issubset(shared.values()):
-        yield from (*_table(("cluster flag", "meaning"), (r for r in rows if shared[r] in CLUSTER_FLAGS)), "")
-        rows = [row for row in rows if shared[row] not in CLUSTER_FLAGS]
-    yield from _table(("shared flag", "meaning"), rows)
+def _program(parser: argparse.ArgumentParser) -> Iterator[str]:
+    yield from ("", f"## {parser.prog}", "", f"{parser.description} `--version` shows the version.")
+
+
+def _shared_tables(shared: Mapping[Row, str]) -> Iterator[str]:
+    yield from ("", "Several commands share these flags. Each command below names those that it has.")
+    yield "The operator flags are those of `run`. On a cluster, `explain`, `simulate` and `capacity` take"
+    yield "their defaults from the installed operator."
+    in_sets = frozenset[str]().union(*FLAG_SETS.values())
+    for title, flags in (FLAG_SETS | {"shared": frozenset(shared.values()) - in_sets}).items():
+        yield from ("", *_table((f"{title} flag", "meaning"), (r for r in shared if shared[r] in flags)))
 
 
 def _command(
@@ -132,20 +210,44 @@ def _command(
     """The parts of a command in the order of its help, without the examples."""
     yield from ("", f"{'#' * level} {name}")
     for text in (parser.description or "", *(parser.epilog or "").split("\n\n")):
-        if text and not text.startswith("examples:"):
-            yield from ("", _line(text))
+        if (text := SAID_ONCE.sub("", _line(text))) and not text.startswith("examples:"):
+            yield from ("", text)
     arguments, options, *groups = parser._action_groups
-    tables = {"option": [*arguments._group_actions, *options._group_actions]}
+    operands = arguments._group_actions
+    if " ".join(map(_placeholder, operands)) == DEVICE:
+        yield from ("", f"Usage: `{name} {DEVICE}`.")
+        operands = []
+    tables = {"option": [*operands, *options._group_actions]}
     tables |= {str(group.title): group._group_actions for group in groups}
     for title, actions in tables.items():
-        if rows := [row for row in _options(actions, name) if row not in shared]:
-            yield from ("", *_table((title, "meaning"), rows))
+        own = {a: row for a in actions for row in _options([a], name) if row not in shared}
+        if own and SELDOM_SET.intersection((name, title)):
+            listed = ", ".join(_long_flags(a, _default(meaning)) for a, (_, meaning) in own.items())
+            subject = "these flags" if title == "option" else f"the {title} flags"
+            yield from ("", f"`--help` explains {subject}. Defaults are in brackets: {listed}.")
+        elif own:
+            yield from ("", *_table((title, "meaning"), own.values()))
     if flags := {shared[row] for row in _options(parser._actions, name) if row in shared}:
-        cluster = ["the cluster flags"] if flags >= CLUSTER_FLAGS else []
-        others = (f"`{flag}`" for flag in sorted(flags - CLUSTER_FLAGS if cluster else flags))
-        yield from ("", f"[Shared flags](#{name.partition(' ')[0]}): {', '.join((*cluster, *others))}.")
+        whole = {title: members for title, members in FLAG_SETS.items() if flags >= members}
+        others = sorted(flags.difference(*whole.values()))
+        listed = ", ".join((*(f"the {title} flags" for title in whole), *(f"`{flag}`" for flag in others)))
+        yield from ("", f"[Shared flags](#{name.partition(' ')[0]}): {listed}.")
     for word, below in _commands_of(parser).items():
         yield from _command(below, f"{name} {word}", level + 1, shared)
+
+
+def _long_flags(action: argparse.Action, default: str = "") -> str:
+    first, *others = (f"`{option}`" for option in action.option_strings if option.startswith("--"))
+    return ", ".join((first + default, *others))
+
+
+def _default(meaning: str) -> str:
+    found = re.search(r"\(default: (\S+)\)$", meaning)
+    return f" ({found[1]})" if found else ""
+
+
+def _is_shown(action: argparse.Action) -> bool:
+    return action.nargs != argparse.PARSER and action.help != argparse.SUPPRESS and action.dest != "help"
 
 
 def _commands_of(parser: argparse.ArgumentParser) -> dict[str, argparse.ArgumentParser]:
@@ -154,13 +256,14 @@ def _commands_of(parser: argparse.ArgumentParser) -> dict[str, argparse.Argument
 
 def _options(actions: Iterable[argparse.Action], command: str) -> Iterator[tuple[str, str]]:
     formatter = argparse.HelpFormatter(command)
-    for action in actions:
-        if action.nargs == argparse.PARSER or action.help == argparse.SUPPRESS or action.dest == "help":
+    for action in filter(_is_shown, actions):
+        if action.option_strings and action.option_strings[0] in USUAL:
+            yield USUAL[action.option_strings[0]]
             continue
         words = ", ".join(f"`{option}`" for option in action.option_strings)
         value = "" if action.nargs == 0 else formatter._format_args(action, _placeholder(action))
         shown = f"{words} `{value}`" if words and value else words or f"`{value}`"
-        yield shown, formatter._expand_help(action) if action.help else ""
+        yield shown, SAID_ONCE.sub("", formatter._expand_help(action)) if action.help else ""
 
 
 def _placeholder(action: argparse.Action) -> str:
@@ -187,7 +290,13 @@ def helm_values(text: str) -> Iterator[str]:
             comment = []
         else:
             comment = []
-    yield from _table(("value", "default", "meaning"), rows)
+    as_operator = {
+        (name.replace("`operator.", "`webhook."), *rest) for name, *rest in rows if "`operator." in name
+    }
+    twins = [row for row in rows if row in as_operator]
+    yield from _table(("value", "default", "meaning"), (row for row in rows if row not in twins))
+    names = ", ".join(name for name, _, _ in twins)
+    yield from ("", f"These values have the same default and meaning as for the operator: {names}.")
 
 
 def metrics() -> Iterator[str]:

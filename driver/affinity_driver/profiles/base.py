@@ -5,6 +5,34 @@ A driver author implements ``Profile``. The driver calls ``devices`` and ``extra
 containers and ``report`` for its status. ``release`` is called when no claim holds the device any more.
 A ``ShareProfile`` also sets up each share, and gives its containers device nodes and mounts.
 
+The calls, in their order:
+
+* The driver starts: `devices`, `extractors`; `prepare_share` and `environment` for each prepared share;
+  `release` for each unused device.
+* The first pod of a claim starts: `decode` for each config; `configure` for each device; `prepare_share`,
+  `environment` and `report` for each share.
+* The kubelet asks again, as after a kill or a reboot: the same, without `decode`.
+* A CDI file is lost: `prepare_share`, `environment`.
+* The last pod of a claim ends, its first prepare fails, or the claim is gone: `unprepare_share` for each
+  share; `release` for each device without another claim.
+* Every two seconds: `devices`; `fault` for each device.
+
+Raise `ConfigError` for a user's wrong config, and `HardwareError` for a broken device. Any other exception,
+or a result of the wrong type, is a mistake. Its effect depends on the method:
+
+* `decode`, `configure`, `prepare_share`, `environment`: the claim's pod does not start, and its Event has the
+  error. The kubelet retries.
+* `unprepare_share`, `release`: the claim keeps its devices, and its pod stays `Terminating`. The kubelet
+  retries. Only after a `HardwareError` of `release` does the pod end.
+* `fault`: this device is unhealthy, and gets a taint.
+* `report`: the claim's status lacks your data.
+* `devices`, `extractors`: the last answer stays in use. If the first call fails, the driver does not start.
+* one entry of `devices`: this device is not published. If only the API server finds the mistake, it refuses
+  the whole slice, and the Node gets the Event `PublishFailing`.
+
+The driver does not start without `name`, `driver` or a required method. A misspelt optional method, such as
+`faults`, gets the Event `ProfileMethodUnused`.
+
 The names of a profile:
 
 * `driver`: the name of the DRA driver: a lowercase DNS name of at most 63 characters.
@@ -43,6 +71,10 @@ gets the kind `dra_5g.example.com/NAME`. Claims and slices use the plain name.
   raises `ValueError`.
 
 A `Field` only checks a config. To keep pods with different values apart, add an extractor.
+
+Consecutive configs with the same `apiVersion` and `kind` are merged before `decode`, so your defaults do not
+replace values of the DeviceClass. Only one of them needs to set a required field. Other configs are merged
+after `decode`.
 
 `extractors` returns a list of `sharing_affinity.api.Extractor(name, expression, api_group, kind)`. For a
 field with text, a number or a boolean, `sharing_affinity.api.extractors.expression_for(field)` returns the
@@ -138,7 +170,10 @@ class Profile(ABC):
     survives_reboot: ClassVar[bool] = False
     """Whether a device stays programmed over a reboot."""
     keeps_setting: ClassVar[bool] = False
-    """Whether a device stays programmed after ``release``. Pods then prefer the device with their keys."""
+    """Whether a device stays programmed after ``release``. Pods then prefer the device with their keys.
+
+    A subclass inherits the value: set it to False if its ``release`` resets the device.
+    """
 
     def __init__(self, options: ProfileOptions, hardware: MockDevices) -> None:
         self.options = options
@@ -196,22 +231,44 @@ class Profile(ABC):
 class ShareProfile(Profile):
     """Hardware that containers reach through files, or that needs a set-up for each share.
 
-    ``name`` identifies a share for as long as it exists, and is fit for a file name. The device is locked
-    during both methods. They are also called for admin access, for which no device is configured.
+    The device is locked during both methods. They have these rules:
+
+    * Find a share by its ``name``. The name is unique, survives restarts and reboots, and is fit for a file
+      name. Keep nothing only in memory: another process may remove the share.
+    * Give each share its own path in the container. A container can have several claims, and gets only one
+      file for each path.
+    * Check ``share.admin``. Both methods also run for admin access. Such a share may have no keys, and does
+      not keep its device configured.
+
+    ``prepare_share`` returns the files of the share's containers:
+
+    * ``DeviceNode(path, host_path=None, read_only=False)``: the node's device file ``host_path``, at
+      ``path``. By default, both paths are the same.
+    * ``Mount(path, host_path, read_only=True)``: the node's file or folder ``host_path``, at ``path``.
+
+    The container runtime reads ``host_path`` on the node. So the driver needs no access to a file that it
+    only passes on. The example DaemonSets mount /var/lib/kubelet/plugins at the same path as on the node. Add
+    a ``hostPath`` volume for any other folder that your methods change. To open a device file itself, the
+    driver needs ``privileged: true``.
+
+    Let ``release`` remove the shares that are left on its device, as the example FPGA driver does. They stay
+    after a rollback to a version of your driver without shares.
     """
 
     @abstractmethod
     def prepare_share(self, share: Share, name: str) -> Sequence[DeviceNode | Mount]:
         """Set up the share after ``configure``, and return its containers' files. Raises HardwareError.
 
-        It is called again while containers run: add what is missing, and return the same files.
+        It is called again while containers run: add what is missing, change nothing else, and return the
+        same files.
         """
 
     @abstractmethod
     def unprepare_share(self, share: Share, name: str) -> None:
         """Remove the share before ``release``. It may be half set up, or not at all.
 
-        After an exception the claim keeps its devices, and the kubelet calls again.
+        Return normally if the share or its device is gone. After an exception the claim keeps its devices,
+        and the kubelet calls again.
         """
 
 

@@ -151,8 +151,9 @@ def test_the_driver_has_help_and_slices_without_its_extra(line):
 def test_the_reference_has_each_flag_and_explains_shared_ones_once(cli):
     page = (Path(__file__).parents[3] / "docs/reference/commands.md").read_text()
     assert [page.count(f"| `{flag}`") for flag in ("--as", "--lease", "--lock-preemption")] == [1, 1, 1]
-    cluster = page.split("| cluster flag")[1].split("\n\n")[0]
+    sets = {name: page.split(f"| {name} flag")[1].split("\n\n")[0] for name in ("cluster", "operator")}
     for command in COMMANDS:
         part = page.split(f"### sharing-affinity {command}\n")[1].split("\n#")[0]
-        named = set(re.findall(r"`(--[\w-]+)`", part.replace("the cluster flags", cluster)))
-        assert flags(cli.run(command, "--help")[1].splitlines()) - named == {"--help"}, command
+        part += "".join(table for name, table in sets.items() if f"the {name} flags" in part)
+        named = set(re.findall(r"`(--[\w-]+)`", part))
+        assert flags(cli.run(command, "--help")[1].splitlines()) - named - {"--help"} == set(), command
