@@ -11,9 +11,9 @@ from e2e.product import ROOT
 PAGE = ROOT / "docs/tasks/upgrade.md"
 
 
-def steps(heading):
+def steps(heading, page=PAGE):
     """The shell blocks of the first section with this heading."""
-    section = PAGE.read_text().split(f"## {heading}\n")[1].split("\n##")[0]
+    section = page.read_text().split(f"## {heading}\n")[1].split("\n##")[0]
     blocks = re.findall(r"^```sh\n(.*?)^```$", section, re.DOTALL | re.MULTILINE)
     assert blocks, f'"{heading}" has no commands'
     return blocks

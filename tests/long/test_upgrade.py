@@ -34,12 +34,7 @@ def cluster():
 )
 def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
     """With helm3, Helm 3 installs, and Helm 4 does the rest."""
-    old = revisions.extract(release, tmp_path)
-    for tree, tag in ((old, release), (product.ROOT, "new")):
-        for name, application in (("operator", archives.OPERATOR), ("driver", archives.DRIVER)):
-            image = f"{REGISTRY}/{name}:{tag}"
-            cluster.load(archives.application_archive(application, tree, image, cluster.architecture()))
-    run = functools.partial(manual.run, cluster, programs=[helm.program()], REGISTRY=REGISTRY, TAG="new")
+    old, run = prepare(cluster, release, tmp_path)
     preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
     upgrade_operator = [preflight, with_kubectl if tool == "kubectl" else with_helm]
     upgrade_driver = manual.steps("Upgrade a driver") + manual.steps("Move the example FPGA driver")
@@ -57,17 +52,6 @@ def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
     before = allocations(pods)
     assert pods.device("keep-a") != pods.device("keep-b")
 
-    def versions_are(operator, driver):
-        wanted = {f"{REGISTRY}/operator:{operator}", f"{REGISTRY}/driver:{driver}"}
-        wait_for(f"only {wanted} run", lambda: images(cluster) == wanted, 180)
-
-    def joins(name):
-        """Without the lock, the pod would get the first device, which keep-a holds."""
-        pods.running(name)
-        assert pods.device(name) == pods.device("keep-b")
-        pods.undisturbed("keep-a", "keep-b")
-        assert allocations(pods) == before
-
     for name, scripts, operator, driver in (
         ("new-operator", upgrade_operator, "new", release),
         ("new-driver", upgrade_driver, "new", "new"),
@@ -76,25 +60,85 @@ def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
         ("upgraded-again", upgrade_operator + upgrade_driver, "new", "new"),
     ):
         run(*scripts)
-        versions_are(operator, driver)
+        until_versions_are(cluster, operator, driver)
         pods.start(name, "b")
-        joins(name)
+        assert_joins(pods, name, before)
     webhook = f"/apis/apps/v1/namespaces/{product.NAMESPACE}/deployments/sharing-affinity-webhook"
     assert cluster.request("GET", webhook)["spec"]["replicas"] == (2 if tool == "kubectl" else 1)
 
     if (tool, release) == ("helm", revisions.RELEASES[-1]):
         run("helm uninstall sharing-affinity --namespace sharing-affinity-system --wait", INSTALL)
         pods.start("installed-again", "b")
-        joins("installed-again")
+        assert_joins(pods, "installed-again", before)
     if release == "c90b21c":  # the wrong order delays new pods, and harms none
         run(undo_operator)
-        versions_are(release, "new")
+        until_versions_are(cluster, release, "new")
         pods.start("waiter", "b")
         wait_for("the operator refuses the pod", lambda: is_refused(cluster, "waiter"))
         assert pods.device("waiter") is None
         run(undo_driver)
-        joins("waiter")
+        assert_joins(pods, "waiter", before)
     pods.end(*pods.names())
+
+
+@pytest.mark.parametrize("tool", ["kubectl", "helm"])
+def test_upgrade_and_roll_back_with_the_pod_webhook(cluster, tool, tmp_path):
+    """0.4.0 does not serve the webhook. Helm's rollback removes it, and with kubectl it fails open."""
+    release, page = "9d85951a", product.ROOT / "docs/tasks/pod-webhook.md"
+    old, run = prepare(cluster, release, tmp_path)
+    _, with_kubectl, with_helm = manual.steps("Upgrade the operator")
+    if tool == "helm":
+        install, upgrade = INSTALL, with_helm
+        turn_on, turn_off = with_helm.rstrip() + " --set podWebhook.enabled=true", "true"
+        roll_back = manual.steps("Undo")[1].rstrip() + " 1"
+    else:
+        install = upgrade = with_kubectl
+        (turn_on,), (turn_off,) = manual.steps("Turn the webhook on", page), manual.steps("Undo", page)
+        roll_back = f"cd {old}\nTAG={release}\n{with_kubectl}"
+    run(install, manual.steps("Upgrade a driver")[0], checkout=old, TAG=release)
+    pods = Pods(cluster, "default")
+    for subnet in "ab":
+        pods.start(f"keep-{subnet}", subnet)
+        pods.running(f"keep-{subnet}")
+    before = allocations(pods)
+
+    is_served = "sharing-affinity doctor --wait | grep '^ok  *pod webhook'"
+    is_gone = "! kubectl get validatingwebhookconfigurations,flowschemas,services -A | grep pod-webhook"
+    for name, scripts, operator in (
+        ("with-webhook", [upgrade, turn_on, is_served], "new"),
+        ("rolled-back", [roll_back], release),
+        ("without-webhook", [turn_off, is_gone], release),
+        ("with-webhook-again", [upgrade, turn_on, is_served], "new"),
+    ):
+        run(*scripts)
+        until_versions_are(cluster, operator, release)
+        pods.start(name, "b")
+        assert_joins(pods, name, before)
+    pods.end(*pods.names())
+
+
+def prepare(cluster, release, folder):
+    """Load the images of a release and of this checkout. Returns the release's tree, and a shell."""
+    old = revisions.extract(release, folder)
+    for tree, tag in ((old, release), (product.ROOT, "new")):
+        for name, application in (("operator", archives.OPERATOR), ("driver", archives.DRIVER)):
+            image = f"{REGISTRY}/{name}:{tag}"
+            cluster.load(archives.application_archive(application, tree, image, cluster.architecture()))
+    variables = {"REGISTRY": REGISTRY, "TAG": "new"}
+    return old, functools.partial(manual.run, cluster, programs=[helm.program()], **variables)
+
+
+def until_versions_are(cluster, operator, driver):
+    wanted = {f"{REGISTRY}/operator:{operator}", f"{REGISTRY}/driver:{driver}"}
+    wait_for(f"only {wanted} run", lambda: images(cluster) == wanted, 180)
+
+
+def assert_joins(pods, name, before):
+    """Without the lock, the pod would get the first device, which keep-a holds."""
+    pods.running(name)
+    assert pods.device(name) == pods.device("keep-b")
+    pods.undisturbed("keep-a", "keep-b")
+    assert allocations(pods) == before
 
 
 def allocations(pods):
