@@ -102,7 +102,7 @@ extendedResources:
   enabled: false
 
 podWebhook:
-  # Let the operator allocate before kube-scheduler tries a pod, so that a healthy pod gets no FailedScheduling warning.
+  # Let the operator allocate before kube-scheduler tries a pod, so that most pods get no FailedScheduling warning.
   enabled: false
 
 networkPolicy:
