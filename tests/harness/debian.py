@@ -10,6 +10,8 @@ from pathlib import Path
 from e2e import paths
 
 RELEASE = "trixie"
+#: A hook after which the file system trusts the certificate authorities of this machine.
+TRUST_AS_HERE = "copy-in /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs"
 
 
 def file_system(name: str, packages: str, hooks: Sequence[str] = ()) -> Path:

@@ -1,7 +1,8 @@
 """A laptop: Docker and an ordinary user, in namespaces of their own on this machine, as root.
 
 What its user does costs this machine a folder and a control group. Its network is a user's as well
-(slirp4netns): everything outside can be reached, nothing from outside.
+(slirp4netns): everything outside can be reached, nothing from outside. If Docker Hub does not answer, the
+laptop gets the images of `harness.stand_in_images`.
 """
 
 from __future__ import annotations
@@ -17,21 +18,24 @@ from typing import Self
 from e2e import cgroups, kindprogram, paths, versions
 from e2e.cluster import wait_for
 from harness import debian
+from harness.stand_in_images import node, python
+from harness.stand_in_images.image import Image
 
 PROGRAMS = ("mmdebstrap", "slirp4netns", "unshare", "nsenter")
 PACKAGES = "ca-certificates,docker-buildx,docker-cli,docker.io,git,iproute2,iptables,make,pipx,procps"
 NODE_IMAGE = os.environ.get("LAPTOP_NODE_IMAGE", "")
-"""What `docker save` wrote, for machines that cannot pull kind's node image."""
+"""A file of `docker save` that replaces kind's node image, or its stand-in."""
 BASE_IMAGE = os.environ.get("LAPTOP_BASE_IMAGE", "")
 """The same for the base image of the Dockerfiles, under its name."""
-NODE_TAG = versions.KIND_IMAGES["1.37"].partition("@")[0]
+MINOR = "1.37"
+NODE_TAG = versions.KIND_IMAGES[MINOR].partition("@")[0]
 """The node image as the quick start names it."""
 GROUP = f"dra-laptop-{os.getpid()}"
 USER = "dev"
 CUSTOMIZE = (
     f'chroot "$1" useradd --create-home --shell /bin/bash --groups docker {USER}',
     'rm -f "$1/etc/resolv.conf"; echo nameserver 10.0.2.3 > "$1/etc/resolv.conf"',  # slirp4netns' own
-    "copy-in /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs",
+    debian.TRUST_AS_HERE,
 )
 
 # Process 1 of the laptop: makes the folder its root, and then reaps orphaned processes.
@@ -60,13 +64,16 @@ def missing() -> str | None:
         return "only root can make one"
     if absent := [program for program in PROGRAMS if shutil.which(program) is None]:
         return f"no {', '.join(absent)}; type: apt-get install mmdebstrap slirp4netns"
-    if NODE_IMAGE and BASE_IMAGE:
-        return None
-    try:
-        socket.getaddrinfo("registry-1.docker.io", 443)
-    except OSError:
-        return "no Docker Hub; name files of docker save in LAPTOP_NODE_IMAGE and LAPTOP_BASE_IMAGE"
     return None
+
+
+def docker_hub_answers() -> bool:
+    """Check whether the laptop can pull images. It uses no proxy, so neither does this check."""
+    try:
+        socket.create_connection(("registry-1.docker.io", 443), timeout=10).close()
+    except OSError:
+        return False
+    return True
 
 
 class Laptop:
@@ -123,9 +130,26 @@ class Laptop:
             load = [*self._enter(), "docker", "load", "--quiet"]
             return subprocess.check_output(load, stdin=file, text=True).split()[-1]
 
+    def _import(self, image: Image, name: str) -> None:
+        with image.file_system.open("rb") as file:
+            subprocess.check_output([*self._enter(), *image.import_command(name)], stdin=file)
+
+    def _provide_images(self) -> None:
+        """Load the files that the variables name. Stand-ins replace other images that cannot be pulled."""
+        offline = not (NODE_IMAGE and BASE_IMAGE) and not docker_hub_answers()
+        if BASE_IMAGE:
+            self._load(BASE_IMAGE)
+        elif offline:
+            self._import(python.image(), python.NAME)
+        if NODE_IMAGE:
+            self.run(f"docker tag {self._load(NODE_IMAGE)} {NODE_TAG}").check_returncode()
+        elif offline:
+            self._import(node.image(MINOR), NODE_TAG)
+        if NODE_IMAGE or offline:
+            self._work_offline()
+
     def _work_offline(self) -> None:
-        """Give the user what would come from Docker Hub and from kind's release."""
-        self.run(f"docker tag {self._load(NODE_IMAGE)} {NODE_TAG}").check_returncode()
+        """Make the user's commands take the node image that Docker has, and need no download of kind."""
         home = self.root / "home" / USER
         with (home / ".profile").open("a") as profile:
             profile.write(f"export E2E_KIND_IMAGE={NODE_TAG}\n")
@@ -148,10 +172,7 @@ class Laptop:
         options = f"--group=docker --exec-opt=native.cgroupdriver=cgroupfs --cgroup-parent={GROUP}"
         self._start(*self._enter(), "sh", "-c", f"exec dockerd {options} >/var/log/dockerd.log 2>&1")
         wait_for("docker answers", lambda: self.run("docker version", seconds=30).returncode == 0, 60)
-        if NODE_IMAGE:
-            self._work_offline()
-        if BASE_IMAGE:
-            self._load(BASE_IMAGE)
+        self._provide_images()
 
     def _halt(self) -> None:
         """The first process takes all others with it."""
