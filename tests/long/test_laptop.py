@@ -35,6 +35,7 @@ class User(Reader):
     def __init__(self, laptop):
         self.laptop = laptop
         self.profile = "true"
+        self.environment = {}
 
     def execute(self, command):
         script = f"cd clone && {self.profile} && {shlex.join(command)}"
