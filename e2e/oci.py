@@ -1,4 +1,4 @@
-"""Container images without a Docker daemon: OCI archives that `ctr` and `docker load` take.
+"""Container images without a Docker daemon: OCI archives that `ctr` takes.
 
 Archives repeat byte for byte: no times, no owners but root, entries sorted.
 """
