@@ -56,10 +56,11 @@ class Pods:
         for name in names:
             self.delete(name)
         for name in names:
-            wait_for(f"claim of {name} is gone", functools.partial(self._no_claim, name))
+            wait_for(f"{name} and its claim are gone", functools.partial(self._is_gone, name))
 
-    def _no_claim(self, pod: str) -> bool:
-        return self.claim(pod) is None
+    def _is_gone(self, pod: str) -> bool:
+        """The claim goes when the pod has ended, which can be before the kubelet removes the pod."""
+        return self.claim(pod) is None and pod not in self.names()
 
     def claim(self, pod: str) -> dict[str, Any] | None:
         path = f"/apis/resource.k8s.io/v1/namespaces/{self.namespace}/resourceclaims"
