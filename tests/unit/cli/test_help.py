@@ -155,5 +155,5 @@ def test_the_reference_has_each_flag_and_explains_shared_ones_once(cli):
     for command in COMMANDS:
         part = page.split(f"### sharing-affinity {command}\n")[1].split("\n#")[0]
         part += "".join(table for name, table in sets.items() if f"the {name} flags" in part)
-        named = set(re.findall(r"`(--[\w-]+)`", part))
-        assert flags(cli.run(command, "--help")[1].splitlines()) - named - {"--help"} == set(), command
+        named = set(re.findall(r"`(--[\w-]+)`", part)) - {"--help"}
+        assert flags(cli.run(command, "--help")[1].splitlines()) - named == {"--help"}, command
