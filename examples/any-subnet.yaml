@@ -29,7 +29,7 @@ spec:
     - name: subnet
       apiGroup: nic.example.com
       kind: NICConfig
-      expression: 'has(parameters.subnetID) ? parameters.subnetID : ""'
+      expression: 'parameters.?subnet.orValue("")'
 ---
 # The devices. The taint keeps kube-scheduler away from them.
 apiVersion: resource.k8s.io/v1
@@ -87,7 +87,7 @@ spec:
       config:
         - opaque:
             driver: nic.example.com
-            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnetID: subnet-b}
+            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnet: subnet-b}
 ---
 apiVersion: resource.k8s.io/v1
 kind: ResourceClaimTemplate
@@ -106,11 +106,11 @@ spec:
         - requests: [nic/b]
           opaque:
             driver: nic.example.com
-            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnetID: subnet-b}
+            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnet: subnet-b}
         - requests: [nic/a]
           opaque:
             driver: nic.example.com
-            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnetID: subnet-a}
+            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnet: subnet-a}
 ---
 apiVersion: resource.k8s.io/v1
 kind: ResourceClaimTemplate
@@ -129,11 +129,11 @@ spec:
         - requests: [nic/a]
           opaque:
             driver: nic.example.com
-            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnetID: subnet-a}
+            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnet: subnet-a}
         - requests: [nic/b]
           opaque:
             driver: nic.example.com
-            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnetID: subnet-b}
+            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnet: subnet-b}
 ---
 apiVersion: resource.k8s.io/v1
 kind: ResourceClaimTemplate
@@ -152,11 +152,11 @@ spec:
         - requests: [nic/c]
           opaque:
             driver: nic.example.com
-            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnetID: subnet-c}
+            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnet: subnet-c}
         - requests: [nic/b]
           opaque:
             driver: nic.example.com
-            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnetID: subnet-b}
+            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnet: subnet-b}
 ---
 apiVersion: resource.k8s.io/v1
 kind: ResourceClaimTemplate
@@ -175,11 +175,11 @@ spec:
         - requests: [nic/c]
           opaque:
             driver: nic.example.com
-            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnetID: subnet-c}
+            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnet: subnet-c}
         - requests: [nic/d]
           opaque:
             driver: nic.example.com
-            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnetID: subnet-d}
+            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnet: subnet-d}
 ---
 apiVersion: v1
 kind: Pod

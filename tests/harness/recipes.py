@@ -57,7 +57,7 @@ def device_and_subnet(allocation: dict[str, Any] | None) -> tuple[str, str] | No
     if not allocation:
         return None
     (result,), (config,) = allocation["devices"]["results"], allocation["devices"]["config"]
-    return result["device"], config["opaque"]["parameters"]["subnetID"]
+    return result["device"], config["opaque"]["parameters"]["subnet"]
 
 
 def devices(allocation):
