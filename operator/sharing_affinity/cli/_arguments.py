@@ -161,7 +161,7 @@ def add_scoring(parser: argparse._ActionsContainer) -> None:
         "--spread-devices",
         type=whole_number,
         metavar="NUMBER",
-        help="spread a workload's replicas by default over at most this many devices, and over none that "
+        help="spread a workload's replicas by default over at most this many nodes, and over no device that "
         "a pending pod needs; 0 lifts both limits (default: 3)",
     )
 
