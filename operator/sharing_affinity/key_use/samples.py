@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Claim, DeviceClass, DeviceConfig, Extractor, Pod, names
 from sharing_affinity.api.extractors import LabelExtractor
-from sharing_affinity.api.key_inputs import Allocated, Pending, in_scope_configs, key_inputs
+from sharing_affinity.api.key_inputs import Allocated, Pending, in_scope_configs, key_inputs, stored_labels
 from sharing_affinity.api.pod_labels import Labels
 from sharing_affinity.extraction import CelEvaluator, Extracted, Unsatisfied, extract
 
@@ -17,7 +17,10 @@ Configs = tuple[DeviceConfig, ...]
 
 
 class Sample(NamedTuple):
-    """The requests of a claim or template for the driver. ``labels`` are those of its pod, if it has one."""
+    """The requests of a claim or template for the driver.
+
+    Only a claim with a pod has ``labels``: those of its allocation, or before that those of the pod.
+    """
 
     requests: tuple[Configs, ...]
     labels: Labels | None = None
@@ -69,18 +72,18 @@ def collect(
     classes: Iterable[DeviceClass],
 ) -> Samples:
     """Find the samples of a driver. ``templates`` are the claims that templates make, with their names."""
-    known = {one.meta.name: one for one in classes}
+    known, by_key = {one.meta.name: one for one in classes}, {one.key: one for one in claims}
     own = {name for name, one in known.items() if _names(one, driver)}
     of_claims, of_templates = (
         {one.key: found for one in objects if (found := _requests(one, driver, known, own))}
-        for objects in (claims, templates)
+        for objects in (by_key.values(), templates)
     )
     labels: dict[tuple[str, str], Labels] = {}
     asking = []
     for pod in (pod for pod in pods if pod.claims and not pod.finished):
         named = [key for entry in pod.claims if (key := (pod.meta.namespace, entry.claim)) in of_claims]
         for key in named:
-            labels.setdefault(key, pod.labels)
+            labels.setdefault(key, _labels(by_key[key], pod))
         if named or any((pod.meta.namespace, entry.template) in of_templates for entry in pod.claims):
             asking.append(pod.labels)
     return Samples(
@@ -89,6 +92,12 @@ def collect(
         [configs for one in known.values() if (configs := in_scope_configs(one.configs, driver, ""))],
         asking,
     )
+
+
+def _labels(claim: Claim, pod: Pod) -> Labels:
+    if claim.allocation is None:
+        return pod.labels
+    return stored_labels(claim, Allocated(claim.allocation, claim.record))
 
 
 def _names(device_class: DeviceClass, driver: str) -> bool:

@@ -39,6 +39,14 @@ def preflight(w, extractors, verdict="warning", more=(), **spec):
     return [line.removeprefix(f"driver {o.DRIVER}")[2:].removesuffix("; ") for line in lines]
 
 
+def test_a_claim_that_is_older_than_a_label_key_counts_as_its_lock_does():
+    w = cluster([SUBNET], {"labels": {"example.com/tier": "a"}}, {"labels": {"example.com/tier": "b"}})
+    w.show(o.affinity_driver([SUBNET, TIER]))
+    w.start("new", "A", labels={"example.com/tier": "a"})
+    counted = "key tier (pod label example.com/tier): of 3 claim(s), 1 give a value, 2 take the default"
+    assert counted in preflight(w, [SUBNET, TIER], "ok")
+
+
 def test_preflight_and_simulate_count_the_claims_of_each_key(cli):
     extractors = [SUBNET, VLAN, TIER]
     w = cluster(extractors, {"vlan": 10}, {"labels": {"example.com/tier": "a"}}, {}, {"subnetID": ""})
