@@ -452,13 +452,13 @@ class Cause(Enum):
     )
     COULD_EVICT = (
         "{victims} pod(s) of lower priority keep the pod off device {device}",
-        "start the operator with --lock-preemption=evict to evict them",
+        "turn on --lock-preemption=evict with its Helm value or kustomize component, to evict them",
         Actor.ADMINISTRATOR,
     )
     COULD_REPACK = (
         "replicas are spread over more devices than they need, and moving {victims} pod(s) would free device "
         "{device}",
-        "start the operator with --repack=true to move them",
+        "turn on --repack=true with its Helm value or kustomize component, to move them",
         Actor.ADMINISTRATOR,
     )
     SPREAD_OUT = (
