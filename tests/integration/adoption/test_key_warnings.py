@@ -70,6 +70,18 @@ def test_a_key_that_reads_nothing_is_said_until_it_is_corrected(operator, site, 
     assert keys(site, "doctor") == (["of 2 claim(s), 2 give a value, 0 take the default"], [])
 
 
+def test_pods_that_ran_before_the_adoption_take_the_default_of_a_label_key(operator, site):
+    site.publish(site.node("n1"), extractors=None, fenced=False)
+    for tier in "online", "offline":
+        site.run(tier, labels={TIER["podLabel"]: tier})
+        site.until_bound(tier)
+    site.declare(TIER)
+    eventually("the adoption", lambda: is_ready(site), process=operator)
+    site.run("later", labels={TIER["podLabel"]: "online"})
+    site.until_bound("later")
+    assert keys(site, "doctor") == (["of 3 claim(s), 1 give a value, 2 take the default"], [])
+
+
 def test_a_removed_key_is_said_before_and_after_until_that_is_accepted(operator, site, tmp_path):
     site.publish(site.node("n1"), extractors=None, fenced=False)
     site.declare(RIGHT, TIER, shareWithin="Namespace")
