@@ -24,7 +24,7 @@ spec:
     - name: subnet
       apiGroup: nic.example.com
       kind: NICConfig
-      expression: 'has(parameters.subnetID) ? parameters.subnetID : ""'
+      expression: 'has(parameters.subnet) ? parameters.subnet : ""'
 ---
 # The devices. The taint keeps kube-scheduler away from them.
 apiVersion: resource.k8s.io/v1
@@ -86,7 +86,7 @@ spec:
             parameters:
               apiVersion: nic.example.com/v1
               kind: NICConfig
-              subnetID: "subnet-x"
+              subnet: "subnet-x"
 ---
 apiVersion: resource.k8s.io/v1
 kind: ResourceClaimTemplate
@@ -106,7 +106,7 @@ spec:
             parameters:
               apiVersion: nic.example.com/v1
               kind: NICConfig
-              subnetID: "subnet-y"
+              subnet: "subnet-y"
 ---
 apiVersion: resource.k8s.io/v1
 kind: ResourceClaimTemplate

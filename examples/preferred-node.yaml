@@ -51,7 +51,7 @@ spec:
     - name: subnet
       apiGroup: nic.example.com
       kind: NICConfig
-      expression: 'has(parameters.subnetID) ? parameters.subnetID : ""'
+      expression: 'has(parameters.subnet) ? parameters.subnet : ""'
 ---
 apiVersion: resource.k8s.io/v1
 kind: DeviceClass
@@ -75,7 +75,7 @@ spec:
       config:
         - opaque:
             driver: nic.example.com
-            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnetID: subnet-x}
+            parameters: {apiVersion: nic.example.com/v1, kind: NICConfig, subnet: subnet-x}
 ---
 apiVersion: v1
 kind: Pod

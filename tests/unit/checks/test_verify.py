@@ -91,7 +91,8 @@ def test_problems(objects: Any, configs: list[Any], said: str) -> None:
 def test_configurations_come_from_claims_or_whole_files(tmp_path: Path) -> None:
     (tmp_path / "a.json").write_text(json.dumps(A))
     found = planning.read([str(NIC), str(tmp_path / "a.json")], "nic.example.com")
-    assert [config.get("subnetID") for config in found] == ["subnet-x", "subnet-y", None, "a"]
+    assert [config.get("subnet") for config in found[:3]] == ["subnet-x", "subnet-y", None]
+    assert found[3:] == [A]
 
 
 def test_who_else_uses_the_devices() -> None:
