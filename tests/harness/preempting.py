@@ -6,6 +6,7 @@ from harness import objects as o
 from harness.worlds import World
 from sharing_affinity.api.plans import storing
 from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.reasons import PREEMPTION
 from sharing_affinity.engine import Placed
 from sharing_affinity.engine.types import LockPreemption, StorePlan
 
@@ -100,11 +101,17 @@ class Preempting(World):
         pod = self.objects["Pod", *key]
         self.show({**pod, part: {**pod[part], **fields}})
 
+    def set_conditions(self, key, kind, wanted):
+        """Replace a pod's conditions of one type. A write that changes nothing causes no event."""
+        stored = self.objects["Pod", *key]["status"].get("conditions", ())
+        if [one for one in stored if one["type"] == kind] != [*wanted]:
+            self.change(key, "status", conditions=[*(one for one in stored if one["type"] != kind), *wanted])
+
     def obey(self, order):
         if isinstance(order, StorePlan):
             if self.objects["Pod", *order.pod]["metadata"]["resourceVersion"] == order.resource_version:
                 conditions = storing(order.plan, "")["status"]["conditions"] if order.plan else []
-                self.change(order.pod, "status", conditions=conditions)
+                self.set_conditions(order.pod, PREEMPTION, conditions)
             return
         for victim in order.victims:
             if victim.name in self.refusing:

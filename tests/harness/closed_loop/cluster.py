@@ -14,13 +14,16 @@ from harness.objects import FENCE, allocated
 from harness.volumes import ZONE
 from harness.worlds import START
 from sharing_affinity.api.marks import GUARD_ENTRY
+from sharing_affinity.api.names import POD_CLAIM_ANNOTATION
 from sharing_affinity.api.placeholders import NAMESPACE
 from sharing_affinity.api.reader import format_time
-from sharing_affinity.engine import Placed
+from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
+from sharing_affinity.engine import Placed, Reason
 from sharing_affinity.engine.types import Evict
 
 TICK = 10.0
 TIMES = {"close_after": 10.0, "reopen_after": 60.0, "eviction_deadline": 30.0, "grace": 20.0}
+REFUSED = {"type": CLAIMS_ALLOCATED, "status": "False"}
 
 
 class Broken(AssertionError):  # noqa: N818 - a verdict
@@ -33,7 +36,8 @@ class Broken(AssertionError):  # noqa: N818 - a verdict
 
 class Cluster(Paced, Autoscaled):
     """``log`` has all that was done, and ``first_entry`` its length when each pod was created. ``on_plan`` is
-    called with each new plan of the preemption of locks."""
+    called with each new plan of the preemption of locks. ``unnamed`` has the claims that the status of a pod
+    does not name yet, and ``refused`` the pods whose condition the operator has yet to write."""
 
     def __init__(self, machine=workloads.PLAIN, mode="off", most=0, tenancy=None, **options):
         self.tenancy, self.namespaces = tenancy or workloads.Tenancy(), {}
@@ -42,6 +46,7 @@ class Cluster(Paced, Autoscaled):
         self.asks_of, self.replicas, self.ends_at, self.away, self.nominated = {}, {}, {}, {}, {}
         self.log, self.ran, self.made, self.born, self.lost = [], {}, 0, {}, set()
         self.ready_at, self.first_entry, self.defers_preemption = {}, {}, False
+        self.unnamed, self.refused = {}, set()
         self.on_plan = lambda cluster, plan: None
 
     def fork(self, **attributes):
@@ -116,7 +121,8 @@ class Cluster(Paced, Autoscaled):
     def set_status(self, claim, **status):
         """The operator removes the record of a claim that has lost its allocation."""
         raw = {**self.objects["ResourceClaim", *self.key(claim)], "status": status}
-        self.show(raw, *([] if status else [{**raw, "metadata": {**raw["metadata"], "annotations": {}}}]))
+        kept = {k: v for k, v in raw["metadata"].get("annotations", {}).items() if k == POD_CLAIM_ANNOTATION}
+        self.show(raw, *([] if status else [{**raw, "metadata": {**raw["metadata"], "annotations": kept}}]))
 
     # Input.
 
@@ -194,8 +200,14 @@ class Cluster(Paced, Autoscaled):
         self.asks_of[name], self.born[name] = ask, (self.now, ask.priority)
         self.namespaces |= dict.fromkeys((name, f"{name}-gpu", *ask.claims(name)), ask.namespace)
         pod = workloads.pod(name, ask, format_time(self.now), f"uid-{name}-{self.made}")
-        self.show(*(workloads.claim_of(pod, template) for template in workloads.templates(ask)), pod)
+        self.unnamed[name] = pod["status"].pop("resourceClaimStatuses")
+        self.show(pod, *(workloads.claim_of(pod, template) for template in workloads.templates(ask)))
         return name
+
+    def _name_claims(self, pod):
+        """kube-controller-manager names the claims within a tick, and before kube-scheduler tries the pod."""
+        if statuses := self.unnamed.pop(pod, None):
+            self.change(self.key(pod), "status", resourceClaimStatuses=statuses)
 
     def delete(self, pod):
         if not self.node_of(pod):
@@ -209,6 +221,8 @@ class Cluster(Paced, Autoscaled):
         self.ends_at.pop(pod, None)
         self.nominated.pop(pod, None)
         self.ready_at.pop(pod, None)
+        self.unnamed.pop(pod, None)
+        self.refused.discard(pod)
         namespace = self.asks_of[pod].namespace
         self.gone("Pod", pod, namespace)
         if self.asks_of[pod].gpu:
@@ -237,7 +251,11 @@ class Cluster(Paced, Autoscaled):
                 self.autoscale()
 
     def _follow_clock(self):
-        """Let hidden objects return, and pods end or become ready."""
+        """Let late statuses arrive, hidden objects return, and pods end or become ready."""
+        for pod in list(self.unnamed):
+            self._name_claims(pod)
+        for pod in sorted(self.refused):
+            self._write_condition(pod, REFUSED)
         for key, (until, raw) in list(self.away.items()):
             if until <= self.now:
                 del self.away[key]
@@ -303,6 +321,8 @@ class Cluster(Paced, Autoscaled):
         for order in (orders := review.orders):
             self.obey(order)
         decided = self.decide_next()
+        for one in decided:
+            self._report(one)
         placed = [one.decision for one in decided if isinstance(one.decision, Placed)]
         for decision in placed:
             self.allocate(decision)
@@ -316,6 +336,18 @@ class Cluster(Paced, Autoscaled):
                 self._note_failure(evicting[notice.name])
         is_due = self.postponed or self.engine.next_at() <= self.now
         return orders or decided or bound or self.engine.extract(0) or is_due
+
+    def _report(self, decided):
+        """A refused pod gets the operator's condition a moment later. A placed pod loses it at once."""
+        decision = decided.decision
+        if isinstance(decision, Placed):
+            self._write_condition(decision.pod[1])
+        elif decision.message and decision.reason is not Reason.EXTRACTION_PENDING:
+            self.refused |= {name for _, name in decided.pods}
+
+    def _write_condition(self, pod, *wanted):
+        self.refused.discard(pod)
+        self.set_conditions(self.key(pod), CLAIMS_ALLOCATED, wanted)
 
     def allocate(self, decision):
         before = self.scene() if self.tenancy.limit else None
@@ -414,6 +446,7 @@ class Cluster(Paced, Autoscaled):
             claims = ask.claims(pod)
             if self.node_of(pod) or not claims.keys() <= scene.held.keys():
                 continue
+            self._name_claims(pod)
             if ask.gang:
                 self._schedule_gang(ask)
                 continue
@@ -478,6 +511,8 @@ class Cluster(Paced, Autoscaled):
                 return
 
     def put(self, pod, node):
+        self._name_claims(pod)
+        self.refused.discard(pod)
         ask, raw = self.asks_of[pod], self.objects["Pod", *self.key(pod)]
         entry = {"resource": "pods", "name": pod, "uid": raw["metadata"]["uid"]}
         if ask.gpu:

@@ -213,6 +213,7 @@ def claim_of(pod, template):
         "namespace": pod["metadata"]["namespace"],
         "uid": f"{uid}-{entry}",
         "ownerReferences": [owner],
+        "annotations": {"resource.kubernetes.io/pod-claim-name": f"c{entry}"},
     }
     return {**o.claim(f"{name}-{entry}", **metadata), **template["spec"]}
 
