@@ -60,6 +60,15 @@ def test_replicas_on_one_node_move_to_one_other_node_also_under_a_new_leader():
     assert (outcome(cluster), reopened(cluster)) == ((2, []), [])
 
 
+def test_no_replica_moves_while_another_one_is_ending():
+    cluster = spread(WEB._replace(grace=300))
+    cluster.scale(ask_of(cluster), 5)
+    start(cluster, WAITER)
+    cluster.wait(20 * TICK)
+    assert done(cluster, "move") == []
+    assert outcome(cluster) == (1, [])
+
+
 # A move that fails.
 
 

@@ -264,6 +264,11 @@ def test_pods_of_one_size_do_not_restrain_each_other():
     assert [w.start(subnet, count=4)[:4] for subnet in "CDBA"] == ["n002", "n003", "n001", "n000"]
 
 
+def test_two_settings_of_pods_that_need_whole_nodes_stay_loaded_on_two_nodes():
+    w = Warm(2, each=4, exclusive=True)
+    assert [w.use(subnet, count=4) and w.placed.cold for subnet in "ABABAB"] == [4, 4, 0, 0, 0, 0]
+
+
 def test_while_room_is_short_waste_chooses_the_type_of_node_for_a_large_pod():
     w = seasoned(3, each=4)
     w.show(*[o.node(f"n00{n}", allocatable={"cpu": cpu}) for n, cpu in enumerate(("96", "128", "96"))])
