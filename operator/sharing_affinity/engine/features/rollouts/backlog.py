@@ -1,11 +1,12 @@
-"""Lets a new process serve the workloads first that may have restarted while no operator ran.
+"""Lets a new process serve the workloads first that may be in the middle of a restart.
 
 Their old pods are gone, so their devices cannot be reserved. Instead, their pending pods move up among pods
 of equal priority:
 
 * to the front, if the workload still has old pods;
-* to the front, if no operator has answered the pod, and the spec of the workload has been changed;
-* to the age of the workload, if no operator has answered the pod. So a new workload overtakes nobody.
+* to the front, if the spec of the workload has been changed. Pods that the last operator has refused follow
+  the others there, by the age of their workloads: they may only have waited, but perhaps for a kept device;
+* otherwise to the age of the workload. So a new workload overtakes nobody.
 
 A standby that takes over moves up only the workloads with reserved devices. It has to try every pending pod,
 and the reservations could expire meanwhile.
@@ -13,8 +14,8 @@ and the reservations could expire meanwhile.
 Devices that are kept for a restarting workload are not stored. That would cost a write for each pod that
 ends, to cover a restart of all replicas of the operator during a workload's restart.
 
-The order is a guess, so a scale-up during an outage can overtake an older pod of equal priority. The other
-mistake would cost a running workload its replicas.
+The order is a guess, so a pending scale-up can overtake an older pod of equal priority. The other mistake
+would cost a running workload its replicas.
 """
 
 from __future__ import annotations
@@ -50,7 +51,7 @@ class Backlog:
                 continue
             if workload in restarting or (is_new and objects.has_revisions(workload)):
                 state.pending.backdate(pod, _FRONT)
-            elif is_new and not pod.told:
+            elif is_new:
                 self.unsorted.setdefault(workload, []).append(pod)
         self._until = now + durations.TAKEOVER_READ_WAIT
         state.pause_queue(self._until)
@@ -68,7 +69,9 @@ class Backlog:
                 if top and top != workload and (top in self._restarting or objects.has_revisions(top)):
                     pending.backdate(state.pods[pod.key], _FRONT)
                 elif controller and controller.meta.created and pod.key in pending:
-                    created = _FRONT if controller.changed else controller.meta.created
+                    created = controller.meta.created
+                    if controller.changed:  # the queue compares texts
+                        created = _FRONT + created if pod.told else _FRONT
                     pending.backdate(state.pods[pod.key], min(created, pod.meta.created))
         if not self.unsorted:
             state.pause_queue(-inf)
