@@ -1,8 +1,11 @@
 """A control plane with the controllers of services and budgets, for tests of the preemption of locks."""
 
 import os
+import tempfile
 import threading
 from contextlib import ExitStack, contextmanager, suppress
+
+import pytest
 
 from e2e import local
 from e2e.api import STRATEGIC_PATCH
@@ -18,7 +21,7 @@ _CONTROLLERS = ("deployment", "replicaset", "statefulset", "disruption")
 
 @contextmanager
 def cluster_with_priorities(*more_controllers, **options):
-    """Yields the cluster, and the kubeconfig of an operator that may evict."""
+    """Yields the cluster, and the kubeconfig of an operator that may evict. A failure keeps all logs."""
     controllers = (*FEW_CONTROLLERS, *(f"{one}-controller" for one in (*_CONTROLLERS, *more_controllers)))
     name = f"pytest-prio-{os.getpid()}"
     cluster = local.up(local.Options(name=name, nodes=0, controllers=controllers, **options))
@@ -35,6 +38,10 @@ def cluster_with_priorities(*more_controllers, **options):
             "POST", f"{RBAC}/clusterrolebindings", {**named, "roleRef": role, "subjects": subjects}
         )
         yield cluster, kubeconfig
+    except (Exception, pytest.fail.Exception):
+        logs = cluster.save_logs()  # the next cluster of this process has the same name
+        print(f"logs, pods and events: {logs.rename(tempfile.mkdtemp(prefix=f'{name}-', dir=logs.parent))}")
+        raise
     finally:
         cluster.down()
 

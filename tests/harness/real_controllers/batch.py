@@ -72,7 +72,7 @@ def play(cluster, kubeconfig, seeds, at_once, verbose=False):
             names = [namespace_of(history.seed) for history in histories]
             operator = Operators(cluster, kubeconfig, (*QUICK, *flags), names)
         else:
-            operator = Operator(kubeconfig, (*QUICK, *flags))
+            operator = Operator(cluster, kubeconfig, (*QUICK, *flags))
         with operator:
             report = partial(_report, outcome, verbose, operator.faults)
             asyncio.run(side_by_side(cluster, operator, histories, player, report, at_once=at_once))

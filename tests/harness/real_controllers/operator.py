@@ -24,8 +24,10 @@ QUICK = (
 
 
 class Operator:
-    def __init__(self, kubeconfig, flags):
-        self.faults = []
+    """The log of each process goes to the cluster's logs, which a failed test keeps."""
+
+    def __init__(self, cluster, kubeconfig, flags):
+        self.faults, self._cluster = [], cluster
         self._kubeconfig, self._flags, self._lock = kubeconfig, flags, asyncio.Lock()
 
     def __enter__(self):
@@ -70,12 +72,14 @@ class Operator:
         self._end_process(self._process, kill)
 
     def _end_process(self, process, kill):
-        if process.process.poll() is not None:
-            self.faults.append(
-                f"the operator exited with {process.process.returncode}: {process.log[-2000:]}"
-            )
-        elif kill:
-            process.kill()
-        else:
-            process.stop()
+        try:
+            if (code := process.process.poll()) is not None:
+                self.faults.append(f"the operator exited with {code}: {process.log[-2000:]}")
+            elif kill:
+                process.kill()
+            else:
+                process.stop()
+        finally:
+            with (self._cluster.folder / "log" / "operator.log").open("a") as file:
+                print(f"--- {process.identity} {' '.join(self._flags)}", process.log, sep="\n", file=file)
         self.faults += [f"the operator logged: {line}" for line in complaints_about_log(process.lines)]

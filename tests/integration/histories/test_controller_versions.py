@@ -145,7 +145,7 @@ def test_the_controllers_of_a_version_do_what_simulate_says(column, version):
 
     with (
         cluster_with_priorities("daemonset", kubernetes=version) as (cluster, kubeconfig),
-        Operator(kubeconfig, SHIPPED) as operator,
+        Operator(cluster, kubeconfig, SHIPPED) as operator,
     ):
         asyncio.run(side_by_side(cluster, operator, histories, Forecaster, report, at_once=len(CASES)))
 

@@ -33,7 +33,7 @@ def test_60_histories_with_drains():
 def judged(seeds, at_once):
     with cluster_with_priorities("job") as (cluster, kubeconfig):
         outcome = play(cluster, kubeconfig, seeds, at_once)
-    print(dict(outcome.counts))
-    if outcome.faults:
-        pytest.fail("\n".join([*outcome.faults, "To play a seed again, set DRAIN_SEEDS."]), pytrace=False)
+        print(dict(outcome.counts))
+        if outcome.faults:
+            pytest.fail("\n".join([*outcome.faults, "To play a seed again, set DRAIN_SEEDS."]), pytrace=False)
     return outcome.counts

@@ -45,8 +45,10 @@ def test_sick_histories():
 
 
 @pytest.mark.long
-def test_300_histories():
-    assert judged(range(300), at_once=40).served >= 50
+@pytest.mark.parametrize("preemption", ["off", "close", "evict"])
+def test_300_histories(preemption):
+    seeds = [seed for seed in range(300) if features_of(seed).preemption == preemption]
+    assert judged(seeds, at_once=40).served >= 17
 
 
 @pytest.mark.long
@@ -80,7 +82,9 @@ def judged(seeds, **options):
     controllers = ("daemonset", "job", "pod-garbage-collector", "taint-eviction")
     with cluster_with_priorities(*controllers) as (cluster, kubeconfig):
         outcome = play(cluster, kubeconfig, seeds, **options)
-    print(outcome)
-    if outcome.faults:
-        pytest.fail("\n".join([*outcome.faults, "To play a seed again, set HISTORY_SEEDS."]), pytrace=False)
+        print(outcome)
+        if outcome.faults:
+            pytest.fail(
+                "\n".join([*outcome.faults, "To play a seed again, set HISTORY_SEEDS."]), pytrace=False
+            )
     return outcome

@@ -44,8 +44,9 @@ def test_20_rollouts_at_the_lock_limit():
 
 
 @pytest.mark.long
-def test_150_releases():
-    judged(map(draw, range(RELEASES, RELEASES + 150)), at_once=20, rest=LONG_REST)
+@pytest.mark.parametrize("start", [0, 75])
+def test_150_releases(start):
+    judged(map(draw, range(RELEASES + start, RELEASES + start + 75)), at_once=20, rest=LONG_REST)
 
 
 @pytest.mark.long
@@ -60,7 +61,9 @@ def draw(seed):
 def judged(drawn, **options):
     with cluster_with_priorities("daemonset", "job") as (cluster, kubeconfig):
         figures = play(cluster, kubeconfig, drawn, **options)
-    print(figures)
-    if figures.faults:
-        pytest.fail("\n".join([*figures.faults, "To play a seed again, set ROLLOUT_SEEDS."]), pytrace=False)
+        print(figures)
+        if figures.faults:
+            pytest.fail(
+                "\n".join([*figures.faults, "To play a seed again, set ROLLOUT_SEEDS."]), pytrace=False
+            )
     return figures

@@ -22,7 +22,7 @@ class Outcome:
 def play(cluster, kubeconfig, seeds, at_once):
     """Print each history that fails. Returns the `Outcome`."""
     outcome = Outcome()
-    with Operator(kubeconfig, SHIPPED) as operator:
+    with Operator(cluster, kubeconfig, SHIPPED) as operator:
         report = partial(_report, outcome)
         asyncio.run(side_by_side(cluster, operator, map(draw, seeds), DrainPlayer, report, at_once=at_once))
     outcome.faults += operator.faults

@@ -26,7 +26,7 @@ def play(cluster, kubeconfig, situations, at_once, rest, verbose=False):
         by_mode[situation.features.preemption].append(situation)
     for mode, group in by_mode.items():
         flags = () if mode == "off" else (f"--lock-preemption={mode}", *_CLOSING)
-        with Operator(kubeconfig, (*SHIPPED, *flags)) as operator:
+        with Operator(cluster, kubeconfig, (*SHIPPED, *flags)) as operator:
             asyncio.run(side_by_side(cluster, operator, group, player, report, at_once=at_once))
         figures.faults += operator.faults
     return figures

@@ -21,9 +21,8 @@ class Operators(Operator):
     ) -> None:
         names = ",".join(["default-scheduler", *schedulers])
         super().__init__(
-            kubeconfig, (*flags, *_ELECTED, f"--cool-down={SAFE_WAIT}", f"--scheduler-names={names}")
+            cluster, kubeconfig, (*flags, *_ELECTED, f"--cool-down={SAFE_WAIT}", f"--scheduler-names={names}")
         )
-        self._cluster = cluster
         self._standby: Process | None = None
 
     def __exit__(self, *_: object) -> None:
