@@ -76,7 +76,7 @@ test: bootstrap ## the tests that need no Go, Docker or root; with STAGES= or CL
 test-all: bootstrap ## all tests this host can run; STAGES= and ARGS= narrow it
 	@exec "$(PY)" -m tools.run_tests --stages "$(STAGES)" -- $(ARGS)
 
-test-long: bootstrap ## the tests that are too slow for make test-all; STAGES=1.38 runs only those of Kubernetes 1.38
+test-long: bootstrap ## the tests that are too slow for make test-all; STAGES= picks groups, see tests/README.md
 	@exec "$(PY)" -m tools.run_tests --stages "$(or $(STAGES),long 1.38)" -- $(ARGS)
 
 deflake: bootstrap ## repeat make test-all with shuffled modules on busy cores; ROUNDS=3, SEED= repeats a round

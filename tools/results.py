@@ -36,10 +36,10 @@ def add(path: Path, stage: str, name: str, outcome: str) -> None:
         file.write(json.dumps({"id": name, "stage": stage, "outcome": outcome, "reason": ""}) + "\n")
 
 
-def move(path: Path, stage: str) -> None:
+def mark_repeated(path: Path, stage: str) -> None:
     """Count the results in `path` for a stage that repeats others, apart from the first run of each test."""
     lines = [json.loads(line) for line in path.read_text().splitlines()]
-    moved = [{**line, "id": f"{line['id']} ({stage})", "stage": stage} for line in lines]
+    moved = [{**line, "id": f"{line['id']} ({stage})"} for line in lines]
     path.write_text("".join(json.dumps(line) + "\n" for line in moved))
 
 
@@ -69,10 +69,10 @@ def unproven(tests: Mapping[str, Result], path: Path) -> Iterator[str]:
 def report(tests: Mapping[str, Result], stages: Sequence[str], plan: Path | None) -> int:
     """Print a table, the failures, the omissions and the counting line. Returns the exit code."""
     strict = os.environ.get("CI", "").lower() in ("true", "1", "yes")
-    print("\nstage         passed  failed  skipped")
+    print("\nstage             passed  failed  skipped")
     for stage in dict.fromkeys(test.stage for test in tests.values()):
         row = Counter(test.outcome for test in tests.values() if test.stage == stage)
-        print(f"{stage:13} {row['passed']:6}  {row['failed']:6}  {row['skipped']:7}")
+        print(f"{stage:17} {row['passed']:6}  {row['failed']:6}  {row['skipped']:7}")
     total = Counter(test.outcome for test in tests.values())
     for name, test in tests.items():
         if test.outcome == "failed":

@@ -1,7 +1,8 @@
 """Run the linters and the stages of the tests, and count their results in one last line.
 
 pytest selects, distributes and times the tests (tests/harness/stages.py). The stage `unit` runs first. Then
-the programs of the other stages are built, and those stages run side by side. Long tests come last.
+the programs of the other stages are built, and those stages run side by side. Long tests come last
+(tests/long_groups.toml), and build a program only when they need it.
 """
 
 from __future__ import annotations
@@ -17,12 +18,13 @@ from pathlib import Path
 
 from e2e import interrupts, versions
 from tools import results
+from tools.long_groups import GROUPS
 
 ROOT = Path(__file__).resolve().parent.parent
 RESULTS = ROOT / ".cache" / "results"
 STAGES = ("unit", "differential", "integration", "e2e", "faults")
-#: A long stage, which repeats these stages with the newest Kubernetes.
-NEWEST, REPEATED = versions.NEWEST_MINOR, ("differential", "integration", "e2e")
+#: A long stage, which repeats other stages with the newest Kubernetes.
+NEWEST = versions.NEWEST_MINOR
 LONG = ("long", NEWEST)
 #: One for each stage with a cluster. These tests mostly wait, so two cores are enough.
 CLUSTER_WORKERS = 3
@@ -77,31 +79,35 @@ def lint() -> Path:
 
 
 def workers(stages: Sequence[str], arguments: Sequence[str]) -> str:
-    """Long tests measure, an attached cluster exists once, and workers cannot print to the terminal."""
-    if "long" in stages or os.environ.get("E2E_ATTACH") or {"-s", "--capture=no", "--pdb"} & set(arguments):
+    """An attached cluster exists once, and workers cannot print to the terminal."""
+    if os.environ.get("E2E_ATTACH") or {"-s", "--capture=no", "--pdb"} & set(arguments):
         return "0"
+    if group := GROUPS.get(stages[0]):
+        return {"tests": "logical", "files": str(CLUSTER_WORKERS), "no": "0"}[group.parallel]
     return "logical" if "unit" in stages else str(CLUSTER_WORKERS)
 
 
 def run(stages: Sequence[str], arguments: Sequence[str]) -> Path:
-    """Run these stages in one pytest session. Returns the file with the results."""
-    path = fresh("-".join(stages))
+    """Run these stages or long groups in one pytest session. Returns the file with the results."""
+    group = GROUPS.get(stages[0])
+    path = fresh(group.name if group else "-".join(stages))
     print(f"\n=== {', '.join(stages)}", flush=True)
-    if NEWEST in stages:
-        session(REPEATED, arguments, path, E2E_KUBERNETES=NEWEST)
-        results.move(path, NEWEST)
+    if group and group.stage == NEWEST:
+        session(stages, arguments, path, E2E_KUBERNETES=NEWEST)
+        results.mark_repeated(path, NEWEST)
     else:
         session(stages, arguments, path)
     return path
 
 
 def session(stages: Sequence[str], arguments: Sequence[str], path: Path, **variables: str) -> None:
-    """Build the programs of these stages, run their tests, and append the results to `path`."""
-    if "unit" not in stages and python("-m", "harness.programs", *stages, PYTHONPATH="tests", **variables):
+    """Run the tests of these stages or long groups, and append the results to `path`."""
+    is_long = stages[0] in GROUPS
+    if not (is_long or "unit" in stages) and python("-m", "harness.programs", *stages, PYTHONPATH="tests"):
         results.add(path, "build", f"the programs for {', '.join(stages)}", "failed")
         return
     options = ["-q", f"--stages={','.join(stages)}", f"--results={path}"]
-    options += [f"--timeout={COMMAND_TIMEOUT if 'long' in stages else TEST_TIMEOUT}"]
+    options += [f"--timeout={COMMAND_TIMEOUT if is_long else TEST_TIMEOUT}"]
     options += ["-n", workers(stages, arguments), "--maxprocesses=8", "--max-worker-restart=0"]
     options += ["--dist=loadgroup", "--no-loadscope-reorder"]
     try:
@@ -125,14 +131,25 @@ def pick(names: str) -> list[str]:
     if names.strip() == "none":
         return []
     wanted = names.replace(",", " ").split()
-    if unknown := [name for name in wanted if name not in (*STAGES, *LONG)]:
-        raise SystemExit(f"no such stage: {' '.join(unknown)}; there are {' '.join(STAGES + LONG)}")
+    if unknown := [name for name in wanted if name not in (*STAGES, *LONG, *GROUPS)]:
+        known = f"there are {' '.join(STAGES + LONG)}, and the long groups {' '.join(GROUPS)}"
+        raise SystemExit(f"no such stage: {' '.join(unknown)}; {known}")
     return wanted or list(STAGES)
+
+
+def sessions(names: Sequence[str]) -> list[list[str]]:
+    """Divide stages and long groups among pytest sessions. Groups that run in the same way share one."""
+    short = [[stage for stage in together if stage in names] for together in (STAGES[:1], STAGES[1:])]
+    long: dict[tuple[str, str], list[str]] = {}
+    for group in GROUPS.values():
+        if group.name in names or group.stage in names:
+            long.setdefault((group.stage, group.parallel), []).append(group.name)
+    return [*filter(None, short), *long.values()]
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tools.run_tests", description=__doc__.splitlines()[0])
-    parser.add_argument("--stages", default="", help=f"which, of {' '.join(STAGES + LONG)}")
+    parser.add_argument("--stages", default="", help=f"which, of {' '.join(STAGES + LONG)}, or long groups")
     parser.add_argument("--lint", action="store_true", help="first ruff, mypy and import-linter")
     parser.add_argument("--summary", action="store_true", help="run nothing; count all of .cache/results")
     parser.add_argument("arguments", nargs="*", metavar="-- ARGS", help="passed on to pytest")
@@ -144,9 +161,7 @@ def main() -> int:
             files = sorted(RESULTS.glob("*.jsonl"), key=lambda path: path.stat().st_mtime)
         else:
             files = [lint()] if options.lint else []
-            for together in (STAGES[:1], STAGES[1:], LONG[:1], LONG[1:]):
-                if chosen := [stage for stage in together if stage in stages]:
-                    files.append(run(chosen, options.arguments))
+            files += [run(together, options.arguments) for together in sessions(stages)]
     except KeyboardInterrupt:
         print("\ninterrupted")
         return 130

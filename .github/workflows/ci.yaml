@@ -4,6 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 permissions:
   contents: read
 concurrency:
@@ -63,7 +64,11 @@ jobs:
       - run: docker build --tag image --file ${{ matrix.image }}/Dockerfile .
       - run: docker run --rm --read-only image --help
 
+  build:
+    uses: ./.github/workflows/build.yaml
+
   test:
+    needs: build
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -74,10 +79,10 @@ jobs:
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
           python-version: "3.11"
-      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: ~/.cache/dra-sharing-affinity
-          key: cluster-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('e2e/go/**', 'e2e/versions.py', 'e2e/recipe.py', 'tests/oracle/go.*') }}
+          key: ${{ needs.build.outputs.key }}
       - name: lint and tests, with real nodes
         run: sudo --preserve-env=CI,HOME,PATH CLUSTER=local .ci/run
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0

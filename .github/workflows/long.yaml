@@ -1,24 +1,39 @@
-# The tests that take too long for every change.
+# The tests that take too long for every change: one job for each group of tests/long_groups.toml.
 name: long
 on:
   schedule:
     - cron: "17 2 * * 0"
   workflow_dispatch:
+  workflow_call:
 permissions:
   contents: read
 
 jobs:
-  test:
+  build:
+    uses: ./.github/workflows/build.yaml
+    with:
+      long: true
+
+  groups:
     runs-on: ubuntu-24.04
-    timeout-minutes: 300
+    timeout-minutes: 5
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "names=$(python3 -m tools.long_groups)" >> "$GITHUB_OUTPUT"
+
+  test:
+    needs: [build, groups]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
     strategy:
       fail-fast: false
-      matrix: # together, they take longer than a hosted job may
-        include:
-          - {stages: long, args: tests/integration}
-          - {stages: long, args: tests/mutants tests/property}
-          - {stages: long, args: --ignore=tests/integration --ignore=tests/mutants --ignore=tests/property, tools: true}
-          - {stages: "1.38", args: "", tools: true}
+      matrix:
+        group: ${{ fromJSON(needs.groups.outputs.names) }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -27,19 +42,18 @@ jobs:
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
           python-version: "3.11"
-      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: ~/.cache/dra-sharing-affinity
-          key: long-${{ strategy.job-index }}-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('e2e/go/**', 'e2e/versions.py', 'e2e/recipe.py', 'tests/oracle/**/go.*') }}
-          restore-keys: cluster-${{ runner.os }}-${{ runner.arch }}- # those of ci, which lack Kubernetes 1.38, Karpenter and Kueue
-      - name: tools, without which the tests of alerts and releases are skipped
-        if: matrix.tools
-        run: sudo --preserve-env=CI,HOME,PATH make build ARGS=--tools
+          key: ${{ needs.build.outputs.key }}
+          fail-on-cache-miss: true # without Prometheus, the tests of alerts would be skipped
+      - if: startsWith(matrix.group, 'kind') || matrix.group == 'platforms'
+        run: sudo apt-get update && sudo apt-get install -y debian-archive-keyring e2fsprogs mmdebstrap qemu-system-x86 slirp4netns
       - name: long tests, with real nodes
-        run: sudo --preserve-env=CI,HOME,PATH CLUSTER=local make test-long STAGES=${{ matrix.stages }} ARGS="${{ matrix.args }}"
+        run: sudo --preserve-env=CI,HOME,PATH CLUSTER=local make test-long STAGES=${{ matrix.group }}
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: failure()
         with:
-          name: results-${{ strategy.job-index }}
+          name: results-long-${{ matrix.group }}
           path: .cache/results
           include-hidden-files: true

@@ -1,14 +1,24 @@
 # A tag such as v0.5.0 publishes images and chart under this repository's name, and a release with the files.
+# All tests have to pass first.
 name: release
 on:
   push:
     tags: ["v*"]
 permissions:
-  contents: write
-  packages: write
+  contents: read
 
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yaml
+
+  long:
+    uses: ./.github/workflows/long.yaml
+
   release:
+    needs: [ci, long]
+    permissions:
+      contents: write
+      packages: write
     runs-on: ubuntu-24.04
     # The images consist of packages of this distribution.
     container: debian:13

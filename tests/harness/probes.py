@@ -64,12 +64,6 @@ def no_apt() -> str | None:
     return next((f"no {name}" for name in ("apt-get", "dpkg-deb") if shutil.which(name) is None), None)
 
 
-def no_release() -> str | None:
-    """A release needs helm, a program that pushes images, and Debian's packages for two architectures."""
-    missing = _not_built(versions.HELM) or _not_built(versions.RELEASE)
-    return missing or no_apt()
-
-
 def no_helm_3() -> str | None:
     """Helm 3 is installed into the cache here and now, if the machine has micromamba."""
     return None if helm.version_3() else "no Helm 3 on PATH, and none from conda-forge"
@@ -77,7 +71,9 @@ def no_helm_3() -> str | None:
 
 def no_prometheus() -> str | None:
     """Prometheus and its promtool are built from their Go module, but only when asked for."""
-    return _not_built(versions.PROMETHEUS)
+    if build.is_built(versions.PROMETHEUS):
+        return None
+    return "prometheus is not built here: make build ARGS=--tools (takes minutes)"
 
 
 def no_memory_limit() -> str | None:
@@ -92,9 +88,3 @@ def no_earlier_revision() -> str | None:
     except ClusterError as error:
         return str(error)
     return None
-
-
-def _not_built(component: versions.Component) -> str | None:
-    if build.output_dir(component).is_dir():
-        return None
-    return f"{component.name} is not built here: make build ARGS=--tools (takes minutes)"

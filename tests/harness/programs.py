@@ -1,6 +1,7 @@
 """`python -m harness.programs STAGE...` builds the programs and images that these stages need.
 
 A test would build them itself. But the build would count against its timeout, and starve the tests beside it.
+Long tests do build their own. Only the workflow `long` builds them all first, to fill its cache.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ def prepare(stages: set[str]) -> None:
         build.ensure(versions.kubernetes(versions.OLDEST_MINOR))
     if "long" in stages:
         build.ensure(versions.kubernetes(versions.NEWEST_MINOR), versions.KARPENTER, versions.KUEUE)
+        build.ensure(oracle.PROGRAMS[versions.NEWEST_MINOR], *versions.for_nodes(versions.NEWEST_MINOR))
         build.ensure(versions.ARGO_ROLLOUTS, versions.CPU_DRIVER)
         if probes.no_c_compiler() is None:
             build.ensure(versions.NVIDIA_DRIVER)

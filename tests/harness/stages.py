@@ -2,17 +2,20 @@
 
 Tests that share a cluster form groups. One worker runs a group in the order of its files, and takes its
 clusters down at the end. So a test meets the same leftovers in every run. Each other file is a group too.
+`--stages` also takes the names of long groups (tests/long_groups.toml), which are parts of a stage.
 """
 
 from __future__ import annotations
 
 import json
 from dataclasses import dataclass
+from itertools import filterfalse
 from pathlib import Path
 
 import pytest
 
 from harness.policy import reason_of
+from tools import long_groups
 
 #: A test belongs to the first of these stages whose marker it has, else to `unit`.
 MARKED = ("long", "faults", "e2e", "differential", "integration")
@@ -28,6 +31,18 @@ def stage_of(item: pytest.Item) -> str:
     return next((name for name in MARKED if item.get_closest_marker(name)), "unit")
 
 
+def runs_anywhere(item: pytest.Item) -> bool:
+    """Check whether any worker may take a long test, apart from the others of its file."""
+    group = long_groups.group_of(item.nodeid, stage_of(item))
+    return group is not None and group.parallel == "tests"
+
+
+def name_in(wanted: list[str], item: pytest.Item) -> str:
+    """Return the name under which a test is counted: its long group if that is wanted, else its stage."""
+    group = long_groups.group_of(item.nodeid, stage_of(item))
+    return group.name if group and group.name in wanted else stage_of(item)
+
+
 def shares_a_cluster(item: pytest.Item) -> bool:
     """Find a shared control plane among the fixtures, or among the parameters that name a fixture."""
     parameters = item.callspec.params.values() if hasattr(item, "callspec") else ()
@@ -41,8 +56,10 @@ def groups(items: list[pytest.Item]) -> dict[str, list[pytest.Item]]:
     found: dict[str, list[pytest.Item]] = {name: [] for name in LONGEST}
     alone: dict[str, list[pytest.Item]] = {}
     files: dict[str, dict[Path, int]] = {}
-    for item in items:
-        if item.get_closest_marker("e2e"):  # some compare the host's network before and after a cluster
+    for index, item in enumerate(items):
+        if runs_anywhere(item):
+            alone[str(index)] = [item]
+        elif item.get_closest_marker("e2e"):  # some compare the host's network before and after a cluster
             found["e2e"].append(item)
         elif (item.path, stage_of(item)) in sharing:
             numbers = files.setdefault(stage_of(item), {})
@@ -86,19 +103,20 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    wanted = config.option.stages.split(",")
     if config.option.stages:
-        wanted = config.option.stages.split(",")
-        config.hook.pytest_deselected(items=[item for item in items if stage_of(item) not in wanted])
-        items[:] = [item for item in items if stage_of(item) in wanted]
+        config.hook.pytest_deselected(items=[item for item in items if name_in(wanted, item) not in wanted])
+        items[:] = [item for item in items if name_in(wanted, item) in wanted]
     grouped = groups(items)
     for name, members in grouped.items():
         for item in members:
             item.add_marker(pytest.mark.xdist_group(name))
-            item.user_properties.append(("stage", stage_of(item)))
+            item.user_properties.append(("stage", name_in(wanted, item)))
     if hasattr(config, "workerinput"):
         items[:] = [item for members in grouped.values() for item in members]
         for members in grouped.values():
-            if any(item.get_closest_marker("e2e") or shares_a_cluster(item) for item in members):
+            together = filterfalse(runs_anywhere, members)
+            if any(item.get_closest_marker("e2e") or shares_a_cluster(item) for item in together):
                 members[-1].stash[ENDS_CLUSTERS] = True
 
 

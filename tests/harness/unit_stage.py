@@ -15,6 +15,7 @@ import pytest
 from harness.policy import FOLDERS
 from harness.stages import stage_of
 from kubernetes_cel import Environment
+from tools.long_groups import GROUPS
 
 FEW_EXAMPLES = 20
 OTHER_STAGES = {Path(__file__).parents[1] / name for name in FOLDERS}
@@ -32,7 +33,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    if "long" in config.option.stages.split(","):
+    if {"long", *GROUPS}.intersection(config.option.stages.split(",")):
         for item in items:
             if hypothesis.is_hypothesis_test(getattr(item, "obj", None)) and stage_of(item) == "unit":
                 item.add_marker("long")

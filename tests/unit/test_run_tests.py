@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import signal
 import subprocess
 import sys
@@ -28,7 +27,7 @@ def tree(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         "[pytest]\naddopts = -p harness.policy -p harness.stages -p xdist -p timeout\n"
         "filterwarnings = ignore::pytest.PytestUnknownMarkWarning\n"
     )
-    monkeypatch.setenv("PYTHONPATH", str(TESTS))
+    monkeypatch.setenv("PYTHONPATH", f"{TESTS}:{TESTS.parent}")
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.setenv("PYTEST_XDIST_AUTO_NUM_WORKERS", "2")
     monkeypatch.setenv("CI", "true")
@@ -71,22 +70,21 @@ def test_the_stage_1_38_repeats_stages_and_is_counted_apart(tree, monkeypatch):
         "@pytest.mark.integration\ndef test_a(): assert os.environ.get('E2E_KUBERNETES') != '1.38'\n"
         "@pytest.mark.faults\ndef test_b(): pass\n",
     )
-    monkeypatch.setenv("PYTHONPATH", f"{TESTS}:{TESTS.parent}")  # for the probes
     python, built = run_tests.python, []
 
     def without_builds(*arguments, **variables):
         if "harness.programs" in arguments:
-            built.append(variables.get("E2E_KUBERNETES"))
+            built.extend(arguments[2:])
         return python(*arguments, **variables) if "pytest" in arguments else 0
 
     monkeypatch.setattr(run_tests, "python", without_builds)
     monkeypatch.delenv("E2E_KUBERNETES", raising=False)
-    tests = results.read([run_tests.run([stage], ["-n0"]) for stage in ("integration", "1.38")])
+    tests = results.read([run_tests.run([stage], ["-n0"]) for stage in ("integration", "1.38-others")])
     assert {name: (test.stage, test.outcome) for name, test in tests.items()} == {
         "tests/test_it.py::test_a": ("integration", "passed"),
-        "tests/test_it.py::test_a (1.38)": ("1.38", "failed"),
+        "tests/test_it.py::test_a (1.38)": ("1.38-others", "failed"),
     }
-    assert built == [None, "1.38"]
+    assert built == ["integration"]
 
 
 def test_workers_refuse_an_undeclared_skip(tree):
@@ -141,8 +139,7 @@ def test_termination_reaches_pytest(tree: Path) -> None:
         "import sys, pathlib; from tools import run_tests as r; sys.argv[1:] = ['--stages', 'unit'];"
         f"r.ROOT = pathlib.Path({str(tree)!r}); r.RESULTS = r.ROOT / 'results'; sys.exit(r.main())"
     )
-    env = {**os.environ, "PYTHONPATH": f"{TESTS}:{TESTS.parent}"}
-    process = subprocess.Popen([sys.executable, "-c", code], env=env, start_new_session=True)
+    process = subprocess.Popen([sys.executable, "-c", code], start_new_session=True)
     deadline = time.monotonic() + 60
     while not (tree / "up").exists() and time.monotonic() < deadline:
         time.sleep(0.1)
@@ -252,6 +249,20 @@ def test_one_worker_runs_a_whole_group(tree):
         "def test_a(number, worker_id): open(worker_id, 'w').close()\n",
     )
     assert (len(run()), len(list(tree.glob("gw*")))) == (20, 1)
+
+
+def test_a_long_group_runs_its_own_tests_on_all_cores_and_builds_nothing(tree):
+    """The tree has no `harness.programs`, so a build would fail."""
+    write(tree, "@pytest.mark.long\ndef test_elsewhere(): pass\n")
+    (tree / "tests/mutants").mkdir()
+    (tree / "tests/mutants/test_many.py").write_text(
+        "import pytest\ndef test_short(): pass\n"
+        "@pytest.mark.long\n@pytest.mark.parametrize('number', range(6))\n"
+        "def test_a(number, worker_id): open(worker_id, 'w').close()\n"
+    )
+    tests = results.read([run_tests.run(["mutants"], [])])
+    assert [(test.stage, test.outcome) for test in tests.values()] == [("mutants", "passed")] * 6
+    assert len(list(tree.glob("gw*"))) == 2
 
 
 def test_workers_never_choose_the_same_port(monkeypatch):

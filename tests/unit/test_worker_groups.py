@@ -32,7 +32,8 @@ def test_a_cluster_lasts_as_long_as_its_group(tmp_path):
     for number in range(stages.MOST_FILES + 2):
         (tmp_path / f"test_{number:02}.py").write_text("def test_it(control_plane): control_plane('shared')")
     options = ["-p", "harness.stages", "-p", "xdist", "-n1", "--dist=loadgroup", "--no-loadscope-reorder"]
-    variables = {"PYTHONPATH": str(Path(__file__).parents[1]), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    tests = Path(__file__).parents[1]
+    variables = {"PYTHONPATH": f"{tests}:{tests.parent}", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
 
     subprocess.run(
         [sys.executable, "-m", "pytest", *options], cwd=tmp_path, env=os.environ | variables, check=True

@@ -18,7 +18,7 @@ def play(kind, seeds):
         if found := history.play():
             broken[seed] = [*map(str, found)]
         done.update({entry[0] for entry in history.cluster.log})
-    assert not broken
+    assert not broken, f"seeds of {kind.__name__}: {broken}"
     return done
 
 

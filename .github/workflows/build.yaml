@@ -1,0 +1,47 @@
+# Builds Kubernetes and the other programs of the tests, unless they are cached. Failing tests cannot lose this cache.
+name: build
+on:
+  workflow_call:
+    inputs:
+      long:
+        description: Also build the programs of the long tests.
+        type: boolean
+        default: false
+    outputs:
+      key:
+        description: The key of the cache.
+        value: ${{ jobs.build.outputs.key }}
+permissions:
+  contents: read
+
+jobs:
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    outputs:
+      key: ${{ steps.cache.outputs.cache-primary-key }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
+        with:
+          python-version: "3.11"
+      - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        id: cache
+        with:
+          path: ~/.cache/dra-sharing-affinity
+          key: programs-${{ inputs.long && 'long' || 'ci' }}-${{ runner.arch }}-${{ hashFiles('e2e/go/**', 'e2e/build.py', 'e2e/recipe.py', 'e2e/versions.py', 'tests/harness/programs.py', 'tests/oracle/**') }}
+      - name: build, as root because only root gets the programs of real nodes
+        if: steps.cache.outputs.cache-hit != 'true'
+        run: |
+          sudo --preserve-env=CI,HOME,PATH make build ARGS=${{ inputs.long && '--tools' || '' }}
+          sudo --preserve-env=CI,HOME,PATH CLUSTER=local PYTHONPATH=tests .venv/bin/python -m harness.programs \
+            differential integration e2e faults ${{ inputs.long && 'long' || '' }}
+          sudo rm -rf ~/.cache/dra-sharing-affinity/go-build # gigabytes that only a further build would use
+          sudo chown -R "$USER" ~/.cache/dra-sharing-affinity
+      - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        if: steps.cache.outputs.cache-hit != 'true'
+        with:
+          path: ~/.cache/dra-sharing-affinity
+          key: ${{ steps.cache.outputs.cache-primary-key }}
