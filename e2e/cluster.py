@@ -14,11 +14,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol, TypeVar
 
-import yaml
-
 from e2e import paths, thrift
 from e2e.api import STRATEGIC_PATCH, ApiClient
 from e2e.errors import ApiError, ClusterError
+from e2e.manifests import load_all
 
 T = TypeVar("T")
 PATIENCE = 120.0
@@ -116,7 +115,7 @@ class Cluster:
         objects: list[dict[str, Any]] = []
         for manifest in manifests:
             if isinstance(manifest, Path):
-                objects += [obj for obj in yaml.safe_load_all(manifest.read_text()) if obj]
+                objects += [obj for obj in load_all(manifest.read_text()) if obj]
             else:
                 objects.append(dict(manifest))
         definitions = []

@@ -12,12 +12,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Protocol
 
-import yaml
-
 from e2e import product, progress
 from e2e.cluster import Cluster, NodePaths, wait_for
 from e2e.errors import ApiError
 from e2e.images import archives
+from e2e.manifests import load_all
 from e2e.product import DRIVER_NAMESPACES, NAMESPACE, Process, Product
 
 LEASE = ("--lease-duration=3", "--renew-deadline=2", "--retry-period=0.5")
@@ -153,7 +152,7 @@ class AsPods:
         """Apply a folder of the manifests; `flags` are appended to the program's in its workload. The driver
         is kept to the story's node."""
         rendered = self._cluster.kubectl("kustomize", str(self._manifests / overlay))
-        objects: list[dict[str, Any]] = [obj for obj in yaml.safe_load_all(rendered) if obj]
+        objects: list[dict[str, Any]] = [obj for obj in load_all(rendered) if obj]
         for obj in objects:
             if obj["kind"] in ("Deployment", "DaemonSet"):
                 pod = obj["spec"]["template"]["spec"]

@@ -30,6 +30,8 @@ from typing import Any
 
 import yaml
 
+from e2e.manifests import load_all
+
 ROOT = Path(__file__).resolve().parent.parent
 CHART = Path("charts/sharing-affinity")
 PREFLIGHT = Path("operator/sharing_affinity/checks/preflight/default_install.yaml")
@@ -126,7 +128,7 @@ def files(kustomize: Kustomize) -> dict[Path, str]:
     """The files of the chart that are made, by path below the chart. ``kustomize`` renders a folder."""
     made = {}
     for folder, enabled in COMPONENTS.items():
-        documents = [one for one in yaml.safe_load_all(kustomize(ROOT / folder)) if one]
+        documents = [one for one in load_all(kustomize(ROOT / folder)) if one]
         # The operator's folder contains the definitions as well.
         own = [one for one in documents if (one["kind"] == "CustomResourceDefinition") == (folder == "crds")]
         body = "---\n".join(_template(one) for one in own if one["metadata"]["name"] != NAMESPACE)
@@ -222,7 +224,7 @@ def _deployment(document: Json, name: str, expressions: _Expressions) -> None:
 
 def _default_install(kustomize: Kustomize) -> str:
     """Select the objects that `preflight` reads. They have no namespace, so that its flag applies."""
-    documents = yaml.safe_load_all(kustomize(ROOT / "manifests/overlays/default"))
+    documents = load_all(kustomize(ROOT / "manifests/overlays/default"))
     kept = [one for one in documents if one["kind"] in ("Deployment", "ResourceQuota", "NetworkPolicy")]
     for one in kept:
         del one["metadata"]["namespace"]

@@ -23,6 +23,10 @@ class Group:
     def matches(self, test_id: str) -> bool:
         return any(fnmatchcase(test_id, f"tests/{pattern}".replace("[", "[[]")) for pattern in self.tests)
 
+    def may_match(self, file: str) -> bool:
+        """Check whether a file can have tests of this group. Other files need not be imported."""
+        return any(fnmatchcase(file, f"tests/{pattern.partition('::')[0]}") for pattern in self.tests)
+
 
 _TABLES = tomllib.loads((Path(__file__).parents[1] / "tests/long_groups.toml").read_text())
 GROUPS = {name: Group(name, **fields) for name, fields in _TABLES.items()}

@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Any
 
-import yaml
+from e2e.manifests import load_all
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 #: Recipe to pod to its devices, as pool/device. A pod without devices waits.
@@ -49,7 +49,7 @@ def path(recipe):
 
 def objects(recipe, *kinds):
     """The objects of these kinds, in the order of the file."""
-    found = yaml.safe_load_all(Path(path(recipe)).read_text())
+    found = load_all(Path(path(recipe)).read_text())
     return [one for one in found if one and one["kind"] in kinds]
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-import yaml
+from e2e.manifests import load_all
 
 Json = dict[str, Any]
 Key = tuple[str, str, str]
@@ -13,7 +13,7 @@ Key = tuple[str, str, str]
 def by_key(rendered: str) -> dict[Key, Json]:
     """(kind, namespace, name) to object; ValueError when one is there twice."""
     found: dict[Key, Json] = {}
-    for document in yaml.safe_load_all(rendered):
+    for document in load_all(rendered):
         if document:
             meta = document["metadata"]
             key = (document["kind"], meta.get("namespace", ""), meta["name"])

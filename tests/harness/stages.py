@@ -101,6 +101,14 @@ def pytest_configure(config: pytest.Config) -> None:
         config.pluginmanager.register(Results(Path(config.option.results)))
 
 
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    wanted = [long_groups.GROUPS.get(name) for name in config.option.stages.split(",")]
+    if not all(wanted) or collection_path.suffix != ".py":
+        return None
+    file = str(collection_path.relative_to(config.rootpath))
+    return None if any(group.may_match(file) for group in wanted) else True
+
+
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     wanted = config.option.stages.split(",")

@@ -253,7 +253,7 @@ def test_one_worker_runs_a_whole_group(tree):
 
 def test_a_long_group_runs_its_own_tests_on_all_cores_and_builds_nothing(tree):
     """The tree has no `harness.programs`, so a build would fail."""
-    write(tree, "@pytest.mark.long\ndef test_elsewhere(): pass\n")
+    write(tree, "raise AssertionError('a file of another group is imported')\n")
     (tree / "tests/mutants").mkdir()
     (tree / "tests/mutants/test_many.py").write_text(
         "import pytest\ndef test_short(): pass\n"

@@ -11,12 +11,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 from harness.nic import DRIVER
 
 from e2e import local
 from e2e.cluster import Cluster, wait_for
 from e2e.fixtures import CRDS
+from e2e.manifests import load_all
 from e2e.options import Options
 from e2e.product import DRIVER_NAMESPACE, MANIFESTS, Product
 from sharing_affinity.checks.doctor import cluster as doctor
@@ -39,7 +39,7 @@ def examine(kubeconfig: Path, *checks: str) -> list[dict[str, Any]]:
 
 @pytest.mark.parametrize("profile", ["nic", "fpga"])
 def test_rights_are_those_of_the_manifests(profile: str) -> None:
-    objects = list(yaml.safe_load_all((MANIFESTS / f"driver-{profile}" / "rbac.yaml").read_text()))
+    objects = list(load_all((MANIFESTS / f"driver-{profile}" / "rbac.yaml").read_text()))
     (role,) = (obj for obj in objects if obj["kind"] == "ClusterRole")
     granted = {
         (verb, group, resource, name)

@@ -9,11 +9,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 from harness import quotas
 from harness.admission import changing_pods
 
 from e2e.cluster import Cluster, wait_for
+from e2e.manifests import load_all
 from e2e.product import MANIFESTS
 from sharing_affinity.checks.preflight.cluster import INSTALLED
 from sharing_affinity.cli import main
@@ -64,7 +64,7 @@ def test_a_user_who_may_not_install(control_plane: Cluster) -> None:
 
 def test_permissions_are_those_of_the_manifests(control_plane: Cluster) -> None:
     rendered = control_plane.kubectl("kustomize", str(MANIFESTS / "overlays/default"))
-    paths = [control_plane.api.resource_path(one).split("/")[1:] for one in yaml.safe_load_all(rendered)]
+    paths = [control_plane.api.resource_path(one).split("/")[1:] for one in load_all(rendered)]
     # /api/VERSION/PLURAL/NAME and /apis/GROUP/VERSION/PLURAL/NAME; those in a namespace are longer.
     core = {("", path[1], path[2]) for path in paths if len(path) == 4}
     grouped = {tuple(path[1:4]) for path in paths if len(path) == 5}

@@ -20,6 +20,7 @@ from e2e import build, versions
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ApiError
 from e2e.helm import program
+from e2e.manifests import load_all
 from tools import chart
 
 ROOT = chart.ROOT
@@ -351,7 +352,7 @@ def next_chart(folder: Path) -> Path:
     shutil.copytree(CHART, folder / "chart")
     template = folder / "chart/templates/crds.yaml"
     header, _, text = template.read_text().partition("\n")
-    definitions = list(yaml.safe_load_all(text))
+    definitions = list(load_all(text))
     for one in definitions:
         (version,) = one["spec"]["versions"]
         version["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]["comment"] = {

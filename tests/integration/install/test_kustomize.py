@@ -11,6 +11,7 @@ from harness.operator import ACCOUNT, APPLY, ROOT, SYSTEM, Site, account, eventu
 
 from e2e.api import ApiClient
 from e2e.errors import ApiError
+from e2e.manifests import load_all
 from e2e.product import WORKLOADS
 
 OTHER = "gpu-system"
@@ -61,7 +62,7 @@ def test_the_operator_works_in_another_namespace(own_control_plane, tmp_path):
     for title, folder in (("namespace", tmp_path), ("autoscaling", tmp_path / "subfolder")):
         text = build(cluster, folder, example(title))
         assert SYSTEM not in text
-        kept = [one for one in yaml.safe_load_all(text) if one["kind"] not in WORKLOADS]
+        kept = [one for one in load_all(text) if one["kind"] not in WORKLOADS]
         cluster.kubectl(*APPLY, "--force-conflicts", "-f", "-", stdin=yaml.safe_dump_all(kept))
 
     # A tenant's account has the operator's name, and all rights in its namespace.
@@ -103,7 +104,7 @@ def test_flux_finds_no_variable_to_substitute(control_plane):
             one["metadata"].get("annotations", {}).get("kustomize.toolkit.fluxcd.io/substitute"),
         )
         for text in texts
-        for one in yaml.safe_load_all(text)
+        for one in load_all(text)
         if re.search(r"\$[{$]", json.dumps(one))
     }
     assert with_variables == {("sharing-affinity-dashboard", "disabled")}

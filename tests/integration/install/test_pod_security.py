@@ -5,19 +5,19 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-import yaml
 from harness.admission import PLAIN_POD, admits
 from harness.operator import MERGE, ROOT, eventually
 
 from e2e.cluster import Cluster
 from e2e.errors import ApiError
+from e2e.manifests import load_all
 
 RESTRICTED = {"pod-security.kubernetes.io/enforce": "restricted"}
 
 
 def pods(cluster: Cluster, folder: str) -> list[dict[str, Any]]:
     rendered = cluster.kubectl("kustomize", str(ROOT / "manifests" / folder))
-    workloads = [d for d in yaml.safe_load_all(rendered) if d["kind"] in ("Deployment", "DaemonSet")]
+    workloads = [d for d in load_all(rendered) if d["kind"] in ("Deployment", "DaemonSet")]
     return [workload["spec"]["template"]["spec"] for workload in workloads]
 
 
@@ -53,7 +53,7 @@ def test_a_driver_is_refused_there(control_plane: Cluster, namespace: str) -> No
 @pytest.mark.parametrize("folder", ["operator", "webhook"])
 def test_one_replica_may_be_evicted_and_no_more(control_plane: Cluster, folder: str) -> None:
     rendered = control_plane.kubectl("kustomize", str(ROOT / "manifests" / folder))
-    found = {d["kind"]: d for d in yaml.safe_load_all(rendered)}
+    found = {d["kind"]: d for d in load_all(rendered)}
     budget, policy, deployment = (
         found[kind] for kind in ("PodDisruptionBudget", "NetworkPolicy", "Deployment")
     )
