@@ -74,7 +74,7 @@ JOB_OWNER_MEMORY: Final = 900.0
 RESTART_RESERVATION: Final = 30.0
 """The devices stay reserved this long after the workload's last progress, plus its minReadySeconds."""
 RESTART_UNTRIED_EXTENSION: Final = 60.0
-"""They stay reserved up to this much longer while a new pod still waits for its first attempt."""
+"""They stay reserved up to this much longer while a new pod still waits for its claims."""
 RESTART_POD_STARTUP: Final = 300.0
 """A new pod that is bound but not ready counts as progress this long."""
 MAX_RESTART_RESERVATION: Final = 900.0

@@ -1,5 +1,7 @@
 """Devices stay reserved while a restart makes progress, for at most 15 minutes."""
 
+from unittest.mock import patch
+
 import pytest
 from harness import objects as o
 from harness.rollout_dumps import rolling
@@ -47,6 +49,20 @@ def test_a_device_is_kept_for_a_next_pod_whose_claim_is_late(late, winner):
     world.show(pod)
     world.wait(late)
     world.show(o.claim("web-1", "b"))
+    world.wait(2)
+    assert [name for name in ("web-1", "rival") if world.devices(name)] == [winner]
+
+
+@pytest.mark.parametrize(("late", "winner"), [(300, "web-1"), (1000, "rival")])
+def test_a_device_is_kept_for_a_next_pod_that_the_operator_has_not_reached(late, winner):
+    world = Rolling()
+    world.declare("Deployment", replicas=1, strategy={"type": "Recreate"})
+    assert world.replica("web-0", "a", slots="4")
+    with patch.object(world, "run"):
+        world.start("rival", "r")
+        world.end("web-0")
+        world.replica("web-1", "b")
+    world.now += late
     world.wait(2)
     assert [name for name in ("web-1", "rival") if world.devices(name)] == [winner]
 

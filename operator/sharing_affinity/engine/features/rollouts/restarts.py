@@ -37,7 +37,7 @@ from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.exemptions import KEPT
 from sharing_affinity.engine.reservations.table import Reservation, Table
 from sharing_affinity.engine.reservations.view import View
-from sharing_affinity.engine.types import Changes, PodKey
+from sharing_affinity.engine.types import Changes, PodKey, Reason
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import Revision, revision_of, service_of
 from sharing_affinity.locks import DeviceId, Hold
@@ -94,9 +94,11 @@ class KeptDevice(Reservation):
             return now >= until
         if not (waiting := self.waiting()):
             return True
-        is_untried = any(map(self._state.pending.lacks_answer, waiting))
-        is_late = now >= until + durations.RESTART_UNTRIED_EXTENSION
-        return (is_late or not is_untried) and not self._holders_will_end()
+        pending = self._state.pending
+        untried = [pending.answer(key) for key in waiting if pending.lacks_answer(key)]
+        if now >= until + durations.RESTART_UNTRIED_EXTENSION:  # a claim may never come, but a turn will
+            untried = [answer for answer in untried if not answer or answer.reason is not Reason.WAITING]
+        return not untried and not self._holders_will_end()
 
     def waiting(self) -> list[PodKey]:
         """List the pods of the workload that wait for devices."""
