@@ -69,6 +69,16 @@ def test_no_replica_moves_while_another_one_is_ending():
     assert outcome(cluster) == (1, [])
 
 
+@pytest.mark.parametrize("mode", ["close", "evict"])
+def test_a_move_outlasts_an_urgent_pod_that_wants_its_new_device(mode):
+    cluster = pair(mode=mode, controller="StatefulSet", grace=35, wants=(Want("a", 3),))
+    start(cluster, WAITER)
+    start(cluster, Ask("urgent", (Want("a"),), priority=1000, zone="b"))
+    cluster.wait(6 * TICK)
+    assert (cluster.nodes_of(ask_of(cluster)), cluster.nodes_of(WAITER)) == ([TARGET], [HOME])
+    assert done(cluster, "close")[-1].startswith("urgent")
+
+
 # A move that fails.
 
 

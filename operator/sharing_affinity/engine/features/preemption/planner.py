@@ -67,8 +67,13 @@ class Planner(VictimSearch):
         """The drivers and keys that the pod's requests have."""
 
     def _begin(self, *, evicts: bool) -> None:
-        """Leave out the devices that are reserved for other preemptors, unless this one may take them."""
-        self._is_taken = partial(_is_taken, self._plans, self._pod, evicts)
+        """Leave out the devices that are reserved for other preemptors, unless this one may take them.
+
+        A pod that would only wait closes no device to which pods are moving, because their moves would fail.
+        """
+        targets = {device for place in self._given.view.places for device, _ in place.holds if not evicts}
+        is_taken = partial(_is_taken, self._plans, self._pod, evicts)
+        self._is_taken: Callable[[DeviceId], bool] = lambda device: device in targets or is_taken(device)
         may_replace = partial(_may_replace, self._pod, evicts)
         self._attempt = self._given.overriding(may_replace).excluding(self._is_taken)
 
