@@ -28,9 +28,9 @@ def of_lock_plan(cluster, plan):
     require(all(scene.asks[pod].priority < ask.priority for pod in ranked), "victims rank lower")
     preempted |= {pod for pod in doomed - victims if ask.preempts and scene.asks[pod].priority < ask.priority}
 
-    def fits(closed, victims):
+    def fits(closed, victims, ending=scene.ending):
         holders = scene.holders(plan.node, closed)
-        gone = holders & ({*victims} | scene.ending) if plan.evicts else holders
+        gone = holders & ({*victims} | ending) if plan.evicts else holders
         joining = {*cluster.waiting()} - gone if plan.evicts else [waiter]
         after = scene.without(gone, {claim for pod in joining for claim in scene.asks[pod].claims(pod)})
         return after.without(preempted, after.held).fits([waiter], plan.node, closed)
@@ -40,8 +40,11 @@ def of_lock_plan(cluster, plan):
         # kube-scheduler may preempt a running pod in place of one that ends, so the plan waits for that.
         ends = set() < scene.holders(plan.node, [device]) <= scene.ending
         require(ends or not fits(devices - {device}, victims), "no device is closed for nothing", plan)
+    # The share of an ending pod goes to its waiting successor, if that has a higher priority.
+    successors = {scene.asks[pod] for pod in cluster.waiting() if scene.asks[pod].priority > ask.priority}
+    freeing = {pod for pod in scene.ending if scene.asks[pod] not in successors}
     for victim in victims - scene.ending:
-        require(not fits(devices, victims - {victim}), "no pod is evicted for nothing", plan)
+        require(not fits(devices, victims - {victim}, freeing), "no pod is evicted for nothing", plan)
 
 
 def with_coming_pods(cluster, waiter):
