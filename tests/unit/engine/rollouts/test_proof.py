@@ -244,3 +244,21 @@ def test_a_member_that_waits_after_a_rollback_has_to_be_deleted():
     world.fill("a", n1=2)
     assert not world.replica("web-2", "b")
     assert remedies(world, "web-2") == ["run `kubectl delete pod web-2`, which takes no replica down"]
+
+
+@pytest.mark.parametrize("with_job", [False, True])
+def test_a_rollback_that_waits_for_its_outdated_member_frees_no_room_unless_that_gets_some(with_job):
+    world = Rolling(*nodes("n1", "n2", "n3"))
+    lasts = {"owner": "Job/migrate"} if with_job else {"owner": "ReplicaSet/other"}
+    assert world.start("other", "o", nodeSelector={"kubernetes.io/hostname": "n3"}, **lasts)
+    world.declare("StatefulSet", "db", replicas=3)
+    world.show({**world.objects["StatefulSet", "default", "db"], "status": {"updateRevision": "r"}})
+    assert world.replica("db-0", "r", node="n2")
+    assert world.replica("db-2", "a", node="n1")
+    world.declare("Deployment", replicas=4, strategy=rolling(0, 1))
+    world.fill("a", n1=3)
+    assert not world.replica("web-new", "a", revision="2", node="n1")
+    world.kind = "StatefulSet"
+    assert not world.replica("db-1", "a")
+    assert cause(world, "db-1") is Cause.OLD_POD_WAITS
+    assert cause(world) is (None if with_job else Cause.STALLED)

@@ -28,7 +28,10 @@ class Course(Enum):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Rollout:
-    """``waiters`` are new pods. The fields after ``ending`` mean nothing if it goes on or is held."""
+    """``waiters`` are new pods, or old ones if it is held.
+
+    The fields after ``ending`` mean nothing if it goes on or is held.
+    """
 
     workload: Ref
     course: Course
@@ -116,8 +119,9 @@ class Courses:
         if not top.rolls and top.kind != "Deployment" and not (top.stateful and top.stateful.updated):
             staying = sum(self._is_available(pod, top) for pod in new)
             return replace(slowest, course=Course.ON_DELETE, down_at_most=top.replicas - staying)
-        if top.stateful and top.rolls and not top.parallel and any(waits(self._state, pod) for pod in old):
-            return replace(rollout, course=Course.HELD)
+        outdated = sorted((pod for pod in old if waits(self._state, pod)), key=lambda pod: pod.key)
+        if top.stateful and top.rolls and not top.parallel and outdated:
+            return replace(rollout, course=Course.HELD, waiters=outdated)
         if not (top.replicas and top.observed and (top.paused or (top.rolls and waiters))):
             return rollout
         available = {pod.key for pod in live if self._is_available(pod, top)}

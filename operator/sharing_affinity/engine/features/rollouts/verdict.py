@@ -69,8 +69,7 @@ class Verdict:
             if self.own is not None and self.own.course is Course.GOES_ON:
                 return self._unready(self.own, Cause.UNREADY_ROLLOUT)
             if self.own is not None and self.own.course is Course.HELD:
-                pod = min(pod.meta.name for pod in self.own.old if waits(self._state, pod))
-                return Cause.OLD_POD_WAITS(workload=self.own.title, pod=pod)
+                return Cause.OLD_POD_WAITS(workload=self.own.title, pod=self._waiters[0].meta.name)
             if self._waiters:
                 return (yield from self._finding())
         return None
@@ -88,7 +87,7 @@ class Verdict:
             if (yield from self._let_go_on(rehearsal, moving, standing)):
                 standing = []
             else:
-                moving = []
+                moving, standing = [], [one for one in standing if one.course is Course.STANDS]
         if moving:
             first = yield from self._in_the_way(one for one in moving if one.course in _KNOWN)
             if first is None:
@@ -149,7 +148,7 @@ class Verdict:
         return {one for one in map(service_of, ending) if one is not None and one.kind in kinds}
 
     def _stands(self, rollout: Rollout) -> bool:
-        if rollout.course is not Course.STANDS or self._gets_help(rollout.waiters):
+        if rollout.course not in (Course.STANDS, Course.HELD) or self._gets_help(rollout.waiters):
             return False
         if rollout.kind != "DaemonSet":
             return True
