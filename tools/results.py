@@ -16,7 +16,7 @@ LEFT_OUT = {
     "integration": "needs a compiled Kubernetes; make test-all",
     "e2e": "needs nodes, so root or Docker; make test-all",
     "faults": "needs a compiled Kubernetes; make test-all",
-    "long": "too slow for every change; make test-long",
+    "long": "too slow for every change; make test-long runs all its groups",
     "1.38": "needs a second Go and a second Kubernetes; make test-long",
 }
 
@@ -85,5 +85,7 @@ def report(tests: Mapping[str, Result], stages: Sequence[str], plan: Path | None
     omissions += [f"{stage}: {why}" for stage, why in LEFT_OUT.items() if stages and stage not in stages]
     if omissions:
         print("\nleft out:", *omissions, sep="\n  ")
+    if stages and not tests:
+        print("\nARGS selects no test of these STAGES; STAGES=long looks in all long groups")
     print(f"\n{total['passed']} passed, {total['failed']} failed, {total['skipped']} skipped")
     return 1 if total["failed"] or (strict and not total["passed"]) else 0

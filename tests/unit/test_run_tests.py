@@ -158,11 +158,12 @@ def test_one_failure_is_enough(capsys: pytest.CaptureFixture[str]) -> None:
     assert printed[-1] == "1 passed, 1 failed, 1 skipped"
 
 
-def test_without_tests_ci_fails(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_tests_ci_fails(monkeypatch: pytest.MonkeyPatch, capsys) -> None:
     monkeypatch.setenv("CI", "true")
     assert results.report({}, ["unit"], None) == 1
     monkeypatch.setenv("CI", "")
     assert results.report({}, ["unit"], None) == 0
+    assert "selects no test" in capsys.readouterr().out
 
 
 def test_test_plan_is_compared_with_the_results(tree, monkeypatch, capsys):
