@@ -97,7 +97,8 @@ def make_registry(run: _Run) -> kopf.OperatorRegistry:
         if run.pod_webhook is not None:
             run.pod_webhook.cancel()
         if run.replica is not None:
-            await run.replica.stop()
+            # kopf has cancelled this task once. Before Python 3.11.3, a timeout in it would cancel it again.
+            await asyncio.create_task(run.replica.stop())
         # Otherwise kopf would wait for its own task, which waits for this flag.
         run.stop.set()
 

@@ -615,3 +615,15 @@ def test_a_deleted_view_is_restored(kubeconfig: Path, site: Site) -> None:
         name = eventually("the view", written)
         site.cluster.request("DELETE", f"{path}/{name}")
         assert eventually("the view again", written) == name
+
+
+def test_a_stop_releases_the_lease_although_events_are_left(kubeconfig, control_plane, site, proxy, tmp_path):
+    site.publish(site.node("n1"))
+    unanswered = proxy.add(Rule("POST", "/events", hang=30))
+    with running(proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig"), *PATIENT) as process:
+        site.run("keyless", None)
+        eventually("an Event", lambda: unanswered.hits)
+        assert process.stop() == 0
+
+    assert process.said('"event": "stopped"')
+    assert control_plane.request("GET", LEASE)["spec"].get("holderIdentity", "") == ""
