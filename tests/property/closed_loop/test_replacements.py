@@ -7,6 +7,7 @@ from harness import objects as o
 from harness.closed_loop import workloads
 from harness.closed_loop.cluster import TICK
 from harness.closed_loop.judge import Held, Scene
+from harness.closed_loop.restarting import Restarting
 from harness.closed_loop.troubles import Troubled
 from harness.closed_loop.workloads import Ask, Tenancy, Want
 from harness.sizes import first
@@ -92,3 +93,19 @@ def test_the_judge_allows_a_further_lock_only_beside_an_exempt_device(exempt, al
 
     old, new = Held("a", ("eth1",), Want("x"), exempt=exempt), Held("b", ("eth1",), Want("x"))
     assert scene(old=old, new=new).keeps_limit(scene(old=old), "default") == allowed
+
+
+def test_a_return_to_a_shared_device_leaves_the_limit_to_a_more_important_restart():
+    cluster = Restarting(workloads.ONE_DEVICE, "off", 0, Tenancy(limit=2), repack=False)
+    for zone in "aab":
+        cluster.add_node(zone)
+    important = Ask("db", (Want("b"),), priority=1000, grace=45, controller="StatefulSet")
+    web = Ask("web", (Want("a"),), grace=0, controller="StatefulSet")
+    for ask in (web._replace(app="host", namespace="blue"), important, web):
+        cluster.deploy(ask._replace(zone="a"))
+        cluster.run()
+    cluster.delete("db-0")
+    cluster.delete("web-0")
+    cluster.deploy(Ask("api", (Want("c"),), priority=10))
+    cluster.come_to_rest()
+    assert cluster.waiting() == []

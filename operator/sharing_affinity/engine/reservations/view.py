@@ -205,10 +205,14 @@ class View:
         table, driver, namespace = self.table, device[0], self.pod.meta.namespace
         if not table.is_limited(driver, namespace) or not table.ledger.occupancy(device).holds:
             return None
-        is_further = self.headroom(driver, [device]) < min(self.headroom(driver), 0) and not self.own(device)
-        return (
-            next(filter(None, map(self._promised.get, self.promised(driver))), None) if is_further else None
-        )
+        left = self.headroom(driver)
+        if self.headroom(driver, [device]) >= min(left, 0):
+            return None
+        rivals = filter(None, map(self._promised.get, self.promised(driver)))
+        if not self.own(device):
+            return next(rivals, None)
+        # A pod returns to its own share, unless a more important workload could then not lock its device.
+        return next((one for one in rivals if left == 0 and one.priority > self.pod.priority), None)
 
     def own_devices(self) -> set[DeviceId]:
         """Find the devices that are reserved for the pod's workload."""
