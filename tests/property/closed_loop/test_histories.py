@@ -34,6 +34,10 @@ def test_some_repackings():
     assert play(Repackings, range(10, 15))["move"] >= 2
 
 
+def test_a_new_node_waits_for_its_pod_after_an_equal_pod_got_the_other_one():
+    assert play(Repackings, [817])["add"]
+
+
 def test_some_restarts():
     assert play(Restarts, range(8))["back"] >= 6
 

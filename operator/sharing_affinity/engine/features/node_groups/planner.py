@@ -43,6 +43,7 @@ from sharing_affinity.engine.features.node_groups.waiting import (
     first_waiting,
     parties,
     still_waits,
+    undecided_since,
 )
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.device_index import TooManySignatures
@@ -78,7 +79,7 @@ class NodePlanner:
             key: self._samples.get(key) or Samples(state, group) for key, group in groups.items()
         }
         waiting = parties(state, groups.values(), resting, helps)
-        result = ScaleUp(undecided_since=state.pending.undecided_since())
+        result = ScaleUp(undecided_since=undecided_since(state, helps))
         for group in groups.values():
             nodes = members(state, group) if waiting else ()
             held = (node.name for node in nodes if has_holder(state, group, node.name, now))

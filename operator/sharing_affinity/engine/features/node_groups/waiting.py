@@ -60,6 +60,18 @@ def parties(
     return found
 
 
+def undecided_since(state: Handle, helps: Helps | None) -> str | None:
+    """Return the creationTimestamp of the oldest pod that `parties` leaves out until its next turn.
+
+    Repacking is tried for one of several equal pods. When that one gets a node, the others lack its answer.
+    """
+    times = [state.pending.undecided_since()]
+    for answer, keys, current in state.pending.refused():
+        if helps is not None and not current and _is_shortage(answer) and helps.keys().isdisjoint(keys):
+            times += (state.pods[key].meta.created for key in keys)
+    return min((time for time in times if time is not None), default=None)
+
+
 def _refused_members(state: Handle) -> Iterator[Pod]:
     """The members of gangs that the operator cannot place. As in a decision, the others count as fitting."""
     for answer, keys, _ in state.pending.refused():
