@@ -32,6 +32,7 @@ class Waste(NamedTuple):
     zones: frozenset[str]
     limited: bool
     log: list
+    nodes: frozenset[str]
 
 
 class Autoscaled(Scaling):
@@ -94,7 +95,7 @@ class Autoscaled(Scaling):
         own = {pod: ask for pod, ask in own.items() if in_use.isdisjoint(ask.claims(pod))}
         waiting = {pod: ask for pod, ask in own.items() if ask.volume not in taken and alive[ask] >= ask.gang}
         since = self.log[self.bought[node].entries :]
-        return Waste(waiting, frozenset(scene.zones.values()), self.limited, since)
+        return Waste(waiting, frozenset(scene.zones.values()), self.limited, since, frozenset(scene.zones))
 
     def _seems_to_start(self, node):
         """Whether a node is young and has no slices."""

@@ -476,6 +476,8 @@ class Cluster(Paced, Autoscaled):
         if node not in scene.zones or not scene.without(victims, scene.held).has_room(pod, node):
             return False
         if self.defers_preemption or (self.nominated.get(pod) == node and self.ends_at.keys() & victims):
+            if self.nominated.get(pod) != node:  # no pod of lower priority takes its room meanwhile
+                self.nominate(pod, node)
             return True
         units = {self._unit_of(other, scene) for other in victims}
         for unit in sorted(units, key=self._importance):

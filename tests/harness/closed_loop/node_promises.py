@@ -26,7 +26,8 @@ def of_added_nodes(cluster):
     unused = cluster.bought.keys() & cluster.named("Node").keys() - cluster.used()
     for node, waste in ({node: cluster.waste(node) for node in unused} | cluster.wasted).items():
         purchase = cluster.bought[node]
-        gone = purchase.pods and not waste.waiting
+        # A slow operator may give a pod another of the nodes only after the removal.
+        gone = purchase.pods and all(cluster.ran.get(pod) in waste.nodes for pod in waste.waiting)
         lost = node in cluster.dead | cluster.drained | cluster.replaced
         excused = gone or lost or _was_unforeseeable(purchase, waste)
         require(excused, "no node is added that gets no pod, unless its pods went away", node, purchase.pods)
@@ -80,6 +81,9 @@ AT_REST = (of_steering, of_added_nodes, of_waiting_pods)
 
 def of_scale_up(cluster):
     """Each planned node holds its pods, and no node can be spared. With the nodes, all of these pods run."""
+    for _ in range(100):  # a plan leaves out the pods that a slow operator has not answered yet
+        if not cluster.engine.undecided() or not cluster.turn():
+            break
     scene, needs = cluster.scene(), cluster.plan().groups["nics"]
     # Of a kind of node that the group has not had, the plan asks for one, and promises nothing.
     known = [need for need in needs.nodes if need.wish.nodes not in needs.unseen]
