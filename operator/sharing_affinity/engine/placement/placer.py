@@ -288,7 +288,7 @@ class Placer:
             return _author_error(abort.pool, pod_claims.ours[abort.claim], abort.cause)
         if winner is None:
             return refusal.not_accepted(attempt) or self._refuse(attempt, choice, detail)
-        if not winner.victims and (waiting := bind_order.wait(attempt, winner.node)):
+        if waiting := bind_order.wait(attempt, winner.node):
             return waiting
         placed = self._placement(attempt, winner.solution, winner.node, new_uuid)
         if state.options.ranked:

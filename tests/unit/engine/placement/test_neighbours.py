@@ -1,6 +1,7 @@
 """Required affinity and spread: namespace labels, minDomains, and the order of binds."""
 
 import pytest
+from harness import objects as o
 from harness.placements import Zones, namespace, requires_pod, spreads
 
 from sharing_affinity.api.findings import Cause
@@ -68,3 +69,15 @@ def test_a_pod_waits_only_a_while_for_the_pod_that_it_needs():
     assert w.decide(name).retry_at == w.now + 10
     w.now += 10
     assert w.decide(name).node == cache.node
+
+
+def test_a_pod_that_must_preempt_waits_for_earlier_binds_too():
+    w = Zones(3, bind_wait=100.0)
+    for node in w.names:
+        w.pod("batch", nodeName=node, **o.cpu("8"))
+    first = [w.allocate("web", priority=10, **spreads("web")) for _ in range(3)]
+    name = w.pod("web", priority=10, **o.cpu("1"), **spreads("web"))
+    assert w.decide(name).finding == Cause.EARLIER_BINDS()
+    for placed in first:
+        w.bind(placed)
+    assert w.decide(name).victims
