@@ -116,7 +116,10 @@ class KeptDevice(Reservation):
         return Cause.KEPT_FOR_SUCCESSORS(values=f"{self.owner} is restarting")
 
     def _without_victims(self) -> dict[str, Share]:
-        plans = [one.victims for one in self._state.reservations.by_device[self.devices[0]] if one.victims]
+        here = self._state.reservations.by_device[self.devices[0]]
+        if any(one.has_places and one.owner == self.owner for one in here):
+            return {}  # the workload is moved off the device, so shares of an earlier restart do not count
+        plans = [one.victims for one in here if one.victims]
         return {uid: one for uid, one in self.left.items() if all(one.pod_uid not in v for v in plans)}
 
     def is_active(self, now: float, cache: dict[Hashable, bool]) -> bool:
