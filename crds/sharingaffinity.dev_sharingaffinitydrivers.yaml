@@ -97,6 +97,13 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 1024
+                allocationPolicy:
+                  description: |-
+                    Spread: a pod gets the devices with the fewest claims, as time-sliced GPUs need. Pack or unset: a
+                    pod joins devices that are in use. This also applies to pools that publish their own extractors.
+                    It never admits or refuses a claim, and a change moves no pod.
+                  type: string
+                  enum: [Pack, Spread]
                 configPrecedence:
                   description: |-
                     Last: each extractor reads only the last configuration of its group and kind, where those of the

@@ -10,7 +10,7 @@ N, there are N slices of both kinds together, and the ResourceSlices declare the
 slices the pool is incomplete. With more slices, or with different numbers, it is invalid.
 
 If a driver publishes no extractors, a SharingAffinityDriver declares them for all its pools. Its bounds,
-``shareWithin`` and ``keepsSetting`` also apply to pools with extractors of their own."""
+``shareWithin``, ``keepsSetting`` and ``allocationPolicy`` also apply to pools with their own extractors."""
 
 from __future__ import annotations
 
@@ -110,6 +110,8 @@ class Pool:
     """The pool cannot be used because of a mistake in the SharingAffinityDriver."""
     label_keys: Mapping[str, str] = field(default_factory=dict)
     """The keys of the lock that are read from pod labels, each with its label."""
+    spreads: bool = False
+    """Pods take its least used devices. This is equal for all affinity pools of a driver."""
 
     @property
     def id(self) -> PoolId:
@@ -255,6 +257,7 @@ def validate(
     tainted |= emptied
     own = bool(all_metadata) or any(s.extractors for s in all_slices)
     by_namespace = declared is not None and declared.by_namespace
+    spreads = declared is not None and declared.spreads
     accepted_values = declared.accepted_values if declared is not None else None
     keeps_setting = any(owner is not None and owner.keeps_setting for owner in (declared, *newest))
     declared = declared if tainted and not own else None
@@ -310,6 +313,7 @@ def validate(
         remedy=verdict.remedy,
         wrong_driver=verdict.wrong_driver,
         label_keys=label_keys(facts.extractors),
+        spreads=spreads and facts.affinity,
     )
 
 

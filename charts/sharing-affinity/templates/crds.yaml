@@ -82,6 +82,15 @@ spec:
                 x-kubernetes-validations:
                 - message: each key must be the name of an extractor
                   rule: self.all(key, key.matches('^[A-Za-z0-9_][-A-Za-z0-9_./]{0,62}$'))
+              allocationPolicy:
+                description: |-
+                  Spread: a pod gets the devices with the fewest claims, as time-sliced GPUs need. Pack or unset: a
+                  pod joins devices that are in use. This also applies to pools that publish their own extractors.
+                  It never admits or refuses a claim, and a change moves no pod.
+                enum:
+                - Pack
+                - Spread
+                type: string
               configPrecedence:
                 description: |-
                   Last: each extractor reads only the last configuration of its group and kind, where those of the

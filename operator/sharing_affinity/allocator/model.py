@@ -74,6 +74,10 @@ PreferredKeys = Mapping[tuple[str, str, str], KeyMap]
 """The preferred keys that have values, by driver, UID of the claim and request name."""
 
 
+Use = tuple[int, float]
+"""How much devices are in use: the points that they miss for preferred keys, and then their claims."""
+
+
 class Chosen(NamedTuple):
     """A device that a request gets. ``share``: the allocation result needs a share ID."""
 
@@ -94,6 +98,8 @@ class Solution(NamedTuple):
     reused: int
     agreement: int = 0
     """The points of all chosen devices for preferred keys."""
+    use: Use = (0, 0)
+    """The use of all chosen devices, if `Problem.idle` is given."""
 
 
 def alternatives_of(solution: Solution) -> dict[tuple[int, int], str]:
@@ -125,6 +131,9 @@ class Problem(NamedTuple):
     """How many clean devices of a driver the claims may lock together. None: all."""
     last_setting: Callable[[DeviceId], LastSetting] | None = None
     """None: no device of the node keeps its setting."""
+    idle: Mapping[tuple[int, str], float] = MappingProxyType({})
+    """If given, the least used devices come first (:mod:`device_use`). By claim and request name, it has the
+    number of claims that an idle device counts as."""
 
     def preferred_by(self, leaf: Leaf, candidate: Candidate) -> KeyMap:
         """The preferred keys of a request for the driver of a device."""

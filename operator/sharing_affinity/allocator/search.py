@@ -12,7 +12,8 @@ one before; each request starts with the first device again. The first complete 
 transaction changes the state of the search, so leaving a branch is one ``undo``.
 
 With packing, a request tries devices with a compatible lock first, then the others, each in upstream's order.
-Preferred keys (:mod:`preference`) and last settings (:mod:`warm_order`) refine that order.
+Preferred keys (:mod:`preference`) and last settings (:mod:`warm_order`) refine that order. It then decides
+only among equally used devices, if the pod spreads over devices (:mod:`device_use`).
 
 A search that backtracks leaves the branches that cannot succeed (:mod:`pruning`). That changes no result.
 """
@@ -25,7 +26,7 @@ from functools import partial
 from operator import attrgetter, itemgetter
 from typing import Final
 
-from sharing_affinity.allocator import capacity, constraints, needs, preference, warm_order
+from sharing_affinity.allocator import capacity, constraints, device_use, needs, preference, warm_order
 from sharing_affinity.allocator.capacity import CapacityError, Demand
 from sharing_affinity.allocator.model import Abort, Candidate, Chosen, Leaf, NodeError, Problem, Solution
 from sharing_affinity.allocator.pruning import Count, Pruner
@@ -94,7 +95,8 @@ class Search:
         taken = {c.candidate.id for r in results for c in r if c.keys}
         reused = sum(self._ledger.occupancy(device).state is LockState.LOCKED for device in taken)
         points = self._agreement() if self._problem.preferred else 0
-        return Solution(results, dict(self._selected), len(taken) - reused, reused, points)
+        use = device_use.of_solution(self._problem, self._ledger, results) if self._problem.idle else (0, 0)
+        return Solution(results, dict(self._selected), len(taken) - reused, reused, points, use)
 
     def _agreement(self) -> int:
         return sum(
@@ -179,7 +181,11 @@ class Search:
                 others.append(candidate)
         if self._problem.last_setting is not None:
             others.sort(key=warm_order.key(self._problem, leaf, self._problem.last_setting))
-        return self._by_preference(leaf, packed, others) if self._problem.preferred else (*packed, *others)
+        order = self._by_preference(leaf, packed, others) if self._problem.preferred else (*packed, *others)
+        if not self._problem.idle:
+            return order
+        use = device_use.key(self._problem, self._ledger, device_use.holding(self._results), leaf)
+        return tuple(sorted(order, key=use))
 
     def _by_preference(
         self, leaf: Leaf, packed: list[Candidate], others: list[Candidate]

@@ -14,6 +14,9 @@ from sharing_affinity.api.reader import Reader
 
 SHARE_WITHIN: Final = "shareWithin"
 NAMESPACE: Final = "Namespace"
+ALLOCATION_POLICY: Final = "allocationPolicy"
+PACK: Final = "Pack"
+SPREAD: Final = "Spread"
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +46,8 @@ class AffinityDriver:
     lock_limits: bounds.LockLimits | None = None
     accepted_values: bounds.AcceptedValues | None = None
     keeps_setting: bool = False
+    spreads: bool = False
+    """Pods take the least used devices."""
 
     @property
     def required(self) -> tuple[Extractor, ...]:
@@ -78,10 +83,13 @@ def parse_affinity_driver(raw: object) -> AffinityDriver:
     root = Reader.document_of(raw, names.DRIVER_KIND)
     spec = root.obj("spec")
     known = ("sharingAffinity", PRECEDENCE, SHARE_WITHIN, bounds.LOCK_LIMITS, bounds.ACCEPTED_VALUES)
-    unsupported = [*spec.unknown(*known, KEEPS_SETTING)]
+    unsupported = [*spec.unknown(*known, KEEPS_SETTING, ALLOCATION_POLICY)]
     within = spec.text(SHARE_WITHIN)
     if within not in ("", NAMESPACE):
         unsupported.append(f"{spec.at(SHARE_WITHIN)}: {within}")
+    policy = spec.text(ALLOCATION_POLICY)
+    if policy not in ("", PACK, SPREAD):
+        unsupported.append(f"{spec.at(ALLOCATION_POLICY)}: {policy}")
     return AffinityDriver(
         meta=read_meta(root),
         generation=root.obj("metadata").integer("generation"),
@@ -91,4 +99,5 @@ def parse_affinity_driver(raw: object) -> AffinityDriver:
         unsupported=tuple(unsupported),
         by_namespace=bool(within),
         keeps_setting=spec.flag(KEEPS_SETTING),
+        spreads=policy == SPREAD,
     )

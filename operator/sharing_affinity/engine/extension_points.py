@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
 
-from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api import Claim, Node, Pod
 from sharing_affinity.engine.types import Changes, Unplaced
 
 
@@ -50,6 +50,10 @@ class Feature:
         If the pods were just created (``is_new``), it is enough that the feature may still do so.
         """
         return False
+
+    def removable(self, now: float) -> Callable[[Node], bool] | None:
+        """Return a test for the nodes that an autoscaler may remove, unless a pod gets a device there."""
+        return None
 
     def assumed(self, pod: Pod, now: float) -> None:
         """Handle a pod whose allocation was just assumed, before it is written to the API server."""

@@ -83,6 +83,8 @@ def test_the_bounds_of_an_adopted_driver_change_under_running_pods(operator, sit
     assert (refused.returncode, "spec.lockLimits" in refused.stderr) == (2, True), refused
     refused = extractors_apply(o.affinity_driver([SUBNET], site.driver, keepsSetting=True, **bounds))
     assert (refused.returncode, "differ in spec.keepsSetting," in refused.stderr) == (2, True), refused
+    refused = extractors_apply(o.affinity_driver([SUBNET], site.driver, allocationPolicy="Spread", **bounds))
+    assert (refused.returncode, "differ in spec.allocationPolicy," in refused.stderr) == (2, True), refused
     assert site.cluster.request("GET", stored)["spec"] == narrow | bounds
 
     patch(lockLimits={"namespaces": {site.namespace: 3}})

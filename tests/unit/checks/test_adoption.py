@@ -250,3 +250,13 @@ def test_a_misspelt_key_with_a_default_is_a_warning_although_no_pod_would_wait()
             f'driver {o.DRIVER}, key subnet: no claim has the field "{field}", so it protects nothing, and '
             'claims that differ in "subnetID" can share a device => did you mean "subnetID"?'
         ]
+
+
+@pytest.mark.parametrize(("spec", "policy"), [({}, "Pack"), ({"allocationPolicy": "Spread"}, "Spread")])
+def test_one_line_names_the_allocation_policy(spec, policy):
+    proposal = Proposal((o.DRIVER,), (o.affinity_driver([], **spec),))
+    (line,) = (one for one in findings(CLUSTER, proposal, Options(), "default") if one.check == "placement")
+    assert (line.verdict, line.found.partition(":")[0]) == (
+        "ok",
+        f"driver {o.DRIVER} has allocationPolicy {policy}",
+    )

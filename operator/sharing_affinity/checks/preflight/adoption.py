@@ -7,10 +7,11 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from sharing_affinity.api import BadObject, DeviceClass, parse_class, parse_pod
+from sharing_affinity.api import AffinityDriver, BadObject, DeviceClass, parse_class, parse_pod
 from sharing_affinity.api.bounds import LOCK_LIMITS
 from sharing_affinity.api.claim_templates import parse_templates
 from sharing_affinity.api.controllers import workload_of
+from sharing_affinity.api.custom_objects import ALLOCATION_POLICY, PACK, SPREAD
 from sharing_affinity.api.extended_resources import is_own
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks import driver_manifests, extended_resources, keys
@@ -169,6 +170,9 @@ def findings(
         for driver in sorted(inventory.drivers.keys() & proposal.drivers) if existing else ():
             yield from bounds.absent_namespaces(inventory.drivers[driver], existing)
         outlook = _both(outlook, beyond_limits)
+        yield from (
+            _policy(inventory.drivers[name]) for name in proposal.drivers if name in inventory.drivers
+        )
     if before:
         # The operator writes its own templates again when their class changes.
         claims = parse_templates(raw for raw in templates if not is_own(raw))
@@ -213,6 +217,13 @@ def _both(adoption: Outlook, change: Outlook) -> Outlook:
 
 def _identity(raw: JSON) -> tuple[str, str, str]:
     return raw["kind"], raw["metadata"].get("namespace") or "", raw["metadata"]["name"]
+
+
+def _policy(driver: AffinityDriver) -> Finding:
+    policy = f"{PACK}: pods fill one device after the other. For time-sliced GPUs, set {SPREAD}"
+    if driver.spreads:
+        policy = f"{SPREAD}: pods get the devices with the fewest claims"
+    return Finding("placement", OK, f"driver {driver.meta.name} has {ALLOCATION_POLICY} {policy}")
 
 
 def _pools(outlook: Outlook, drivers: Iterable[str], publishing: Collection[str]) -> Iterator[Finding]:

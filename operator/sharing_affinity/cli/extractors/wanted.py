@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from sharing_affinity import extractors_file
 from sharing_affinity.api import AffinityDriver, Extractor, names, parse_affinity_driver
 from sharing_affinity.api.bounds import ACCEPTED_VALUES, LOCK_LIMITS
+from sharing_affinity.api.custom_objects import ALLOCATION_POLICY
 from sharing_affinity.api.extractors import expanded, label_keys
 from sharing_affinity.api.last_settings import KEEPS_SETTING
 from sharing_affinity.checks import driver_manifests
@@ -39,6 +40,7 @@ class Wanted:
             LOCK_LIMITS: stored.lock_limits != self.manifest.lock_limits,
             ACCEPTED_VALUES: stored.accepted_values != self.manifest.accepted_values,
             KEEPS_SETTING: stored.keeps_setting != self.manifest.keeps_setting,
+            ALLOCATION_POLICY: stored.spreads != self.manifest.spreads,
         }
         return " and ".join(f"spec.{name}" for name in differs if differs[name])
 

@@ -282,7 +282,7 @@ class Placer:
                 return decision
         choice = choose(state, self.reader, pod_claims, view.now)
         try:
-            winner = node_choice.best_fitting(attempt, choice) or node_choice.best_preempting(attempt)
+            winner = node_choice.best_fitting(attempt, choice) or node_choice.best_preempting(attempt, choice)
         except Abort as abort:
             # Errors were found above, except for pools on nodes that the pod could not use.
             return _author_error(abort.pool, pod_claims.ours[abort.claim], abort.cause)

@@ -168,7 +168,7 @@ class ClusterState:
         self.withdrawals = self._pools.withdrawals
         self.refresh_stale = self._pools.refresh_stale
         self.touch, self.freed = self._pools.touch, self._pools.freed
-        self.lock_limits = self._pools.lock_limits
+        self.lock_limits, self.spreading = self._pools.lock_limits, self._pools.spreading
 
         self._claims = ClaimTracker(
             self.claims, self._assumptions, self.holders, self.extractor_health, self._pools, self._pods

@@ -14,6 +14,7 @@ from itertools import chain
 from operator import itemgetter
 from typing import Any, Final
 
+from sharing_affinity.allocator.capacity import DEVICE, share
 from sharing_affinity.allocator.sieve import Stock
 from sharing_affinity.api import KeyMap, Quantity, quantity
 from sharing_affinity.api.last_settings import UNUSED, LastSetting
@@ -141,7 +142,10 @@ class Place:
     A device is in ``keys`` once more for each preferred value of its holders: see :func:`with_preferred`.
     ``locked`` is the number of devices by lock, and ``total`` the capacity if all devices were free.
     ``tainted`` has the taints of each device with more than the fence, and whether it is clean.
-    ``settings`` has the clean devices of a pool that keeps its setting, the least retention first."""
+    ``settings`` has the clean devices of a pool that keeps its setting, the least retention first.
+
+    Only a pool that spreads has the last two fields. ``by_claims`` is like ``keys``, by the number of claims
+    on the device too. ``filled`` is the number of shareable devices without keys that one claim fills."""
 
     node: str
     extractors: ExtractorSet
@@ -154,6 +158,8 @@ class Place:
     stock: Stock | None = field(default=None, compare=False)
     tainted: Sequence[tuple[Sequence[Taint], bool]] = ()
     settings: Sequence[CleanDevice] = ()
+    by_claims: Sequence[tuple[tuple[KeyMap, int], Room]] = ()
+    filled: int = 0
 
 
 @dataclass(slots=True)
@@ -163,6 +169,7 @@ class Tally:
     devices: int = 0
     locked: Counter[KeyMap] = field(default_factory=Counter)
     clean: int = 0
+    filled: int = 0
 
 
 @dataclass(slots=True)
@@ -171,6 +178,7 @@ class Openings:
 
     clean: NodeRooms = field(default_factory=NodeRooms)
     locked: dict[KeyMap, NodeRooms] = field(default_factory=dict)
+    by_claims: dict[KeyMap, dict[int, NodeRooms]] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
@@ -226,6 +234,10 @@ class NodeIndex:
         if after is not None:
             self.alike.setdefault((frozenset(after.total.items()), bool(after.tainted)), set()).add(pool)
 
+    def clean_on(self, node: str) -> int:
+        """Count the clean devices in the pools that belong to a node."""
+        return sum(self.places[stock.pool.id].clean_devices for stock in self.stocks.get(node, ()))
+
     def could_serve(self, wanted: Wanted, pools: Iterable[tuple[str, str]]) -> bool:
         """Whether a request may fit on a free device of these pools."""
         return any(has_room(self.places[pool].total, wanted) for pool in pools if pool in self.places)
@@ -240,7 +252,8 @@ def place_of(
     settings: list[CleanDevice] = []
     keys: dict[KeyMap, Room] = {}
     locked: Counter[KeyMap] = Counter()
-    devices = clean_devices = 0
+    by_claims: dict[tuple[KeyMap, int], Room] = {}
+    devices = clean_devices = filled = 0
     clean: Room | None = None
     total: Room = {}
     states: list[Occupancy] = []
@@ -273,9 +286,22 @@ def place_of(
                 left = _room(capacities, occupancy.consumed)
                 before = keys.get(occupancy.keys)
                 keys[occupancy.keys] = left if before is None else _larger(before, left)
+                entries = [occupancy.keys]
                 if pool.preferred:
-                    for entry in (with_preferred(occupancy.keys, pair) for pair in occupancy.preferred()):
+                    entries += (with_preferred(occupancy.keys, pair) for pair in occupancy.preferred())
+                    for entry in entries[1:]:
                         keys[entry] = _larger(keys.get(entry, left), left)
+                if pool.spreads:
+                    for entry in entries:
+                        use = entry, len(occupancy.holds)
+                        by_claims[use] = _larger(by_claims[use], left) if use in by_claims else left
+            if (
+                pool.spreads
+                and not occupancy.keys
+                and len(occupancy.holds) == 1
+                and device.device.allow_multiple
+            ):
+                filled += share(occupancy.consumed, device.device) == DEVICE
     node, stock = pool.node_name, Stock(pool, matching, states) if pool.node_name else None
     extractors = driver, pool.extractors
     return Place(
@@ -290,6 +316,8 @@ def place_of(
         stock,
         tainted or (),
         sorted(settings) if settings else (),
+        sorted(by_claims.items()) if by_claims else (),
+        filled,
     )
 
 
@@ -323,6 +351,7 @@ def _add(here: NodeIndex, place: Place) -> None:
         tally = here.tallies.setdefault(place.extractors, Tally())
         tally.devices += place.devices
         tally.clean += place.clean_devices
+        tally.filled += place.filled
         tally.locked.update(place.locked)
     if not place.node:
         here.remote += 1
@@ -335,6 +364,10 @@ def _add(here: NodeIndex, place: Place) -> None:
         openings.clean.add(place.node, place.clean)
     for keys, room in place.keys.items():
         openings.locked.setdefault(keys, NodeRooms()).add(place.node, room)
+    for (keys, claims), room in place.by_claims:
+        if claims not in (by_claims := openings.by_claims.setdefault(keys, {})):
+            by_claims[claims] = NodeRooms()
+        by_claims[claims].add(place.node, room)
 
 
 def _remove(here: NodeIndex, place: Place) -> None:
@@ -342,6 +375,7 @@ def _remove(here: NodeIndex, place: Place) -> None:
         tally = here.tallies[place.extractors]
         tally.devices -= place.devices
         tally.clean -= place.clean_devices
+        tally.filled -= place.filled
         for keys, count in place.locked.items():  # `-=` would look at all locks of the cluster
             add(tally.locked, keys, -count)
         if not tally.devices:
@@ -359,6 +393,12 @@ def _remove(here: NodeIndex, place: Place) -> None:
         openings.locked[keys].remove(place.node, room)
         if not len(openings.locked[keys]):
             del openings.locked[keys]
+    for (keys, claims), room in place.by_claims:
+        openings.by_claims[keys][claims].remove(place.node, room)
+        if not len(openings.by_claims[keys][claims]):
+            del openings.by_claims[keys][claims]
+            if not openings.by_claims[keys]:
+                del openings.by_claims[keys]
     if not len(openings.clean) and not openings.locked:
         del here.openings[place.extractors]
 

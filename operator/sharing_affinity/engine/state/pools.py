@@ -60,6 +60,8 @@ class PoolTracker:
         self.withdrawn: list[str] = []
         """Assumed claims whose devices were given back to kube-scheduler, by UID."""
         self.lock_limits: dict[str, LockLimits] = {}
+        self.spreading: set[str] = set()
+        """The drivers with `allocationPolicy: Spread`. Without any, a decision need not look for one."""
         self.followers: list[Callable[[Refreshed], None]] = []
 
     def _set_limits(self, driver: str, limits: LockLimits | None) -> None:
@@ -88,6 +90,7 @@ class PoolTracker:
             return Changes()  # only its status, which this operator writes
         pools = self._pool_cache.put_driver(driver)
         self._set_limits(driver.meta.name, driver.lock_limits)
+        (self.spreading.add if driver.spreads else self.spreading.discard)(driver.meta.name)
         self.breaches.look_again(driver.meta.name, self._claims.values())
         return self._refresh_or_mark(pools, now)
 
@@ -115,6 +118,7 @@ class PoolTracker:
     def remove_driver(self, name: str, now: float) -> Changes:
         pools = self._pool_cache.drop_driver(name)
         self._set_limits(name, None)
+        self.spreading.discard(name)
         self.breaches.look_again(name, ())
         return self._refresh_or_mark(pools, now)
 

@@ -19,8 +19,12 @@ class Reach:
     pod: Pod
 
 
+@dataclass(frozen=True, eq=False)
 class Setting:
     """Equal configs and pod labels in one namespace, which give equal affinity keys."""
+
+    inputs: Hashable
+    """The configs and labels."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -63,7 +67,7 @@ class Wishes(dict[PodKey, Wish]):
 
     def _setting(self, claim: Claim, pod: Pod) -> Setting:
         like = pod.meta.namespace, key_likeness(claim, pod.labels, self._key_labels)
-        return self._settings.setdefault(like, Setting())
+        return self._settings.setdefault(like, Setting(like[1]))
 
     def _reach(self, spec: RequestSpec, pod: Pod) -> Reach:
         devices = spec.device_class, spec.selectors, spec.count, frozenset(spec.capacity.items())

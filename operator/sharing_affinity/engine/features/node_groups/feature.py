@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 
-from sharing_affinity.api import Pod
+from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.node_groups import NodeGroup, parse_node_group
 from sharing_affinity.api.placeholders import GROUP_LABEL, ROLE_LABEL
 from sharing_affinity.engine.extension_points import Feature
+from sharing_affinity.engine.features.node_groups.node_holders import has_holder
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.routes import Route
 from sharing_affinity.engine.types import Changes, PodKey
@@ -44,6 +46,13 @@ class NodeGroups(Feature):
             for group in self.groups.values()
             if group.device_classes & classes
         )
+
+    def removable(self, now: float) -> Callable[[Node], bool]:
+        return partial(self._lacks_holder, now)
+
+    def _lacks_holder(self, now: float, node: Node) -> bool:
+        groups = [one for one in self.groups.values() if node.labels.items() >= one.node_selector.items()]
+        return bool(groups) and not any(has_holder(self._state, group, node.name, now) for group in groups)
 
     def placeholders(self, group: str, role: str) -> list[Pod]:
         """List the pods with these labels, of any namespace."""

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from sharing_affinity.api import Node, Pod
+from sharing_affinity.api import Node
 from sharing_affinity.api.cordons import CORDON
 from sharing_affinity.api.node_groups import NodeGroup
 from sharing_affinity.api.nodes import DOWN_TAINTS, NOT_READY
 from sharing_affinity.api.placeholders import ASK, KEEP
-from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.resources import Amounts
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups, is_placeholder
+from sharing_affinity.engine.features.node_groups.node_holders import is_overhead
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.nodes import Load
 from sharing_affinity.pools import Pool
@@ -28,30 +28,6 @@ def members(state: Handle, group: NodeGroup) -> list[Node]:
 def is_leaving(node: Node) -> bool:
     """Whether a node is cordoned or being removed."""
     return node.unschedulable or node.meta.deleting or any(t.key in _REMOVAL_TAINTS for t in node.taints)
-
-
-def is_overhead(pod: Pod) -> bool:
-    """Whether each node has a pod like this one: that of a DaemonSet, or a static pod."""
-    return pod.controller.startswith(("DaemonSet/", "Node/"))
-
-
-def has_holder(state: Handle, group: NodeGroup, node: str, now: float) -> bool:
-    """Whether a pod that is worth a node holds a device with sharing affinity there.
-
-    A pool that is missing counts too, because a kubelet deletes its slices when it restarts.
-    """
-    for pod in state.usage.load(node).pods.values():
-        for device in state.devices_of(pod) if pod.claims and _is_worth_a_node(pod, group, now) else ():
-            pool = state.pools.get(device[:2])
-            if pool is None or pool.affinity:
-                return True
-    return False
-
-
-def _is_worth_a_node(pod: Pod, group: NodeGroup, now: float) -> bool:
-    """On a dead machine, a pod stays past its deletion time until the node is removed."""
-    overdue = pod.meta.deleting and now > (parse_time(pod.meta.deletion_time) or now)
-    return not (overdue or is_overhead(pod) or pod.priority < group.priority_cutoff)
 
 
 def is_bare(state: Handle, node: Node) -> bool:

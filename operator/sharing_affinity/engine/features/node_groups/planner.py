@@ -29,7 +29,8 @@ from sharing_affinity.engine.evaluations import Steps, until_ready
 from sharing_affinity.engine.features.node_groups.constraints import as_selector
 from sharing_affinity.engine.features.node_groups.existing_nodes import ExistingNodes
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
-from sharing_affinity.engine.features.node_groups.group_nodes import has_holder, members
+from sharing_affinity.engine.features.node_groups.group_nodes import members
+from sharing_affinity.engine.features.node_groups.node_holders import has_holder
 from sharing_affinity.engine.features.node_groups.offers import Offers, find_offers, is_remote
 from sharing_affinity.engine.features.node_groups.planned_group import PlannedGroup
 from sharing_affinity.engine.features.node_groups.planned_nodes import PlannedNode, PlannedNodes

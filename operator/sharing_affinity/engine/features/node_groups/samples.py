@@ -25,12 +25,12 @@ from sharing_affinity.api.storage import CSINode
 from sharing_affinity.engine.features.node_groups.constraints import Constraints, first_met
 from sharing_affinity.engine.features.node_groups.group_nodes import (
     is_leaving,
-    is_overhead,
     members,
     own_pools,
     room_beside,
     usable_devices,
 )
+from sharing_affinity.engine.features.node_groups.node_holders import is_overhead
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.withdrawals import unpublished
 from sharing_affinity.locks import DeviceId, Hold

@@ -55,16 +55,19 @@ class _Allocatable:
 
 def keeps_clean(state: ClusterState, pod: Pod, spec: RequestSpec, where: NodeIndex, taken: int) -> bool:
     """Whether the reserve of a request's devices stays after ``taken`` more are locked."""
-    only, _ = allowed_nodes(state, pod, ())
-    fit = NodeFit(pod, state.population, {})
+    devices, clean = usable_devices(state, NodeFit(pod, state.population, {}), spec, where)
+    return devices > 0 and (clean - taken) / devices >= state.options.clean_reserve
+
+
+def usable_devices(state: ClusterState, fit: NodeFit, spec: RequestSpec, where: NodeIndex) -> tuple[int, int]:
+    """Count the devices that a request could get if they were free, and the clean ones among them."""
+    only, _ = allowed_nodes(state, pod := fit.pod, ())
     if only is not None and len(only) <= _FEW and not where.remote:
         nodes = (node for node in map(state.nodes.get, only) if node and node.name not in state.down_nodes)
         names = (node.name for node in nodes if not (static_reason(pod, node) or fit.shortage(node)))
         usable = [_usable(place, spec) for _, place in _places(where, names)]
-        devices, clean = sum(count for count, _ in usable), sum(count for _, count in usable)
-    else:
-        devices, clean = _without_unusable(where, spec, _excluding(state, fit))
-    return devices > 0 and (clean - taken) / devices >= state.options.clean_reserve
+        return sum(count for count, _ in usable), sum(count for _, count in usable)
+    return _without_unusable(where, spec, _excluding(state, fit))
 
 
 def _excluding(state: ClusterState, fit: NodeFit) -> Iterator[str]:

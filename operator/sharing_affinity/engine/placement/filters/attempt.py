@@ -146,14 +146,19 @@ class Attempt(NodeFit):
             return (pod,)
         return tuple(state.pods[key] for key in state.groups.members(pod).arrived if key in counted) or (pod,)
 
-    def search(self, node: Node) -> Solution | None:
-        """Find devices on a node, for the operator's claims and for kube-scheduler's. Raises `Abort`."""
+    def search(self, node: Node, idle: Mapping[tuple[int, str], float] | None = None) -> Solution | None:
+        """Find devices on a node, for the operator's claims and for kube-scheduler's. Raises `Abort`.
+
+        With ``idle``, which is `Problem.idle`, these are the least used devices.
+        """
         state = self.state
         try:
             if self.pod_claims.others or self.mapped:
                 self._search_ordinary(node)
             claims, spare = self.pod_claims, bool(self.pod_claims.preferred) and self.spare
             problem = affinity_problem(state, self.reader, claims, node, self.now, self.is_excluded, spare)
+            if idle:
+                problem = problem._replace(idle=idle)
             if not state.reservations.by_device:
                 return self._solve(node, problem) or self._refuse(node, problem, {})
             closed, shares, reasons = self.view.restrict(problem)

@@ -12,7 +12,7 @@ A replica takes an unused device only to spread while all of these hold:
 
 With LeastAllocated or MostAllocated, free CPU can outweigh a pod's preferences, as in kube-scheduler. A node
 then only has to meet them as well as the node with the best total score. That does not apply while rule 1
-holds for a further replica, or if the driver keeps its setting.
+holds for a further replica, or if the driver keeps its setting or spreads (:mod:`least_used`).
 
 The default of --spread-devices is enough for three zones. Without a limit, the first few settings would lock
 every device. Joining a lock costs no device, so it is not limited.
@@ -27,11 +27,13 @@ from operator import attrgetter
 from typing import Any, Final, NamedTuple
 
 from sharing_affinity.allocator import Solution, preference
+from sharing_affinity.allocator.model import Use
 from sharing_affinity.api import Claim, Node
 from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking import packing
 from sharing_affinity.engine.placement.ranking.demand import Demand
+from sharing_affinity.engine.placement.ranking.least_used import LeastUsed, least_used_of
 from sharing_affinity.engine.placement.ranking.rank import BEFORE_WASTE, SPREAD_FIRST, Rank
 from sharing_affinity.engine.placement.ranking.sample import ALL_NODES, Sample
 from sharing_affinity.engine.placement.ranking.scores import Scorer, Table
@@ -46,6 +48,7 @@ _WARM: Final = 2
 """Nodes to add to a sample for their loaded settings; fourfold for pods with preferences or many devices."""
 _NAME: Final = attrgetter("meta.name")
 _RANK: Final = attrgetter("rank")
+_USE: Final = attrgetter("use")
 _SPREAD_FIRST: Final = attrgetter(*(f"rank.{field}" for field in SPREAD_FIRST), "rank")
 
 
@@ -69,6 +72,8 @@ class _Entry:
     takes_clean: bool
     locks: int
     agreement: int
+    use: Use = 0, 0
+    on_idle: Sequence[Supply] = ()  # the requests that take an idle device to spread
     scores: tuple[int, int, int] = 0, 0, 0  # missed preferences, PodTopologySpread, and the total
     solution: Solution | None = None
     failed: bool = False
@@ -85,7 +90,9 @@ class Contest:
     The node ``failing`` loses ties, because pods fail to start on one of its devices.
     """
 
-    def __init__(self, attempt: Attempt, choice: Choice, failing: str = "") -> None:
+    def __init__(
+        self, attempt: Attempt, choice: Choice, failing: str = "", least_used: LeastUsed | None = None
+    ) -> None:
         state, claims, scorer = attempt.state, attempt.pod_claims, Scorer(attempt)
         self._attempt, self._scorer, self._choice, self._failing = attempt, scorer, choice, failing
         requests = (request for claim in claims.ours for request in claim.requests)
@@ -100,27 +107,38 @@ class Contest:
         self._spreads = bool(scorer.spread) and (not self._limited or used < limit)
         self._demand = Demand(attempt)
         self._warmth = warmth_of(attempt, choice.supplies) if state.last_settings.by_pool else None
-        self._by_total = not (scorer.gauge or self._warmth or (self._limited and self._spreads))
+        self._least_used = least_used or least_used_of(attempt, choice)
+        own_order = scorer.gauge or self._warmth or self._least_used
+        self._by_total = not (own_order or (self._limited and self._spreads))
         self._sharing_saves = bool(scorer.gauge) and not all(map(is_unlimited, self._first_ways))
 
     def winner(self) -> Winner | None:
         """Return the best node that has devices for the pod. In a large cluster, a sample is ranked first."""
-        for nodes in Sample(self._attempt, self._scorer, self._choice).batches():
+        for nodes in Sample(self._attempt, self._scorer, self._choice, self._least_used).batches():
             entries = list(map(self._estimate, sorted(nodes, key=_NAME)))
             while entries := [entry for entry in entries if not entry.failed]:
                 if self._warmth is not None and self._drawn <= self._corrected:
                     entries = self._with_warm(entries, self._warmth)
                 best = self._choose(entries) if len(entries) > 1 else self._confirm(entries)
                 if best is not None and best.solution is not None:
+                    if self._least_used and self._least_used.finds_rival(best.node, best.solution):
+                        return self._again()
                     return Winner(best.node, best.solution)
         return None
 
+    def _again(self) -> Winner | None:
+        """Rank all nodes again, with the pending pods that are known to need their idle devices."""
+        return Contest(self._attempt, self._choice, self._failing, self._least_used).winner()
+
     def ranked(self, nodes: Iterable[Node]) -> Iterator[tuple[Rank, NodeScore]]:
         """Yield the exact rank and scores of each of these nodes that has devices, for ``-o wide``."""
+        if self._least_used is not None:
+            self._again()  # finds the pending pods that the decision has found
         entries = list(map(self._estimate, sorted(nodes, key=_NAME)))
         entries = [entry for entry in entries if self._search(entry) or not entry.failed]
+        gauge = self._scorer.gauge
         for entry in entries:
-            entry.waste = self._scorer.gauge.waste(entry.node, entry.ways) if self._scorer.gauge else None
+            entry.waste = gauge.waste(entry.node, entry.ways, entry.on_idle) if gauge else None
         self._choose(entries)
         table = self._table(entries)
         for index, entry in enumerate(entries):
@@ -144,26 +162,31 @@ class Contest:
         scorer, name, waste = self._scorer, entry.node.meta.name, entry.waste
         warmth = self._warmth_on(entry, self._warmth) if self._warmth else NOTHING
         shares = self._sharing_saves and not entry.takes_clean
-        return Rank(  # by position, because so many keywords are slow
-            0,  # pod_preferences
-            entry.crowds,
-            -entry.agreement if entry.agreement and self._attempt.spare else 0,  # preferred_keys_before_locks
-            entry.locks,
-            -entry.agreement,  # preferred_keys
-            entry.needed,
-            warmth.cold_starts,
-            -spread if self._spreads and not self._by_total else 0,  # early_spread
-            not shares,
-            (-spread, scorer.replicas.get(name, 0)) if shares else (0, 0),  # spread_on_shared_devices
-            warmth.last_whole_node,
-            warmth.scarce_model,
-            warmth.replaced_setting,
-            warmth.reused_setting,
-            name == self._failing and scorer.gauge is not None,
-            warmth.waste + waste.total if waste else warmth.waste,
-            -spread if scorer.gauge else 0,
-            -total,
-            waste.free if waste else 0,
+        rank = Rank.__new__(  # calling the class, or more than 15 keywords, would put them into a dict first
+            Rank,
+            device_use=entry.use,
+            crowds_replicas=entry.crowds,
+            preferred_keys_before_locks=-entry.agreement if entry.agreement and self._attempt.spare else 0,
+            new_locks=entry.locks,
+            preferred_keys=-entry.agreement,
+            needed_by_pending_pod=entry.needed,
+            early_spread=-spread if self._spreads and not self._by_total else 0,
+            shares_no_device=not shares,
+            spread_on_shared_devices=(-spread, scorer.replicas.get(name, 0)) if shares else (0, 0),
+            failing_device=name == self._failing and scorer.gauge is not None,
+            waste=warmth.waste + waste.total if waste else warmth.waste,
+            spread=-spread if scorer.gauge else 0,
+            total_score=-total,
+            free_devices=waste.free if waste else 0,
+        )
+        if warmth is NOTHING:
+            return rank
+        return rank._replace(
+            cold_starts=warmth.cold_starts,
+            last_whole_node=warmth.last_whole_node,
+            scarce_model=warmth.scarce_model,
+            replaced_setting=warmth.replaced_setting,
+            reused_setting=warmth.reused_setting,
         )
 
     def _with_ranks(self, entries: Sequence[_Entry]) -> Sequence[_Entry]:
@@ -185,6 +208,13 @@ class Contest:
         for index, entry in enumerate(entries):
             entry.scores, entry.crowds = (enough - stated[index], spread[index], totals[index]), False
         if not attempt.state.options.packing:
+            return self._best(self._with_ranks(entries))
+        if self._least_used is not None and not self._spreads:
+            # Usually the least used nodes differ first in their waste. Knowing it saves a second rank.
+            least, gauge = min(map(_USE, entries)), self._scorer.gauge
+            for entry in entries:
+                if gauge and entry.use == least and entry.waste is None and not entry.scores[0]:
+                    entry.waste = gauge.waste(entry.node, entry.ways, entry.on_idle)
             return self._best(self._with_ranks(entries))
         if not (self._spreads or self._by_total):
             # Usually a node without new locks wins. Then the other nodes need no rank.
@@ -216,12 +246,14 @@ class Contest:
         while True:
             order = sorted(entries, key=key)
             first, alike = next(groupby(order, lambda entry: entry.rank[BEFORE_WASTE]))
-            tied = list(alike)
+            tied, is_sorted = list(alike), key is _RANK  # the entries come by name
             for entry in tied if len(tied) > 1 else ():
                 if entry.waste is None and self._scorer.gauge is not None:
-                    entry.waste = self._scorer.gauge.waste(entry.node, entry.ways)
-                    entry.rank = self._rank(entry)
-            best = self._confirm(sorted(tied, key=lambda e: (e.rank, e.node.meta.name)) + order[len(tied) :])
+                    entry.waste = self._scorer.gauge.waste(entry.node, entry.ways, entry.on_idle)
+                    entry.rank, is_sorted = self._rank(entry), False
+            if not is_sorted:
+                order[: len(tied)] = sorted(tied, key=lambda entry: (entry.rank, entry.node.meta.name))
+            best = self._confirm(order)
             if best is None or best.rank[BEFORE_WASTE] <= first:
                 return best
             self._compared += 1
@@ -247,12 +279,18 @@ class Contest:
             indexes = [_first_way(request, name) for request in self._choice.supplies]
             ways = [request[index] for request, index in zip(self._choice.supplies, indexes, strict=True)]
             choices += tuple(indexes[request] for request in self._listed)
-        clean = {way.lock: way.devices if way.lock else 0 for way in ways if name not in way.packed}
         agreement = 0
         # Several requests can also agree with each other, on any node.
         if self._attempt.pod_claims.preferred and (len(ways) > 1 or name in ways[0].liked):
             agreement = preference.FULL * sum(way.preferred_keys * way.devices for way in ways)
-        return _Entry(node, ways, choices + self._hoped, bool(clean), sum(clean.values()), agreement)
+        if self._least_used is None:
+            clean = {way.lock: way.devices if way.lock else 0 for way in ways if name not in way.packed}
+            return _Entry(node, ways, choices + self._hoped, bool(clean), sum(clean.values()), agreement)
+        use, on_idle = self._least_used.estimate(node, ways)
+        locks = 0
+        for way in on_idle:
+            locks, agreement = locks + (way.devices if way.lock else 0), 0
+        return _Entry(node, ways, choices + self._hoped, bool(on_idle), locks, agreement, use, on_idle)
 
     def _search(self, entry: _Entry) -> bool:
         """Run the DRA allocator for a node, and replace the estimate of its devices by the result.
@@ -260,12 +298,13 @@ class Contest:
         Returns False if the node has to be dropped or scored again: it has no devices for the pod, or worse
         ones than estimated, such as a later alternative of firstAvailable.
         """
-        solution = entry.solution = self._attempt.search(entry.node)
+        solution = entry.solution = (self._least_used or self._attempt).search(entry.node)
         if solution is None:
             entry.failed, self._corrected = True, min(self._corrected + 1, MAX_COMPARED)
             return False
-        if (entry.locks, entry.agreement) != (solution.new_locks, solution.agreement):
-            entry.locks, entry.agreement = solution.new_locks, solution.agreement
+        facts = solution.new_locks, solution.agreement, solution.use
+        if (entry.locks, entry.agreement, entry.use) != facts:
+            entry.locks, entry.agreement, entry.use = facts
             entry.rank = self._rank(entry)
         if estimated := entry.choices:
             entry.choices = self._choices_at(entry.node, solution)

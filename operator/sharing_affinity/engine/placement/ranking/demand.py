@@ -3,21 +3,27 @@
 Their keys may not be extracted yet. So only claims of one namespace with equal configs count as sharing a
 device, and room on locked devices is left out. Both err towards a need. A pod that was refused needs none of
 the clean devices, until an event wakes it.
+
+`IdleDemand` is for `allocationPolicy: Spread`, which takes many more clean devices, also without keys.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
+from collections.abc import Hashable, Mapping
 from contextlib import suppress
-from functools import cached_property
-from itertools import islice
-from typing import Final
+from functools import cached_property, partial
+from itertools import chain, islice
+from typing import Any, Final, NamedTuple
 
-from sharing_affinity.allocator import Candidate, Solution, capacity
+from sharing_affinity.allocator import Candidate, Solution, capacity, device_use
+from sharing_affinity.allocator.model import Chosen
 from sharing_affinity.api import Node, Pod, RequestSpec
 from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.filters.empty_node import can_run
 from sharing_affinity.engine.placement.ranking.packing import newly_locked
 from sharing_affinity.engine.state.device_index import Matches
+from sharing_affinity.engine.state.node_index import NodeIndex
 from sharing_affinity.engine.state.wishes import Reach, Setting
 from sharing_affinity.nodes import static_reason
 
@@ -77,7 +83,7 @@ class Demand:
             if (known := classes.get(reach.spec.device_class)) and index.may_match(known, like.id[0])
         )
 
-    def _needed(self, reach: Reach, settings: dict[Setting, int], like: Candidate) -> int:
+    def _needed(self, reach: Reach, settings: Mapping[Any, int], like: Candidate) -> int:
         shares = self._shares(reach.spec, like)
         return shares and sum(-(-pods // shares) for pods in settings.values()) * max(reach.spec.count, 1)
 
@@ -111,3 +117,94 @@ class Demand:
                 if wanted <= 0:
                     return True
         return False
+
+
+class Rival(NamedTuple):
+    """A pending pod that needs the clean devices of the nodes where it may run, from ``clean`` devices on."""
+
+    pod: Pod
+    where: NodeIndex
+    clean: int = 0
+
+    def needs(self, node: Node) -> bool:
+        return self.where.clean_on(node.name) >= self.clean and static_reason(self.pod, node) is None
+
+
+class IdleDemand(Demand):
+    """The pending pods that could not share the idle devices which the pod of ``attempt`` would take.
+
+    Those are pods with other keys, and pods that request other amounts. A pod with several devices needs them
+    on one node, so it needs the nodes with the most clean devices, also after it was refused.
+    """
+
+    @cached_property
+    def _pending(self) -> dict[Reach, dict[Setting, int]]:
+        state, key = self._state, self._attempt.pod.key
+        if key not in state.pods:
+            return {}
+        large = state.large_pods.waiting(partial(can_run, state, {}))
+        pods = dict.fromkeys(chain(state.pending.undecided(), large))
+        pods.pop(key, None)
+        wishes = Counter(map(state.wishes.__getitem__, pods))
+        if len((own := state.wishes[key]).requests) == 1:
+            del wishes[own]  # usually its siblings are all that is pending
+        found: dict[Reach, dict[Setting, int]] = defaultdict(dict)
+        for wish, count in wishes.items():
+            for reach, setting in wish.requests:
+                found[reach][setting] = found[reach].get(setting, 0) + count
+        return found
+
+    def rival_for(self, node: Node, solution: Solution) -> Rival | None:
+        """Find a pod that stands for those which would lack a device after this solution."""
+        if not self._pending:
+            return None
+        occupancy, holding = self._state.ledger.occupancy, device_use.holding(solution.results)
+        taken = {one.candidate.id: one for one in holding if not occupancy(one.candidate.id).holds}
+        for chosen in {id(one.leaf): one for one in taken.values()}.values():
+            own = self._state.device_index.matches(chosen.leaf.device_class, chosen.leaf.spec)
+            count = sum(device[0] == chosen.candidate.id[0] for device in taken)
+            needs: list[tuple[int, Reach, Matches]] = []
+            for reach, settings in self._pending.items():
+                if not (apart := self._apart(reach, settings, chosen)) or static_reason(reach.pod, node):
+                    continue
+                matches = self._matching(reach.spec, chosen.candidate, own)
+                if matches is not None and (devices := self._needed(reach, apart, chosen.candidate)):
+                    needs.append((devices, reach, matches))
+            needs.sort(key=lambda need: -need[0])
+            if needs and sum(t.clean for t in own.where.tallies.values()) - count < sum(n[0] for n in needs):
+                return Rival(needs[0][1].pod, own.where)
+            for devices, reach, matches in needs[:REACHES]:
+                if rival := self._short(reach, matches, devices, node, count):
+                    return rival
+        return None
+
+    def _apart(self, reach: Reach, settings: Mapping[Setting, int], chosen: Chosen) -> Counter[Hashable]:
+        """Count a request's pods by their keys, without those that are like the pod of ``chosen``."""
+        pool, found = chosen.candidate.pool, Counter[Hashable]()
+
+        def keys(setting: Setting) -> Hashable:
+            return setting if pool.by_namespace else setting.inputs if pool.extractors else None
+
+        for setting, pods in settings.items():
+            found[keys(setting)] += pods
+        if reach.spec.capacity == chosen.leaf.spec.capacity:
+            for _, setting in self._state.wishes[self._attempt.pod.key].requests:
+                del found[keys(setting)]
+        return found
+
+    def _short(self, reach: Reach, matches: Matches, devices: int, node: Node, taken: int) -> Rival | None:
+        """Find out whether the pods of a request lack ``devices`` once ``taken`` are gone from a node."""
+        where, pod, each = matches.where, reach.pod, max(reach.spec.count, 1)
+        here = where.clean_on(node.name)
+        if not here or (each == 1 and reach.spec.mode != "All"):
+            return None if self._has_clean(pod, matches, devices + taken) else Rival(pod, where)
+        # Each of the pods needs a node that is as near to serving it as this one.
+        size = here if reach.spec.mode == "All" else min(each, here)
+        pods, nodes = devices // each, self._state.nodes
+        for name in where.nodes:
+            fitting = (where.clean_on(name) - taken * (name == node.name)) // size
+            if fitting > 0 and name in nodes and not (nodes[name].is_down or static_reason(pod, nodes[name])):
+                pods -= fitting
+                if pods <= 0:
+                    return None
+        return Rival(pod, where, size)

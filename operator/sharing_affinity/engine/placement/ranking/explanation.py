@@ -21,6 +21,7 @@ from sharing_affinity.engine.types import NodeScore, Ranking, Waste
 
 _SPREADING: Final = ("crowds_replicas", "early_spread", "spread_on_shared_devices", "spread")
 _REASONS: Final = dict.fromkeys(_SPREADING, "it spreads the replicas better than {}") | {
+    "device_use": "allocationPolicy Spread: the devices of {} have more claims, or should stay idle",
     "preferred_keys_before_locks": "preferred keys: its devices suit the pod better than those of {}",
     "new_locks": "packing: it needs fewer new locks than {}",
     "preferred_keys": "preferred keys: with as many new locks, its devices suit the pod better than on {}",
@@ -57,6 +58,8 @@ def ranking(attempt: Attempt, choice: Choice, winner: Winner) -> Ranking:
     if why := _reason_before_rank(attempt, own.node, rival.node, is_outranked=rival_rank < rank):
         return Ranking(why, scores)
     field = next((name for name in Rank._fields if getattr(rank, name) != getattr(rival_rank, name)), "name")
+    if rank.device_use[0] < rival_rank.device_use[0] and field == "device_use":
+        field = "preferred_keys_before_locks"
     why = _reason(field, own, rival, rival_rank.waste - rank.waste)
     return Ranking(why.format(rival.node), scores, field.replace("_", " "))
 

@@ -21,8 +21,9 @@ from sharing_affinity.engine.placement.candidates.node_order import Choice, orde
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking.avoidance import Avoidance, is_to_avoid
 from sharing_affinity.engine.placement.ranking.contest import Contest, Winner
+from sharing_affinity.engine.placement.ranking.least_used import least_used_of
 from sharing_affinity.engine.placement.ranking.sample import ALL_NODES
-from sharing_affinity.engine.placement.ranking.thrift import thrifty
+from sharing_affinity.engine.placement.ranking.thrift import is_affordable, thrifty
 from sharing_affinity.nodes.preemption import Victims
 
 
@@ -40,7 +41,7 @@ def _best_fitting(attempt: Attempt, choice: Choice) -> Winner | None:
     if not state.options.scoring:
         return _first(attempt, ordered(state, pod, choice, attempt.now))
     if pod.nominated_node in state.nodes and (winner := _first(attempt, [state.nodes[pod.nominated_node]])):
-        return _on_its_node(attempt, winner)
+        return _on_its_node(attempt, choice, _least_used(attempt, choice, winner))
     if attempt.headroom is not None:
         return thrifty(attempt, attempt.headroom, choice, _best_scored)
     return _best_scored(attempt, choice)
@@ -58,10 +59,23 @@ def _best_scored(attempt: Attempt, choice: Choice) -> Winner | None:
             second = contest.winner()
             if second and contest.meets_preferences(second, first) and (accepted := avoidance.accept(second)):
                 return accepted
-    return _on_its_node(attempt, first)
+    return _on_its_node(attempt, choice, first)
 
 
-def _on_its_node(attempt: Attempt, first: Winner) -> Winner:
+def _least_used(attempt: Attempt, choice: Choice, first: Winner) -> Winner:
+    """Keep a node that won without a rank, but take its least used devices if their driver spreads."""
+    least_used, headroom = least_used_of(attempt, choice), attempt.headroom
+    if least_used is None or (solution := least_used.search(first.node)) is None:
+        return first
+    is_too_many = headroom is not None and not is_affordable(attempt, headroom, solution)
+    return (
+        first
+        if is_too_many or least_used.finds_rival(first.node, solution)
+        else first._replace(solution=solution)
+    )
+
+
+def _on_its_node(attempt: Attempt, choice: Choice, first: Winner) -> Winner:
     """Keep the chosen node, but swap devices on which pods fail to start for others, if it has some."""
     if not attempt.state.options.scoring or not is_to_avoid(attempt, first.solution):
         return first
@@ -69,7 +83,8 @@ def _on_its_node(attempt: Attempt, first: Winner) -> Winner:
     with suppress(Abort):
         solution = avoidance.attempt.search(first.node)
         if solution is not None and alternatives_of(solution) == alternatives_of(first.solution):
-            return avoidance.accept(first._replace(solution=solution)) or first
+            second = _least_used(avoidance.attempt, choice, first._replace(solution=solution))
+            return avoidance.accept(second) or first
     return first
 
 
@@ -80,11 +95,12 @@ def _first(attempt: Attempt, nodes: Iterable[Node]) -> Winner | None:
     return None
 
 
-def best_preempting(attempt: Attempt) -> Winner | None:
+def best_preempting(attempt: Attempt, choice: Choice) -> Winner | None:
     """Choose a node that preemption would make feasible. Call `best_fitting` first, to run the filters."""
     for node, victims in _by_harm(attempt):
         if (solution := attempt.search(node)) is not None:
-            return _on_its_node(attempt, Winner(node, solution, tuple(pod.key for pod in victims.pods)))
+            winner = Winner(node, solution, tuple(pod.key for pod in victims.pods))
+            return _on_its_node(attempt, choice, _least_used(attempt, choice, winner))
     return None
 
 

@@ -20,6 +20,7 @@ class Rank(NamedTuple):
     """
 
     pod_preferences: int = 0  # missed score in preferred affinity, ScheduleAnyway, taints and firstAvailable
+    device_use: tuple[int, float] = (0, 0)  # claims on the devices, for drivers that spread (least_used.py)
     crowds_replicas: bool = False  # worse default spreading than on a node where the pod may lock a device
     preferred_keys_before_locks: int = 0  # `preferred_keys`, while --clean-reserve allows a further lock
     new_locks: int = 0  # clean devices that the pod locks
@@ -42,7 +43,9 @@ class Rank(NamedTuple):
 
 BEFORE_WASTE: Final = slice(Rank._fields.index("waste"))
 """The cheap fields of a `Rank`. Waste is estimated only for nodes that tie in all of them."""
-SPREAD_FIRST: Final = "pod_preferences", "needed_by_pending_pod", "cold_starts", "early_spread", "new_locks"
+SPREAD_FIRST: Final = (
+    "pod_preferences", "device_use", "needed_by_pending_pod", "cold_starts", "early_spread", "new_locks",
+)  # fmt: skip
 """The fields that find the best node for spreading a replica, even if it needs an extra device there.
 
 If the replica may take that device, nodes with a lower spreading score get `Rank.crowds_replicas`.

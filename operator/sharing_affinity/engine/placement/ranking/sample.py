@@ -9,6 +9,8 @@ Where :mod:`waste` counts, the sample starts with the nodes that are likely to w
 devices with the lock, nodes in use, and whole nodes of several types. While claims select models, it also has
 nodes of the models that they need least.
 
+For a pod that spreads over devices, it also has nodes with the least used devices that the pod can join.
+
 If no node of the sample has the devices, the other nodes follow in batches.
 """
 
@@ -26,6 +28,7 @@ from sharing_affinity.engine.placement.candidates.node_lists import Tier, listed
 from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply, ordered, setbacks
 from sharing_affinity.engine.placement.claims.pod_claims import Alternative
 from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking.least_used import LeastUsed
 from sharing_affinity.engine.placement.ranking.scores import Scorer
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
 from sharing_affinity.nodes.fit import untolerated
@@ -69,9 +72,12 @@ class _Areas(NamedTuple):
 class Sample:
     """Draws nodes that fit a pod, each once."""
 
-    def __init__(self, attempt: Attempt, scorer: Scorer, choice: Choice) -> None:
+    def __init__(
+        self, attempt: Attempt, scorer: Scorer, choice: Choice, least_used: LeastUsed | None
+    ) -> None:
         self._attempt, self._scorer, self._choice = attempt, scorer, choice
         self._state, self._pod = attempt.state, attempt.pod
+        self._least_used = least_used
         self._seen: set[str] = set()
         self._tainted = [self._state.surroundings.shunned]
         self._avoided: list[Collection[str]] = [*self._tainted]
@@ -111,6 +117,7 @@ class Sample:
         supplies = self._choice.supplies
         return (
             self._state.options.packing
+            and self._least_used is None
             and not self._scorer.has_preferences
             and not self._pod.spread
             and not self._attempt.pod_claims.preferred
@@ -143,7 +150,7 @@ class Sample:
     def _draw(self) -> list[Node]:
         scorer = self._scorer
         ways = islice(chain.from_iterable(self._choice.supplies), _LISTS)
-        tiers = [(tier, own.way, own) for own in ways for tier in (own.liked, own.packed, own.open) if tier]
+        tiers = [(tier, own.way, own) for own in ways for tier in (*self._joinable(own), own.open) if tier]
         company = [a.nodes for a in scorer.attractions if a.weight > 0 and a.key == HOSTNAME]
         company += [counted.pods.by_node for counted in self._attempt.neighbours.wanted]
         liked = [sorted(sorted(counts), key=counts.__getitem__, reverse=True) for counts in company[:_LISTS]]
@@ -166,7 +173,7 @@ class Sample:
                         found += self._least_scarce(tier, way, in_use)
             elif scorer.gauge is not None:
                 some = self._take(tier.kept(tier.tightest(self._start), self._tainted), _SOME)
-                joins = bool(some) and len(self._choice.supplies) == 1
+                joins = bool(some) and len(self._choice.supplies) == 1 and self._least_used is None
             found += some
             if areas:
                 # With a gauge, the sample has the likely winners already.
@@ -177,6 +184,11 @@ class Sample:
                 calm = self._take(tier.names(self._start, self._avoided), wanted)
                 found += calm or self._take(tier.names(self._start), wanted)
         return found
+
+    def _joinable(self, supply: Supply) -> Sequence[Tier]:
+        """List the tiers with devices that a request may join, the most promising first."""
+        least = self._least_used.in_use(supply)[:1] if self._least_used is not None else ()
+        return *(tier for _, tier in least), supply.liked, supply.packed
 
     def _in_use(self, way: Alternative) -> list[str]:
         fill, found = self._state.fill, []

@@ -23,7 +23,7 @@ several nodes reach fill no node, so a pod with only such requests is scored by 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from contextlib import suppress
 from math import inf, sqrt
 from typing import Final
@@ -82,14 +82,26 @@ class Gauge:
         self._shares: dict[tuple[int, int], int] = {}
         self._needs: dict[tuple[str, int], list[_Need]] = {}
         self._costs: dict[NodeType, tuple[float, int]] = {}
+        self._of_unused: dict[Hashable, Waste] = {}
         self.pressures = attempt.state.scarcity.pressures()
 
-    def waste(self, node: Node, ways: Sequence[Supply]) -> Waste:
-        """``ways`` has the alternative that each request gets on the node."""
+    def waste(self, node: Node, ways: Sequence[Supply], on_idle: Sequence[Supply] = ()) -> Waste:
+        """``ways`` has the alternative that each request gets on the node. Those ``on_idle`` join none."""
         name = node.meta.name
         self._fill.refresh()
-        if name not in self._fill.of:
+        if not (own := self._fill.of.get(name)):
             return Waste()
+        if not on_idle or own[0].used or len(own) > 1 or len(ways) > 1 or self.pressures:
+            return self._waste(node, ways, on_idle)
+        # A pod that spreads compares all unused nodes, and these are mostly alike.
+        sizes, load = node.allocatable, self._state.usage.load(name).amounts
+        like = id(ways[0]), own[0], sizes.get("cpu"), sizes.get("memory"), load.get("cpu"), load.get("memory")
+        if (found := self._of_unused.get(like)) is None:
+            found = self._of_unused[like] = self._waste(node, ways, on_idle)
+        return found
+
+    def _waste(self, node: Node, ways: Sequence[Supply], on_idle: Sequence[Supply]) -> Waste:
+        name = node.meta.name
         amounts: dict[str, int] = {}
         rest = 0
         for supply in ways:
@@ -101,7 +113,8 @@ class Gauge:
             count = len(stock.matching) if way.spec.mode == "All" else supply.devices
             amounts[driver] = amounts.get(driver, 0) + count * share
             if 0 < share < DEVICE:
-                rest += count * (_room(where.places[driver, stock.pool.name], supply, share) - share)
+                place = where.places[driver, stock.pool.name]
+                rest += count * ((DEVICE if supply in on_idle else _room(place, supply, share)) - share)
         stranded, whole, free, takes_none = 0.0, 0.0, 0, not any(amounts.values())
         for devices in self._fill.of[name]:
             amount = min(amounts.get(devices.type.driver, 0), devices.free)

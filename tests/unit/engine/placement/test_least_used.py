@@ -1,0 +1,330 @@
+"""With `allocationPolicy: Spread`, a pod gets the least used devices."""
+
+from collections import Counter
+from random import Random
+
+import pytest
+from harness import gpus
+from harness import objects as o
+from harness.node_groups import POOL, node_group
+from harness.placements import HOST, Zones, prefers_node
+from harness.warm import Warm
+from harness.worlds import devices
+
+from sharing_affinity.engine import Placed, Unplaced
+
+SPREAD = {"allocationPolicy": "Spread"}
+PREFERRED = o.SUBNET | {"preferred": True}
+
+
+class Gpus(Zones):
+    """Nodes ``n000``, ... of an adopted driver, with the devices ``d0``, ... of four slots."""
+
+    def __init__(self, nodes, each, keys=(), device=None, labels=None, spec=SPREAD, **options):
+        super().__init__(0, **options)
+        self.claims = Counter()
+        self.show(o.affinity_driver(keys, **spec))
+        for name in (f"n{number:03}" for number in range(nodes)):
+            listed = [(device or o.device(slots="4")) | {"name": f"d{index}"} for index in range(each)]
+            listed = [one | {"taints": [o.FENCE]} for one in listed]
+            self.show(o.node(name, labels), o.device_slice(listed, pool=name))
+
+    def start(self, count=1, subnet="A", app="job", requests=None, **spec):
+        """Start pods one after the other. Returns the devices of all."""
+        claim, found = {"requests": requests} if requests else {}, []
+        for _ in range(count):
+            self.placed = self.allocate(app, subnet=subnet, claim=claim, **spec)
+            found += [f"{self.bind(self.placed)}/{device}" for device in devices(self.placed)]
+        self.claims.update(found)
+        return found
+
+    def queue(self, count=1, subnet="A", requests=None, **spec):
+        claim = {"requests": requests} if requests else {}
+        return [self.pod("queued", subnet, claim=claim, **spec) for _ in range(count)]
+
+    def waiting_after_all_turns(self, names):
+        self.turns()
+        return [name for name in names if not self.engine.pinned_node(("default", name))]
+
+    def crowds(self):
+        return sorted(self.claims.values(), reverse=True)
+
+
+def nodes_of(found):
+    return {device.partition("/")[0] for device in found}
+
+
+def asks(count=1, **amounts):
+    return [o.request(count=count, **({"capacity": {"requests": amounts}} if amounts else {}))]
+
+
+WHOLE = [o.request(slots="4")]
+KEYS = {
+    "no key": ((), SPREAD),
+    "a config": ((o.SUBNET,), SPREAD),
+    "a preferred key": ((PREFERRED,), SPREAD),
+    "a label": (({"name": "app", "podLabel": "app"},), SPREAD),
+    "shareWithin": ((), SPREAD | {"shareWithin": "Namespace"}),
+}
+STRATEGIES = [{}, {"least_stranded": False, "most_allocated": True}]
+
+
+@pytest.mark.parametrize("options", STRATEGIES)
+@pytest.mark.parametrize("keys", KEYS)
+def test_four_pods_get_four_devices_on_two_nodes(keys, options):
+    w = Gpus(4, 2, KEYS[keys][0], spec=KEYS[keys][1], **options)
+    found = w.start(4, **o.cpu("1"))
+    assert (len(set(found)), len(nodes_of(found))) == (4, 2)
+
+
+@pytest.mark.parametrize("spec", [{}, {"allocationPolicy": "Pack"}])
+def test_pack_is_the_default(spec):
+    assert Gpus(4, 2, spec=spec).start(4) == ["n000/d0"] * 4
+
+
+def test_a_driver_with_its_own_extractors_spreads_too():
+    w = Warm(2, each=4, keeps=False)
+    w.show(o.affinity_driver([], **SPREAD))
+    assert len({w.start("A") for _ in range(4)}) == 4
+
+
+def test_the_policy_changes_under_running_pods():
+    w = Gpus(1, 8, (o.SUBNET,), spec={})
+    w.start(8)
+    w.show(o.affinity_driver(**SPREAD))
+    assert w.start(5) == [f"n000/d{index}" for index in range(2, 7)]
+    w.show(o.affinity_driver())
+    assert w.start(2) == ["n000/d2"] * 2
+
+
+def test_another_value_withholds_the_pools():
+    refusal = Gpus(1, 2, spec={"allocationPolicy": "Balanced"}).ask("job")
+    assert isinstance(refusal, Unplaced)
+    assert "spec.allocationPolicy: Balanced" in str(refusal.diagnosis)
+
+
+HAMI = {"cores": gpus.amount("100", "100", "1"), "memory": gpus.amount("80Gi", "80Gi", "1Mi")}
+
+
+@pytest.mark.parametrize(
+    ("device", "requests"),
+    [
+        (o.device(slots="4"), [asks()]),
+        (o.device(slots=None), [asks()]),
+        (gpus.by_memory(1)[0], [asks(memory="20Gi"), asks(memory="1Gi")]),
+        (o.device() | {"capacity": HAMI}, [asks(cores="30", memory="1Gi"), asks(cores="5", memory="20Gi")]),
+    ],
+    ids=["shares", "unlimited", "memory", "cores and memory"],
+)
+def test_the_device_with_the_fewest_claims_wins(device, requests):
+    w = Gpus(2, 2, device=device)
+    for number in range(12):
+        w.start(requests=requests[number % len(requests)])
+        assert len(w.claims) == min(4, number + 1)
+        assert w.crowds()[0] - w.crowds()[-1] <= 1
+
+
+def test_a_pod_with_several_devices_takes_the_node_where_all_are_idle():
+    w = Gpus(30, 2)
+    for number in range(29):
+        w.start(nodeSelector={HOST: f"n{number:03}"})
+    assert w.start(requests=asks(2)) == ["n029/d0", "n029/d1"]
+
+
+def test_two_requests_of_a_pod_get_two_devices():
+    assert Gpus(1, 2).start(requests=[o.request("a"), o.request("b")]) == ["n000/d0", "n000/d1"]
+
+
+def test_devices_that_all_nodes_reach_are_spread_too():
+    w = Gpus(0, 0)
+    w.show(o.node("n000"), o.node("n001"), o.device_slice(pool="rack", allNodes=True))
+    assert [one.partition("/")[2] for one in w.start(4)] == ["eth1", "eth2", "eth1", "eth2"]
+
+
+@pytest.mark.parametrize("device", [o.device(slots="4"), o.device(slots=None)], ids=["shares", "unlimited"])
+def test_a_sample_of_a_large_cluster_has_the_least_used_device(device):
+    w = Gpus(110, 1, device=device)
+    w.start(110)
+    assert w.crowds() == [1] * 110
+    w.start(110)
+    assert w.crowds() == [2] * 110
+
+
+# --- devices that stay idle ---
+
+
+def test_the_last_idle_device_stays_for_another_value():
+    w = Gpus(2, 2, (o.SUBNET,))
+    w.start(12)
+    assert w.crowds() == [4, 4, 4]
+    assert w.start(subnet="B") == ["n001/d1"]
+
+
+def test_fewer_devices_stay_idle_as_the_others_fill():
+    w, idle = Gpus(5, 8, (o.SUBNET,)), {}
+    for _ in range(120):
+        w.start()
+        idle.setdefault(w.crowds()[0], 40 - len(w.claims))
+    assert idle == {1: 39, 2: 8, 3: 4, 4: 3}
+
+
+def test_without_keys_a_device_stays_idle_only_while_a_claim_has_a_whole_one():
+    w = Gpus(1, 8)
+    w.start(requests=WHOLE)
+    whole = w.placed.pod[1]
+    assert len(set(w.start(7))) == 6
+    w.release(whole)
+    assert w.start(2) == ["n000/d0", "n000/d7"]
+
+
+def test_devices_that_the_pod_cannot_use_are_no_reserve():
+    w = Gpus(4, 2, (o.SUBNET,))
+    assert w.start(2, nodeSelector={HOST: "n001"}) == ["n001/d0"] * 2
+
+
+@pytest.mark.parametrize(
+    ("keys", "later"),
+    [
+        ((), [{"requests": WHOLE}] * 3),
+        ((), [{"requests": [o.request(slots="3")]}] * 3),
+        ((), [{"requests": [o.request(slots="4", count=2)]}]),
+        ((), [{"requests": WHOLE, "nodeSelector": {HOST: "n001"}}] * 2),
+        ((o.SUBNET,), [{"subnet": subnet} for subnet in "BCD"]),
+        ((o.SUBNET,), [{"requests": WHOLE}] * 3),
+    ],
+    ids=["whole", "large", "a node", "its node", "other values", "whole, same value"],
+)
+def test_no_device_is_taken_that_a_pending_pod_needs(keys, later):
+    w = Gpus(2, 2, keys)
+    w.start(nodeSelector={HOST: "n000"})
+    names = [*w.queue(3, priority=10), *(name for one in later for name in w.queue(**one))]
+    assert w.waiting_after_all_turns(names) == []
+
+
+def test_pods_that_could_share_need_no_device_of_their_own():
+    w = Gpus(2, 2)
+    for number in range(8):
+        w.show(o.claim("one", f"S{number}", namespace=f"t{number}"), o.pod("one", namespace=f"t{number}"))
+    w.turns()
+    assert [len(row.holders) for pool in w.engine.lock_table() for row in pool.devices] == [2] * 4
+
+
+def test_a_refused_pod_with_several_devices_keeps_the_node_that_is_nearest_to_serving_it():
+    w = Gpus(3, 4)
+    for node, count in (("n000", 3), ("n001", 1), ("n002", 2)):
+        w.start(count, nodeSelector={HOST: node})
+    large = w.queue(requests=[o.request(slots="4", count=4)])
+    assert w.waiting_after_all_turns(large) == large
+    w.start(6)
+    assert [device for device in w.claims if device.startswith("n001")] == ["n001/d0"]
+
+
+def test_a_pod_that_can_never_run_keeps_no_device():
+    w = Gpus(2, 2)
+    large = w.queue(requests=[o.request(slots="4", count=3)])
+    assert w.waiting_after_all_turns(large) == large
+    assert len(set(w.start(4))) == 4
+
+
+@pytest.mark.parametrize("nodes", [1, 8])
+def test_half_of_a_lock_limit_stays_unused(nodes):
+    w = Gpus(nodes, 16 // nodes, (o.SUBNET,), spec=SPREAD | {"lockLimits": {"default": 4}})
+    w.start(8)
+    assert w.crowds() == [4, 4]
+
+
+def test_near_its_lock_limit_a_pod_with_two_devices_takes_only_the_one_that_it_lacks():
+    w = Gpus(1, 8, (o.SUBNET,), spec=SPREAD | {"lockLimits": {"default": 3}})
+    w.start()
+    assert w.start(requests=asks(2)) == ["n000/d0", "n000/d1"]
+
+
+def test_a_node_of_a_group_stays_empty_while_another_has_room():
+    w = Gpus(2, 2, labels=POOL)
+    w.show(node_group())
+    assert nodes_of(w.start(8, replica=True)) == {"n000"}
+    assert w.start(2) == ["n001/d0", "n001/d1"]
+
+
+def test_spreading_over_gpus_leaves_a_nic_for_another_subnet():
+    w = Gpus(3, 1)
+    w.show(o.affinity_driver(driver="nic.example.com"))
+    w.show(o.device_class("nic", selectors=[o.cel('device.driver == "nic.example.com"')]))
+    for node in ("n000", "n001", "n002"):
+        w.show(o.device_slice([o.device()], name=f"{node}-nic", pool=node, driver="nic.example.com"))
+    claim = {
+        "requests": [o.request("gpu"), o.request("nic", "nic")],
+        "configs": [o.config(o.nic("A"), driver="nic.example.com")],
+    }
+    assert sorted(w.land("job", 4, claim=claim)) == ["n000", "n000", "n001", "n001"]
+
+
+# --- what counts more ---
+
+
+def test_a_preference_of_the_pod_comes_first():
+    w = Gpus(2, 2)
+    assert w.start(4, **prefers_node(HOST, "n001")) == ["n001/d0", "n001/d1"] * 2
+
+
+@pytest.mark.parametrize("nodes", [1, 2])
+def test_a_preferred_key_comes_first(nodes):
+    w = Gpus(nodes, 2 // nodes, (PREFERRED,))
+    first = w.start(3)
+    assert len(set(first)) == 1
+    assert w.start(subnet="B") != first[:1]
+    assert w.start() == first[:1]
+
+
+def test_an_idle_device_wins_over_a_warm_one_in_use_and_a_warm_one_among_the_idle():
+    w = Warm(2, each=4)
+    w.show(o.affinity_driver([], **SPREAD))
+    used = [w.start(subnet, on="n001") for subnet in "BA"]
+    w.end(*used)
+    assert w.start("A") == used[1]
+    assert w.start("A") not in used
+
+
+def test_a_pod_that_preempts_gets_an_idle_device_of_that_node():
+    w = Gpus(1, 2)
+    w.start(priority=10)
+    w.pod("batch", nodeName="n000", **o.cpu("8"))
+    placed = w.ask("job", priority=10, **o.cpu("1"))
+    assert placed.victims
+    assert devices(placed) == ["d1"]
+
+
+def test_without_packing_kube_scheduler_chooses_the_node_and_spread_the_device():
+    found = Gpus(2, 2, packing=False).start(4, **o.cpu("1"))
+    assert found == ["n000/d0", "n001/d0", "n000/d1", "n001/d1"]
+
+
+def test_the_ranking_names_the_policy():
+    w = Gpus(2, 1, ranked=True)
+    w.start(2)
+    assert w.placed.ranking.decided_by == "device use"
+    assert w.placed.ranking.why.startswith("allocationPolicy Spread: the devices of n000 have more claims")
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_the_policy_admits_and_refuses_nothing_and_its_index_stays_exact(seed):
+    random = Random(seed)
+    keys = random.choice([(), (o.SUBNET,), (PREFERRED,)])
+    w, running = Gpus(3, 3, keys, ranked=True), []
+    for _ in range(40):
+        request = o.request(slots=random.choice("11124"), count=random.choice((1, 1, 1, 2)))
+        name = w.pod("job", random.choice("AAB"), random.random() < 0.5, {"requests": [request]})
+        packing = w.restarted()
+        afresh, decision = packing.decide(name), w.decide(name)
+        packing.show(o.affinity_driver(keys))
+        assert type(packing.decide(name)) is type(decision)
+        if isinstance(decision, Placed):
+            assert (afresh.node, devices(afresh)) == (decision.node, devices(decision))
+            w.engine.assume(decision)
+            w.write(decision)
+            w.bind(decision)
+            running.append(name)
+        else:
+            w.release(name)
+        if running and random.random() < 0.4:
+            w.release(running.pop(random.randrange(len(running))))
