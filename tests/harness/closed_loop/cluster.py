@@ -126,6 +126,10 @@ class Cluster(Paced, Autoscaled):
 
     # Input.
 
+    def spread(self):
+        (driver,) = self.named("SharingAffinityDriver").values()
+        self.show({**driver, "spec": {**driver["spec"], "allocationPolicy": "Spread"}})
+
     def add_node(self, zone="a"):
         self.made += 1
         name = f"node-{self.made:02}"

@@ -27,9 +27,12 @@ class History:
         self.cluster.on_plan = predictions.of_lock_plan
         self.broken, self._workloads = [], 0
         self.pace = Pace.draw(Random(f"pace {seed}"))
+        self.spreads = Random(f"policy {seed}").random() < 1 / 5
 
     def play(self):
         self.cluster.pace = self.pace
+        if self.spreads:
+            self.cluster.spread()
         with self._noting():
             self._play(self.cluster, self.random)
         return self.broken

@@ -16,6 +16,8 @@ class Features:
     counters: bool = False
     labels: str = ""
     """Where the keys come from: see `labelled`."""
+    spreads: bool = False
+    """Whether the driver gets `allocationPolicy: Spread`, at some step."""
 
     @property
     def flags(self) -> tuple[str, str]:
@@ -31,4 +33,5 @@ def features_of(seed: int) -> Features:
         share_within=pick.random() < 1 / 4,
         node_group=pick.random() < 1 / 4,
         counters=pick.random() < 1 / 3,
+        spreads=random.Random(f"policy {seed}").random() < 1 / 5,
     )

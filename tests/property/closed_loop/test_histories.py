@@ -38,6 +38,10 @@ def test_a_new_node_waits_for_its_pod_after_an_equal_pod_got_the_other_one():
     assert play(Repackings, [817])["add"]
 
 
+def test_a_share_from_an_earlier_restart_does_not_stop_a_move():
+    assert play(Repackings, [368])["move"]
+
+
 def test_some_restarts():
     assert play(Restarts, range(8))["back"] >= 6
 
@@ -49,7 +53,7 @@ def test_some_histories_with_labels():
 @pytest.mark.long
 def test_an_older_pod_of_higher_priority_takes_no_device_that_evictions_free():
     history = Labels(445)
-    history.pace, history.is_crowded = Pace(), False
+    history.pace, history.is_crowded, history.spreads = Pace(), False, False
     assert not history.play()
     assert any(entry[0] == "evict" for entry in history.cluster.log)
 

@@ -46,6 +46,9 @@ class TogetherPlayer(TeamsPlayer):
     async def share_within(self) -> None:
         await self._bound(shareWithin="Namespace")
 
+    async def spread(self) -> None:
+        await self._bound(allocationPolicy="Spread")
+
     async def limit_to_use(self, spare: int = 0) -> None:
         """Limit the first team to the devices that it has, and some more."""
         limit = len(held_by(self._record, self._namespace)) + spare

@@ -42,6 +42,10 @@ class _Drawing:
         if self.features.node_group:
             group = Step("node_group", value=self.random.choice((1, 2)))
             later.insert(self.random.randint(0, len(later)), group)
+        if self.features.spreads:
+            pick = random.Random(f"step of the policy {self.base.seed}")
+            steps = pick.choice((first, later))
+            steps.insert(pick.randint(0, len(steps)), Step("spread"))
         every = (
             *(self.adapted(step, WHOLE) for step in (*first, *self.base.steps[:built])),
             *(self.adapted(step, self.random.choice((WHOLE, HALF))) for step in later),
