@@ -2,7 +2,7 @@
 
     python -m bench instructions [--other FOLDER] [--bounds LIMIT] [--single] [--replicas 10]
                                  [--priorities] [--keeps-setting] [--whole] [--nodes 100]
-                                 [--label] [--other-nodes NODES] [--python PYTHON] [--keep FOLDER]
+                                 [--label] [--spread] [--other-nodes NODES] [--python PYTHON] [--keep FOLDER]
 
 The events are played: there is no API server, no HTTP and no reporting. Counted are decoding, the memory of
 the watch, and the engine. Unlike CPU time, the count does not depend on the load of the machine.
@@ -26,7 +26,11 @@ other. The target is 1.1 for a pod. With `--whole`, a pod takes a whole NIC, so 
 With `--label`, a SharingAffinityDriver declares the keys, and pods have one of three values of a label. It is
 compared with the same events without a key for that label, in this checkout or the other. The target is 1.05.
 
-With `--other-nodes`, only the number of nodes differs between the sides. The target is 1.2 for a decision.
+With `--spread`, the driver has `allocationPolicy: Spread`. It is compared with the same events without that
+field, in this checkout or the other. The target is 1.15 for a pod.
+
+With `--other-nodes`, only the number of nodes differs between the sides. The target is 1.2 for a decision,
+and 1.3 with `--spread`.
 """
 
 from __future__ import annotations
@@ -57,6 +61,7 @@ DECISION, END = "its decision", "its start and end"
 WITH_BOUNDS = dict.fromkeys((*TARGETS, DECISION), 1.1)
 WITH_LAST_SETTINGS = {"pod with a claim": 1.1}
 WITH_LABEL = {"pod with a claim": 1.05}
+WITH_SPREAD = {"pod with a claim": 1.15}
 TIER = {"name": "tier", "podLabel": "example.com/tier", "default": "none"}
 WITH_OTHER_NODES = {DECISION: 1.2}
 MARKS = """#include <valgrind/callgrind.h>
@@ -81,6 +86,7 @@ class Setup(NamedTuple):
     labelled: bool = False
     """Whether pods have the label, and a SharingAffinityDriver has the extractors in place of the slices."""
     label_key: bool = False
+    spreads: bool = False
 
 
 class Count(NamedTuple):
@@ -100,6 +106,7 @@ def main(argv: Sequence[str]) -> int:
     parser.add_argument("--single", action="store_true", help="use pods that do not spread")
     parser.add_argument("--keeps-setting", action="store_true", help="compare with and without keepsSetting")
     parser.add_argument("--label", action="store_true", help="compare with and without a podLabel key")
+    parser.add_argument("--spread", action="store_true", help="compare allocationPolicy Spread with Pack")
     parser.add_argument("--whole", action="store_true", help="let each pod take a whole NIC")
     parser.add_argument("--nodes", type=int, default=NODES, help="every fifth has NICs (default: 100)")
     parser.add_argument("--other-nodes", type=int, metavar="NODES", help="compare with this many nodes")
@@ -111,6 +118,8 @@ def main(argv: Sequence[str]) -> int:
         parser.error(f"give at least {NODES} nodes")
     if args.label and (args.keeps_setting or args.bounds is not None):
         parser.error("--label cannot be combined with --bounds or --keeps-setting")
+    if args.spread and (args.label or args.keeps_setting or args.bounds is not None):
+        parser.error("--spread cannot be combined with --bounds, --keeps-setting or --label")
     this, that, targets = sides(args)
     if missing := [program for program in ("valgrind", "cc") if not shutil.which(program)]:
         remedy = "On Debian and Ubuntu, run: apt-get install valgrind gcc libc6-dev"
@@ -137,9 +146,15 @@ def sides(args: argparse.Namespace) -> tuple[Setup, Setup, dict[str, float]]:
     keeps = args.keeps_setting
     this = Setup(
         args.nodes, args.replicas, args.bounds, args.single, args.priorities, args.whole, keeps, keeps
-    )._replace(labelled=args.label, label_key=args.label)
+    )._replace(labelled=args.label, label_key=args.label, spreads=args.spread)
     if args.other_nodes:
-        return this, this._replace(nodes=args.other_nodes), WITH_OTHER_NODES
+        return (
+            this,
+            this._replace(nodes=args.other_nodes),
+            {DECISION: 1.3} if args.spread else WITH_OTHER_NODES,
+        )
+    if args.spread:
+        return this, this._replace(spreads=False), WITH_SPREAD
     if args.label:
         return this, this._replace(label_key=False), WITH_LABEL
     targets = WITH_BOUNDS if args.bounds is not None else WITH_LAST_SETTINGS if keeps else TARGETS
@@ -167,6 +182,8 @@ def cluster(setup: Setup) -> Iterator[tuple[str, Json]]:
             "ADDED",
             objects.affinity_driver([], lockLimits={"default": limit}, acceptedValues={"subnet": VALUES}),
         )
+    if setup.spreads:
+        yield "ADDED", objects.affinity_driver([], allocationPolicy="Spread")
     if setup.labelled:
         yield "ADDED", objects.affinity_driver([objects.SUBNET, *[TIER] * setup.label_key])
     yield "ADDED", objects.device_class()

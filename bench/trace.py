@@ -29,7 +29,10 @@ warm:       loads, and the time until a pod can work, on two traces with real se
             https://github.com/alibaba/clusterdata: cluster-trace-v2026-GenAI/lora_request_trace.csv (Lin et
             al., SoCC 2025) and cluster-trace-gpu-v2025/disaggregated_DLRM_trace.csv (Yang et al., NSDI 2025).
 
-By default all run, except `live`, `waiting` and `warm`, and `cost` only with --other.
+crowding:   the GPU time that pods get on time-sliced GPUs, with `allocationPolicy` Pack and Spread, beside
+            models of kube-scheduler and of NVIDIA's device plugin. Pods come and go at their real times.
+
+By default all run, except `crowding`, `live`, `waiting` and `warm`, and `cost` only with --other.
 Exit code: 0 if all targets are met, 1 if one is missed, 2 for bad data or a wrong answer.
 """
 
@@ -46,7 +49,7 @@ from pathlib import Path
 from statistics import fmean, median
 from typing import Final, NamedTuple
 
-from bench._trace import figure, labels, live, product, references, timelines, warm
+from bench._trace import crowding, figure, labels, live, product, references, timelines, warm
 from bench._trace.judge import ReplayError, Result, judge, replay
 from bench._trace.workload import Case, DataError, Workload, draw, read_nodes, read_pods
 from bench.operator import checkout
@@ -74,6 +77,7 @@ CASES: Final = {
     "live": {"default": Case()},
     "waiting": {"zipf8": Case(settings=8), "zipf64": Case(settings=64)},
     "warm": dict.fromkeys(warm.TITLES, Case(pod_list="")),
+    "crowding": dict.fromkeys(crowding.CLUSTERS, Case(pod_list="")),
 }
 TIMED: Final = ("waiting", "warm")
 _ON_A_QUARTER: Final = ("cases", "departures", "replicas", "largest", "models", "labels", *TIMED)
@@ -165,6 +169,9 @@ class Bench:
     def run(self, experiment: str, cases: Mapping[str, Case]) -> Iterator[tuple[str, Target]]:
         args, leads = self._args, []
         every = args.every or EVERY.get(experiment, 1)
+        if experiment == "crowding":
+            yield from self._crowding(cases)
+            return
         if experiment in TIMED:
             yield from (self._warm if experiment == "warm" else self._waiting)(cases, every)
             return
@@ -228,6 +235,20 @@ class Bench:
             found = warm.compare(title, drawn, policies, self._options, args.load_seconds)
             yield title, Target("hours waited", found[warm.KEEPING].hours, most=1.1 * found[warm.PLAIN].hours)
 
+    def _crowding(self, cases: Mapping[str, Case]) -> Iterator[tuple[str, Target]]:
+        listed, means = crowding.read_jobs(self._args.data), {}
+        for name in cases:
+            cluster, title = crowding.CLUSTERS[name], f"crowding, {name}"
+            found = means[cluster] = crowding.compare(listed, cluster, self._args.seeds, self._options)
+            plugin, ours = (found[row].served for row in (crowding.PLUGIN, crowding.SPREAD))
+            yield title, Target("GPU time without a key", ours, least=plugin - 1)
+            large = (row._replace(pods="large pods") for row in (crowding.PLUGIN, crowding.SPREAD))
+            plugin, ours = (found[row].waited for row in large)
+            yield title, Target("pods waiting, with large pods", ours, most=plugin)
+        if self._figure:
+            self._figure.write_text(crowding.svg(means))
+            self._figure = None
+
     def _calls(self, large: Workload) -> Iterator[Target]:
         args = self._args
         small = draw(args.data, large.case, args.seeds[0], 8 * (args.every or 1))
@@ -271,7 +292,9 @@ class Bench:
 
 def select(args: argparse.Namespace) -> dict[str, dict[str, Case]]:
     """Return the cases of each experiment that the arguments select."""
-    usual = [name for name in CASES if name not in ("live", *TIMED) and (name != "cost" or args.other)]
+    usual = [
+        name for name in CASES if name not in ("crowding", "live", *TIMED) and (name != "cost" or args.other)
+    ]
     selected = {}
     for experiment in args.experiments or usual:
         cases = {name: case for name, case in CASES[experiment].items() if name in (args.only or [name])}
@@ -324,7 +347,7 @@ def parse(argv: Sequence[str]) -> argparse.Namespace:
         default=timelines.LOAD_SECONDS,
         help="time of a load (default: %(default)s)",
     )
-    add("--figure", type=Path, metavar="FILE.svg", help="draw the first case, or all cases of warm")
+    add("--figure", type=Path, metavar="FILE.svg", help="draw the first case, or all of crowding or warm")
     args = parser.parse_args(argv)
     if args.data is None:
         source = [timelines.BOTH_SOURCES] if args.experiments == ["warm"] else []
@@ -347,6 +370,9 @@ def check_data(data: Path, selected: Mapping[str, Mapping[str, Case]]) -> None:
         for name, case in cases.items():
             if experiment == "warm":
                 warm.draw(data, name, 0, 1)
+                continue
+            if experiment == "crowding":
+                crowding.read_jobs(data)
                 continue
             read_nodes(data, models=case.models)
             (timelines.read_jobs if experiment == "waiting" else read_pods)(data, case.pod_list)

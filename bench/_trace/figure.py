@@ -29,13 +29,15 @@ def svg(title: str, curves: Mapping[str, Sequence[float]]) -> str:
     return _card(f"Unallocated GPU capacity over load: {title}", heading, 350, _plot(idle))
 
 
-def bars(title: str, panels: Mapping[str, Mapping[str, tuple[float, str]]], marked: str) -> str:
-    """Draw a length and its label for each policy. Each panel has its own scale."""
+def bars(
+    title: str, panels: Mapping[str, Mapping[str, tuple[float, str]]], marked: str, scale: float = 0
+) -> str:
+    """Draw a length and its label for each policy. Without ``scale``, each panel has its own."""
     parts, y = [], 36
     for heading, rows in panels.items():
         y += 24
         parts.append(f'<text x="14" y="{y}" font-weight="bold">{escape(heading)}</text>')
-        longest = max(length for length, _ in rows.values()) or 1
+        longest = scale or max(length for length, _ in rows.values()) or 1
         for name, (length, label) in rows.items():
             y += 21
             width = max(1, round(_BAR_WIDTH * length / longest))

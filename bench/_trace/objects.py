@@ -46,6 +46,8 @@ def cluster(workload: Workload) -> Iterator[JSON]:
         keys: JSON = {"sharingAffinity": [key]} if driver == GPU and label != "absent" else {}
         if workload.case.keeps_setting:
             keys["keepsSetting"] = True
+        if workload.case.spreads:
+            keys["allocationPolicy"] = "Spread"
         yield _object("sharingaffinity.dev/v1alpha1", "SharingAffinityDriver", driver, spec=keys)
         selector = {"cel": {"expression": f'device.driver == "{driver}"'}}
         yield _object(_DRA, "DeviceClass", driver, spec={"selectors": [selector]})

@@ -76,6 +76,11 @@ def kube_scheduler(host: Host, pod: Pod, usable: list[int]) -> Offer:
     return -(free + gain), usable[: pod.gpus]
 
 
+def device_plugin(host: Host, pod: Pod, usable: list[int]) -> Offer:
+    """Take kube-scheduler's node, and there the emptiest GPUs, as NVIDIA's device plugin does."""
+    return kube_scheduler(host, pod, sorted(usable, key=lambda gpu: -host.free[gpu]))
+
+
 def best_fit(host: Host, pod: Pod, usable: list[int]) -> Offer:
     """Leave the least CPU and GPU capacity, as shares of the largest node, and take the fullest GPUs."""
     rest = (host.cpu - pod.cpu) / _LARGEST.cpu + (sum(host.free) - pod.size) / (_LARGEST.gpus * WHOLE)
@@ -160,6 +165,7 @@ def reference(name: str, workload: Workload) -> Cheapest:
         "FGD": lambda: fgd(workload.drawn or workload.pods),
         "best fit": lambda: best_fit,
         "kube-scheduler": lambda: kube_scheduler,
+        "device plugin": lambda: device_plugin,
         "exclusive": lambda: _among(lambda host, _, gpu: host.free[gpu] == WHOLE),
         "partition": lambda: _partition(hosts, workload.pods),
     }

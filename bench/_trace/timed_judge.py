@@ -38,6 +38,11 @@ class Outcome(NamedTuple):
     p95: float
 
 
+class Stay(NamedTuple):
+    place: Place
+    began: float
+
+
 @dataclass
 class _Gpu:
     setting: str | None = None
@@ -49,6 +54,12 @@ class _Gpu:
 
 def replay(timeline: Timeline, policy: Policy, load_seconds: float, *, blind: bool = False) -> Outcome:
     return _Replay(timeline, policy, load_seconds, blind).run()
+
+
+def stays(timeline: Timeline, policy: Policy) -> dict[int, Stay]:
+    """Replay without loads. Return where and when the pods began, by their numbers."""
+    (played := _Replay(timeline, policy, 0, blind=False)).run()
+    return played.stays()
 
 
 class _Replay:
@@ -81,6 +92,9 @@ class _Replay:
         ]
         waited, p95 = sum(wait > 0 for wait in waits), delays[math.ceil(0.95 * len(delays)) - 1]
         return Outcome(len(arrivals), self._loads, self._wrong, waited, sum(waits) / HOUR, fmean(delays), p95)
+
+    def stays(self) -> dict[int, Stay]:
+        return {number: Stay(place, self._placed_at[number]) for number, place in self._places.items()}
 
     def _advance(self, until: float) -> None:
         while self._endings and self._endings[0][0] <= until:

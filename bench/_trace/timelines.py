@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 from itertools import accumulate
 from pathlib import Path
@@ -42,7 +42,7 @@ _BUSY_DAYS: Final = 13
 _SERVICE_NODE: Final = Node(128_000, 1024 * 1024, 8)
 _SPARE: Final = 1.1
 _MEAN_LOAD: Final = 0.88
-_WINDOW, _BUSY_END = 10 * DAY, 28 * DAY
+WINDOW, _BUSY_END = 10 * DAY, 28 * DAY
 
 
 class Job(NamedTuple):
@@ -129,23 +129,28 @@ def overlaid(data: Path, case: Case, seed: int, every: int) -> Timeline:
     """
     random = Random(seed)
     nodes, listed = draw_nodes(data, every, random), read_jobs(data, case.pod_list)
-    last = max(job.arrival + job.seconds for job in listed)
-    missing = _MEAN_LOAD * _WINDOW * WHOLE * sum(node.gpus for node in nodes)
+    missing = _MEAN_LOAD * WINDOW * WHOLE * sum(node.gpus for node in nodes)
     jobs: list[Job] = []
-    while missing > 0:
-        opening = last - random.uniform(_WINDOW, _BUSY_END)
-        random.shuffle(listed)
-        for job in listed:
-            began, ended = max(0, job.arrival - opening), job.arrival + job.seconds - opening
-            if missing > 0 and (inside := min(ended, _WINDOW) - began) > 0:
-                jobs.append(Job(began, ended - began, job.pod))
-                missing -= inside * job.pod.size
+    for job, seconds in windows(listed, random):
+        jobs.append(job)
+        if (missing := missing - seconds * job.pod.size) <= 0:
+            break
     jobs.sort(key=lambda job: job.arrival)
     assert isinstance(case.settings, int)
     pods = with_settings([job.pod for job in jobs], case.settings, random)
-    return Timeline(
-        nodes, [job._replace(pod=pod) for job, pod in zip(jobs, pods, strict=True)], seed, _WINDOW
-    )
+    return Timeline(nodes, [job._replace(pod=pod) for job, pod in zip(jobs, pods, strict=True)], seed, WINDOW)
+
+
+def windows(listed: list[Job], random: Random) -> Iterator[tuple[Job, float]]:
+    """Yield the pods of one random window after the other, each with its seconds in the window."""
+    last = max(job.arrival + job.seconds for job in listed)
+    while True:
+        opening = last - random.uniform(WINDOW, _BUSY_END)
+        random.shuffle(listed)
+        for job in listed:
+            began, ended = max(0, job.arrival - opening), job.arrival + job.seconds - opening
+            if (inside := min(ended, WINDOW) - began) > 0:
+                yield Job(began, ended - began, job.pod), inside
 
 
 def _number(

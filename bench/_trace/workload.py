@@ -77,6 +77,7 @@ class Case(NamedTuple):
     keeps_setting: bool = False
     label: LabelKey | None = None
     """The setting is a label of the pod, and no config. This says whether the driver has a key for it."""
+    spreads: bool = False
 
 
 @dataclass(frozen=True)
