@@ -12,6 +12,7 @@ kind: SharingAffinityDriver
 metadata:
   name: gpu.nvidia.com
 spec:
+  allocationPolicy: Spread
   configPrecedence: Last
   sharingAffinity:
     - name: gpu

@@ -10,6 +10,7 @@ kind: SharingAffinityDriver
 metadata:
   name: gpu.nvidia.com
 spec:
+  allocationPolicy: Spread
   sharingAffinity:
     - name: tier
       podLabel: example.com/tier

@@ -18,7 +18,9 @@ from e2e.product import ROOT
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
-SETTINGS, SIMILAR = ((ROOT / f"docs/tasks/{name}.md").read_text() for name in ("nvidia", "similar-pods"))
+IDLE, SETTINGS, SIMILAR = (
+    (ROOT / f"docs/tasks/{name}.md").read_text() for name in ("idle-gpus", "nvidia", "similar-pods")
+)
 # tests/e2e/test_driver_pages.py runs the section with the example driver.
 SIMILAR = SIMILAR.replace(sections(SIMILAR)["Try it without GPUs"], "")
 SHORT, LONG, PLAIN = recipes.objects("nvidia-time-slicing", "ResourceClaimTemplate")
@@ -26,7 +28,8 @@ TIER = "example.com/tier"
 
 
 def blocks(page):
-    return [yaml.safe_load(text) for text in re.findall(r"```yaml[^\n]*\n(.*?)```", page, re.DOTALL)]
+    texts = re.findall(r"```yaml[^\n]*\n(.*?)```", page, re.DOTALL)
+    return [block for text in texts for block in yaml.safe_load_all(text)]
 
 
 def first(page, kind):
@@ -51,8 +54,8 @@ def reader(cluster, tmp_path):
 
 
 def node_for(cluster, page):
-    """The first block of a page has the Helm values of the driver."""
-    node = Node(Nvidia(cluster, blocks(page)[0]))
+    """The first block of a page that is no object has the Helm values of the driver."""
+    node = Node(Nvidia(cluster, first(page, None)))
     node.driver.start()
     yield node
     node.clear()
@@ -186,6 +189,43 @@ def test_verify_with_a_label(node_without_settings, tmp_path):
     node_without_settings.adopt(first(SIMILAR, "SharingAffinityDriver"))
 
     assert node_without_settings.verify(tmp_path, first(SIMILAR, "ResourceClaimTemplate")) == VERIFIED
+
+
+# -- Use idle GPUs first
+
+
+@pytest.fixture
+def node_of_idle_page(cluster):
+    yield from node_for(cluster, IDLE)
+
+
+@pytest.mark.parametrize(("adopt", "pods_on_each"), [(False, [2]), (True, [1, 1])], ids=["alone", "Spread"])
+def test_two_pods_get_a_gpu_each_only_with_the_operator(node_of_idle_page, reader, adopt, pods_on_each):
+    found = None
+    for step in steps(IDLE):
+        match step:
+            case Script(script) if script.startswith("kubectl delete -f render.yaml"):
+                found = neighbours(node_of_idle_page)
+            case Script(script) if "-driver.yaml" in script and not adopt:
+                continue
+        reader.take(step, None)
+    assert list(map(len, found)) == pods_on_each
+
+
+def test_pods_with_the_extended_resource_spread_and_a_change_of_the_policy_moves_none(cluster, node, reader):
+    spreading = first(IDLE, "SharingAffinityDriver")
+    with extended.turned_on(cluster):
+        cluster.apply(converting := first(SETTINGS, "DeviceClass"))
+        wait_for("the conversion", lambda: extended.converts(cluster, converting["metadata"]["name"]))
+        found = {}
+        for policy, names in (("Pack", ["a", "b"]), ("Spread", ["c", "d"])):
+            node.adopt(spreading | {"spec": spreading["spec"] | {"allocationPolicy": policy}})
+            for name in names:
+                node.start(name, limits={"nvidia.com/gpu": "1"})
+                found[name] = gpu(node, name)
+        assert found["a"] == found["b"] != found["c"] == found["d"]
+        assert {name: gpu(node, name) for name in found} == found
+        cluster.kubectl("delete", "deviceclass", converting["metadata"]["name"])
 
 
 # -- Both pages together

@@ -1,0 +1,32 @@
+"""The example of "Use idle GPUs first".
+
+tests/long/test_nvidia_driver.py runs the page with the real driver.
+"""
+
+import pytest
+import yaml
+from harness import recipes
+from harness.transcripts import Command, File, difference, steps
+
+STEPS = list(steps((recipes.EXAMPLES.parent / "docs/tasks/idle-gpus.md").read_text()))
+
+
+def test_the_page_shows_what_simulate_prints(cli, monkeypatch):
+    monkeypatch.chdir(recipes.EXAMPLES.parent)
+    (command,) = (step for step in STEPS if isinstance(step, Command))
+    code, printed, warnings = cli.run(*command.argv[1:])
+    assert (code, difference(command.expected, printed), warnings) == (0, "", "")
+
+
+def test_the_example_has_the_files_of_the_page():
+    shown = [one for step in STEPS if isinstance(step, File) for one in yaml.safe_load_all(step.text)]
+    assert shown == recipes.objects("idle-gpus", "SharingAffinityDriver", "ResourceClaimTemplate", "Job")
+
+
+@pytest.mark.parametrize(("command", "exit_code"), [("lint", 1), ("simulate", 0)])
+def test_another_policy_is_named(cli, command, exit_code):
+    driver, *others = recipes.objects("idle-gpus", "SharingAffinityDriver", "Node")
+    wrong = driver | {"spec": driver["spec"] | {"allocationPolicy": "spread"}}
+    code, printed, errors = cli.run(command, "-f", cli.file(wrong, *others))
+    assert code == exit_code
+    assert "spec.allocationPolicy: must be one of Pack, Spread" in printed + errors
