@@ -329,12 +329,13 @@ class Placer:
         finding = Cause.LOST_ALLOCATION(node=pod.node_name)
         return Unplaced(Reason.NO_NODE, finding, hints=refusal.awaited(attempt))
 
-    def _excluded(self, pod_claims: PodClaims) -> Excluded:
+    def _excluded(self, pod_claims: PodClaims, *, is_placed: bool = False) -> Excluded:
+        """A pod that spreads does not want to join a lock, so it meets conflicts only if it is refused."""
         conflicts = no_keys = 0
         for way in pod_claims.holding():
             for matches, pool, keys in self.reader.keyed(pod_claims, way):
                 tally = matches.where.tallies.get((pool.driver, pool.extractors))
-                if tally is not None and isinstance(keys, Extracted):
+                if tally is not None and isinstance(keys, Extracted) and not (is_placed and pool.spreads):
                     conflicts += tally.locked.total() - tally.locked[keys.keys]
                 elif tally is not None and isinstance(keys, Unsatisfied):
                     no_keys += tally.devices
@@ -386,7 +387,7 @@ class Placer:
                     writes[-1] = replace(writes[-1], warm=so_far[0] - warm, cold=so_far[1] - cold)
                 warm, cold = so_far
         after = frozenset(c.meta.uid for c in pod_claims.allocated if c.meta.uid in self._state.assumed)
-        excluded, reused = self._excluded(pod_claims), solution.reused
+        excluded, reused = self._excluded(pod_claims, is_placed=True), solution.reused
         return Placed(
             pod.key, pod.meta.uid, node.name, tuple(writes), after, excluded, reused, warm=warm, cold=cold
         )

@@ -54,7 +54,8 @@ class Metrics:
         self.extractor_evaluations = self._counter("extractor_evaluations", "Extractor evaluations.")
         self.lock_conflicts = self._counter(
             "lock_conflict",
-            "Devices that a claim could not use because they are locked to other values.",
+            "Devices that a claim could not use because they are locked to other values. With "
+            "allocationPolicy Spread, only refused claims count.",
         )
         self.no_keys = self._counter(
             "no_keys_extracted", "Devices that a claim could not use because it does not set an affinity key."

@@ -299,6 +299,13 @@ def test_without_packing_kube_scheduler_chooses_the_node_and_spread_the_device()
     assert found == ["n000/d0", "n001/d0", "n000/d1", "n001/d1"]
 
 
+def test_only_a_refused_pod_counts_conflicts_because_an_alert_expects_others_to_join_locks():
+    w = Gpus(1, 2, (o.SUBNET,))
+    w.start()
+    w.start(subnet="B")
+    assert (w.placed.excluded.conflicts, w.ask("job", subnet="C").excluded.conflicts) == (0, 2)
+
+
 def test_the_ranking_names_the_policy():
     w = Gpus(2, 1, ranked=True)
     w.start(2)
@@ -306,10 +313,10 @@ def test_the_ranking_names_the_policy():
     assert w.placed.ranking.why.startswith("allocationPolicy Spread: the devices of n000 have more claims")
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", range(3))
 def test_the_policy_admits_and_refuses_nothing_and_its_index_stays_exact(seed):
     random = Random(seed)
-    keys = random.choice([(), (o.SUBNET,), (PREFERRED,)])
+    keys = [(), (o.SUBNET,), (PREFERRED,)][seed]
     w, running = Gpus(3, 3, keys, ranked=True), []
     for _ in range(40):
         request = o.request(slots=random.choice("11124"), count=random.choice((1, 1, 1, 2)))
