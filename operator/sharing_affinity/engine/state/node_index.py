@@ -14,7 +14,6 @@ from itertools import chain
 from operator import itemgetter
 from typing import Any, Final
 
-from sharing_affinity.allocator.capacity import DEVICE, share
 from sharing_affinity.allocator.sieve import Stock
 from sharing_affinity.api import KeyMap, Quantity, quantity
 from sharing_affinity.api.last_settings import UNUSED, LastSetting
@@ -301,7 +300,8 @@ def place_of(
                 and len(occupancy.holds) == 1
                 and device.device.allow_multiple
             ):
-                filled += share(occupancy.consumed, device.device) == DEVICE
+                rest = _room(capacities, occupancy.consumed).values()
+                filled += not all(free > 0 or serves_default for free, serves_default in rest)
     node, stock = pool.node_name, Stock(pool, matching, states) if pool.node_name else None
     extractors = driver, pool.extractors
     return Place(

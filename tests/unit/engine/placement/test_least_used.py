@@ -177,6 +177,14 @@ def test_without_keys_a_device_stays_idle_only_while_a_claim_has_a_whole_one():
     assert w.start(2) == ["n000/d0", "n000/d7"]
 
 
+def test_a_claim_of_all_memory_keeps_no_device_idle_if_others_can_join_it():
+    memory = {"memory": {"value": "80Gi", "requestPolicy": {"default": "0"}}}
+    w = Gpus(1, 8, device=o.device() | {"capacity": memory})
+    w.start(requests=asks(memory="80Gi"))
+    w.start(7)
+    assert w.crowds() == [1] * 8
+
+
 def test_devices_that_the_pod_cannot_use_are_no_reserve():
     w = Gpus(4, 2, (o.SUBNET,))
     assert w.start(2, nodeSelector={HOST: "n001"}) == ["n001/d0"] * 2
@@ -215,8 +223,16 @@ def test_a_refused_pod_with_several_devices_keeps_the_node_that_is_nearest_to_se
         w.start(count, nodeSelector={HOST: node})
     large = w.queue(requests=[o.request(slots="4", count=4)])
     assert w.waiting_after_all_turns(large) == large
-    w.start(6)
-    assert [device for device in w.claims if device.startswith("n001")] == ["n001/d0"]
+    assert nodes_of(w.start(12)) == {"n000", "n002"}
+
+
+def test_idle_devices_of_other_nodes_do_not_wait_for_a_pod_with_several():
+    w = Gpus(2, 4)
+    for node in ("n000", "n001"):
+        w.start(nodeSelector={HOST: node})
+    large = w.queue(requests=[o.request(slots="4", count=4)])
+    assert w.waiting_after_all_turns(large) == large
+    assert sorted(w.start(7)) == ["n000/d0", *(f"n000/d{index}" for index in (1, 1, 2, 2, 3, 3))]
 
 
 def test_a_pod_that_can_never_run_keeps_no_device():

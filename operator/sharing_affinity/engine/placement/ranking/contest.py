@@ -93,7 +93,8 @@ class Contest:
     def __init__(
         self, attempt: Attempt, choice: Choice, failing: str = "", least_used: LeastUsed | None = None
     ) -> None:
-        state, claims, scorer = attempt.state, attempt.pod_claims, Scorer(attempt)
+        self._least_used = least_used or least_used_of(attempt, choice)
+        state, claims, scorer = attempt.state, attempt.pod_claims, Scorer(attempt, bool(self._least_used))
         self._attempt, self._scorer, self._choice, self._failing = attempt, scorer, choice, failing
         requests = (request for claim in claims.ours for request in claim.requests)
         self._listed = [index for index, request in enumerate(requests) if request.first_available]
@@ -107,7 +108,6 @@ class Contest:
         self._spreads = bool(scorer.spread) and (not self._limited or used < limit)
         self._demand = Demand(attempt)
         self._warmth = warmth_of(attempt, choice.supplies) if state.last_settings.by_pool else None
-        self._least_used = least_used or least_used_of(attempt, choice)
         own_order = scorer.gauge or self._warmth or self._least_used
         self._by_total = not (own_order or (self._limited and self._spreads))
         self._sharing_saves = bool(scorer.gauge) and not all(map(is_unlimited, self._first_ways))

@@ -10,7 +10,7 @@ the clean devices, until an event wakes it.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Hashable, Mapping
+from collections.abc import Hashable, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property, partial
 from itertools import chain, islice
@@ -125,6 +125,8 @@ class Rival(NamedTuple):
     pod: Pod
     where: NodeIndex
     clean: int = 0
+    waits: bool = False
+    """Whether it also needs devices of these nodes that are still in use."""
 
     def needs(self, node: Node) -> bool:
         return self.where.clean_on(node.name) >= self.clean and static_reason(self.pod, node) is None
@@ -159,24 +161,33 @@ class IdleDemand(Demand):
         if not self._pending:
             return None
         occupancy, holding = self._state.ledger.occupancy, device_use.holding(solution.results)
-        taken = {one.candidate.id: one for one in holding if not occupancy(one.candidate.id).holds}
-        for chosen in {id(one.leaf): one for one in taken.values()}.values():
+        idle = {one.candidate.id for one in holding if not occupancy(one.candidate.id).holds}
+        for chosen in {id(one.leaf): one for one in holding}.values():
             own = self._state.device_index.matches(chosen.leaf.device_class, chosen.leaf.spec)
-            count = sum(device[0] == chosen.candidate.id[0] for device in taken)
-            needs: list[tuple[int, Reach, Matches]] = []
-            for reach, settings in self._pending.items():
-                if not (apart := self._apart(reach, settings, chosen)) or static_reason(reach.pod, node):
-                    continue
-                matches = self._matching(reach.spec, chosen.candidate, own)
-                if matches is not None and (devices := self._needed(reach, apart, chosen.candidate)):
-                    needs.append((devices, reach, matches))
-            needs.sort(key=lambda need: -need[0])
-            if needs and sum(t.clean for t in own.where.tallies.values()) - count < sum(n[0] for n in needs):
-                return Rival(needs[0][1].pod, own.where)
+            taken = sum(device[0] == chosen.candidate.id[0] for device in idle)
+            needs = sorted(self._needs(node, chosen, own, only_large=not taken), key=lambda need: -need[0])
+            left = sum(tally.clean for tally in own.where.tallies.values()) - taken
             for devices, reach, matches in needs[:REACHES]:
-                if rival := self._short(reach, matches, devices, node, count):
+                if rival := self._short(reach, matches, devices, node, taken):
                     return rival
+            if taken and len(needs) > 1 and left < sum(devices for devices, _, _ in needs):
+                return Rival(needs[0][1].pod, own.where)
         return None
+
+    def _needs(
+        self, node: Node, chosen: Chosen, own: Matches, *, only_large: bool
+    ) -> Iterator[tuple[int, Reach, Matches]]:
+        """Yield how many devices like the chosen one each request needs, if its pods may use the node."""
+        for reach, settings in self._pending.items():
+            if (only_large and not _is_large(reach.spec)) or not (
+                apart := self._apart(reach, settings, chosen)
+            ):
+                continue
+            matches = (
+                None if static_reason(reach.pod, node) else self._matching(reach.spec, chosen.candidate, own)
+            )
+            if matches is not None and (devices := self._needed(reach, apart, chosen.candidate)):
+                yield devices, reach, matches
 
     def _apart(self, reach: Reach, settings: Mapping[Setting, int], chosen: Chosen) -> Counter[Hashable]:
         """Count a request's pods by their keys, without those that are like the pod of ``chosen``."""
@@ -196,15 +207,24 @@ class IdleDemand(Demand):
         """Find out whether the pods of a request lack ``devices`` once ``taken`` are gone from a node."""
         where, pod, each = matches.where, reach.pod, max(reach.spec.count, 1)
         here = where.clean_on(node.name)
-        if not here or (each == 1 and reach.spec.mode != "All"):
-            return None if self._has_clean(pod, matches, devices + taken) else Rival(pod, where)
+        if not (here and _is_large(reach.spec)):
+            return Rival(pod, where) if taken and not self._has_clean(pod, matches, devices + taken) else None
         # Each of the pods needs a node that is as near to serving it as this one.
         size = here if reach.spec.mode == "All" else min(each, here)
+        waits = here < each or reach.spec.mode == "All"
         pods, nodes = devices // each, self._state.nodes
         for name in where.nodes:
-            fitting = (where.clean_on(name) - taken * (name == node.name)) // size
-            if fitting > 0 and name in nodes and not (nodes[name].is_down or static_reason(pod, nodes[name])):
-                pods -= fitting
+            clean = where.clean_on(name) if name != node.name else 0 if waits else here - taken
+            if (
+                clean >= size
+                and name in nodes
+                and not (nodes[name].is_down or static_reason(pod, nodes[name]))
+            ):
+                pods -= clean // size
                 if pods <= 0:
                     return None
-        return Rival(pod, where, size)
+        return Rival(pod, where, size, waits)
+
+
+def _is_large(spec: RequestSpec) -> bool:
+    return spec.count > 1 or spec.mode == "All"

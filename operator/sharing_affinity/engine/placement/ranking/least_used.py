@@ -8,7 +8,7 @@ The least used devices win (`allocator/device_use.py`). Three rules keep devices
    comes after all others. Without this rule, the first value would lock every device.
 2. So do the idle devices that a pending pod needs (:mod:`demand`), and all if the namespace is near its lock
    limit (:mod:`thrift`).
-3. So do all devices of a node that an autoscaler would remove.
+3. So do all devices of a node that an autoscaler would remove, or that a pending pod needs emptied.
 
 Rule 1 is tuned by `bench trace crowding`. With a fixed reserve, either more pods wait or they get less GPU
 time. It does not depend on the claims that are there, so devices that were packed before delay no spreading.
@@ -69,7 +69,7 @@ class LeastUsed:
     def estimate(self, node: Node, ways: Sequence[Supply]) -> tuple[Use, list[Supply]]:
         """Return the least use that a node may offer, and the requests that then take an idle device."""
         name, missed, on_idle = node.meta.name, 0, []
-        claims = self._of_node(node) if self._removable else 0
+        claims = self._of_node(node) if self._removable or self._rivals else 0
         needed = _LAST if self._rivals and self._is_needed(node) else 0
         for supply in ways:
             if (idle_claims := self._idle.get((supply.way.claim, supply.way.name))) is None:
@@ -98,7 +98,7 @@ class LeastUsed:
             else self._idle
         )
         solution = self._attempt.search(node, idle)
-        if solution is None or not self._removable:
+        if solution is None or not (self._removable or self._rivals):
             return solution
         return solution._replace(use=(solution.use[0], solution.use[1] + self._of_node(node)))
 
@@ -112,7 +112,8 @@ class LeastUsed:
         return len(self._rivals) == _RIVALS or any(rival.needs(node) for rival in self._rivals)
 
     def _of_node(self, node: Node) -> float:
-        return _LAST if any(is_removable(node) for is_removable in self._removable) else 0
+        is_awaited = any(rival.waits and rival.needs(node) for rival in self._rivals)
+        return _LAST * (is_awaited + any(is_removable(node) for is_removable in self._removable))
 
     def _idle_claims(self, supply: Supply) -> float:
         """Return the number of claims that an idle device counts as, wherever it is."""

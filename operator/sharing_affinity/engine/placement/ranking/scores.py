@@ -28,9 +28,9 @@ Table = dict[str, list[int]]
 
 
 class Scorer:
-    """What one pod prefers."""
+    """What one pod prefers. ``spreads``: it gets the least used devices."""
 
-    def __init__(self, attempt: Attempt) -> None:
+    def __init__(self, attempt: Attempt, spreads: bool = False) -> None:
         self._attempt, self._pod = attempt, attempt.pod
         self._surroundings = attempt.state.surroundings
         self.spreads_by_default = not (self._pod.spread or self._pod.preferences.spread)
@@ -39,7 +39,7 @@ class Scorer:
         """By node, the number of pods from which default spreading keeps this one away."""
         self.attractions = [found for found in self._find_attractions() if found.domains]
         self.has_preferences = bool(self.spread or self.attractions or self._pod.preferences.nodes)
-        self.gauge = waste.Gauge(attempt) if waste.counts(attempt) else None
+        self.gauge = waste.Gauge(attempt, spreads) if waste.counts(attempt) else None
         """Replaces the scores for CPU and memory."""
 
     def table(self, nodes: Sequence[Node], choices: Sequence[Sequence[int]]) -> Table:

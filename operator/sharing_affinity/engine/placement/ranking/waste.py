@@ -44,7 +44,8 @@ _Need = tuple[str, float | None, int]
 _RESOURCES: Final = ("cpu", "memory")
 _VARIANCE: Final = 0.16
 """Pods differ, so a node that has just enough for average pods may still strand devices. This is the
-variance for each free device."""
+variance for each free device. It is 0 for a pod that spreads: its nodes are otherwise equal, and the small
+differences would pair the busiest pods (`bench trace crowding`)."""
 _WHOLE: Final = 0.02
 """The cost of any whole node. It doubles for the last of its type."""
 _SCARCE: Final = 0.3
@@ -76,7 +77,8 @@ def is_unlimited(supply: Supply) -> bool:
 class Gauge:
     """Estimates the waste of one pod from the indexes, without a search."""
 
-    def __init__(self, attempt: Attempt) -> None:
+    def __init__(self, attempt: Attempt, spreads: bool = False) -> None:
+        self._variance = 0 if spreads else _VARIANCE
         self._state, self._requests = attempt.state, attempt.pod.requests
         self._fill = attempt.state.fill
         self._shares: dict[tuple[int, int], int] = {}
@@ -172,7 +174,8 @@ class Gauge:
                 fed_before, fed_after = min(fed_before, left / each), min(fed_after, (left - asked) / each)
         if fed_before == inf:
             return 0
-        return _stranded(free - amount / DEVICE, fed_after) - _stranded(free, fed_before)
+        after = _stranded(free - amount / DEVICE, fed_after, self._variance)
+        return after - _stranded(free, fed_before, self._variance)
 
     def _needs_of(self, driver: str, amount: int) -> list[_Need]:
         sums, found = self._fill.sums, []
@@ -214,7 +217,7 @@ def _room(place: Place, supply: Supply, share: int) -> int:
     return room if room >= share else DEVICE
 
 
-def _stranded(free: float, fed: float) -> float:
+def _stranded(free: float, fed: float, variance: float) -> float:
     """A smooth form of ``max(0, free - fed)``, where the node has CPU and memory for ``fed`` devices."""
     short = free - fed
-    return min(free, (short + sqrt(short * short + _VARIANCE * free)) / 2)
+    return min(free, (short + sqrt(short * short + variance * free)) / 2)
