@@ -146,11 +146,17 @@ class DrainSearch:
         # Not the holders at the start: an earlier drain may have moved a pod with several devices.
         pods = [*map(self._state.workloads().replacement, self._state.evictable_pods(device.id))]
         movers = [self._state.mover_of(pod) for pod in pods if isinstance(pod, Pod)]
-        if len(movers) < len(pods):
+        if len(movers) < len(pods) or self._may_lose_named_claim([pod for pod, _ in movers]):
             return []
         requests = (request for _, claims in movers for claim in claims for request in claim.requests)
         specs = (spec for request in requests for _, spec in request.alternatives())
         return [] if any(t.tolerates(CORDON) for spec in specs for t in spec.tolerations) else movers
+
+    def _may_lose_named_claim(self, pods: Sequence[Pod]) -> bool:
+        """Whether such a claim keeps its devices, and so its node, depends on when the replacements come."""
+        leaving = {pod.key for pod in pods}
+        named = (claim for pod in pods for claim in self._state.claims_of(pod) if not claim.owner_pod)
+        return any(all(user.key in leaving for user in self._state.live_pods(claim)) for claim in named)
 
     def _try(
         self, device: DeviceUse, movers: list[planned.Mover], played: WhatIf
