@@ -42,6 +42,14 @@ def test_a_share_from_an_earlier_restart_does_not_stop_a_move():
     assert play(Repackings, [368])["move"]
 
 
+def test_no_drain_is_suggested_whose_pod_could_take_a_named_claim_to_another_node():
+    assert play(History, [398])
+
+
+def test_a_new_node_waits_until_a_busy_operator_has_tried_its_pods():
+    assert play(Restarts, [468])["add"]
+
+
 def test_some_restarts():
     assert play(Restarts, range(8))["back"] >= 6
 

@@ -39,6 +39,7 @@ from collections.abc import Collection, Hashable, Iterable, Iterator, Sized
 from dataclasses import dataclass, field, replace
 from enum import Enum
 from itertools import chain
+from math import inf
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Pod
@@ -287,6 +288,11 @@ class PendingPods:
         return (
             key in self._new or _awaits_evaluation(answer) or bool(answer and answer.reason is Reason.WAITING)
         )
+
+    def awaits_turn_since(self, key: PodKey) -> float:
+        """Return the time of the last attempt of a woken pod. Infinite for other pods."""
+        group = self._group_of.get(key)
+        return group.refused_at if group is not None and group.stage is not _Stage.PARKED else inf
 
     def steady(self, likeness: Hashable, answer: Unplaced | NotServed, now: float) -> Unplaced | NotServed:
         """Give a new answer the free amounts of the last one, unless more has changed: see rule 7."""

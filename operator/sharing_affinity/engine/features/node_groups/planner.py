@@ -102,6 +102,8 @@ class NodePlanner:
                 if not group.unsupported:
                     plan.include(self._samples[key], needs, room)
             yield from plan.make(waiting)
+        for name, pods in result.expected.items():
+            result.untried_since[name] = min(state.pending.awaits_turn_since(pod.key) for pod in pods)
         return result
 
 

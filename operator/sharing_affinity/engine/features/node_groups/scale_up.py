@@ -59,5 +59,7 @@ class ScaleUp:
     """The pods that new nodes would serve, with the driver."""
     expected: dict[str, tuple[Pod, ...]] = field(default_factory=dict)
     """The existing nodes that waiting pods will get in a moment, with these pods."""
+    untried_since: dict[str, float] = field(default_factory=dict)
+    """For these nodes, since when one of the pods has had no turn, although it is woken."""
     undecided_since: str | None = None
     """The creationTimestamp of the oldest pod that was left out, because it has no decision yet."""

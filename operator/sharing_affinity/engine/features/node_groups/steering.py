@@ -28,6 +28,7 @@ Ask pods bring nodes, and each node of the group is in one state:
 2. A node gets its next placeholder before it loses the last, so that no ask pod slips in.
 3. Nodes and pending ask pods together never exceed the maximum. Both are stored objects.
 4. A paused group has no ask pod. A pod that rests is left out of the plan.
+5. No node times out before a busy operator has tried the pods that it is for.
 
 A plan takes time, so it may count pods that have a node by now. Therefore a node that got its first holder
 since the plan began counts as one of the needed nodes. So does one on which an ask pod took room. A node
@@ -146,7 +147,7 @@ class Steering:
             n: pods for n, pods in plan.expected.items() if resting.isdisjoint(p.meta.uid for p in pods)
         }
         review = _Review(fleet, needs, expected, Missing(wanted, pending), orders, now, whole)
-        released = self._try_nodes(review)
+        released = self._try_nodes(review, plan.untried_since)
         if now < self._pause.until:
             orders.delete += pending
             pending = []
@@ -213,7 +214,7 @@ class Steering:
                     break
         return pending
 
-    def _try_nodes(self, review: _Review) -> set[str]:
+    def _try_nodes(self, review: _Review, untried_since: Mapping[str, float]) -> set[str]:
         """Let the nodes on trial take needs. Returns the nodes whose keep pod is to go."""
         fleet, needs, expected, missing, orders, now, whole = review
         timeout, released = fleet.group.startup_timeout, set()
@@ -232,7 +233,7 @@ class Steering:
                     released.add(name)
                     self._on_trial.discard(name)
                     self._old |= set() if unused.bare else {name}
-            elif now >= since + timeout:
+            elif now >= since + timeout and untried_since.get(name, since) >= since:
                 released.add(name)
                 self._on_trial.discard(name)
                 self._old.add(name)
