@@ -51,6 +51,8 @@ def affinity_problem(
     settles_at = state.pool_cache.settles_at
     doubtful = () if state.pool_cache.is_settled(now) else holding
     keeps_setting = state.last_settings.by_pool and any(pool.keeps_setting for pool in pools)
+    # A plan was made without regard to last settings. Another device may take the counters of a second plan.
+    keeps_setting = keeps_setting and not state.reservations.awaits_victims(pod_claims.pod)
     return Problem(
         pod_claims.ours,
         requests,
