@@ -183,7 +183,7 @@ def test_node_group():
     "old",
     [
         *load("c90b21c/crs.json")["items"][:4],
-        load("c6aebd8/driver.json"),
+        *(load(f"{commit}/driver.json") for commit in ("c6aebd8", "2f432aa1", "2766929e")),
         load("8f45d1e/node-group.json"),
         load("adbb6aa/node-group-paused.json")["items"][0],
         *(raw for raw in load("3222afc2/cluster.json")["items"] if raw["kind"] == "SharingAffinityDriver"),
@@ -205,6 +205,12 @@ def test_the_api_server_keeps_every_field(control_plane, old):
         assert (stored["spec"], stored["status"]) == (old["spec"], default | old["status"])
     finally:
         control_plane.request("DELETE", f"{path}/{name}")
+
+
+@pytest.mark.parametrize(("commit", "spreads"), [("2f432aa1", False), ("2766929e", True)])
+def test_the_allocation_policy(commit, spreads):
+    driver = parse_affinity_driver(load(f"{commit}/driver.json"))
+    assert (driver.spreads, driver.unsupported) == (spreads, ())
 
 
 def test_plans_of_waiting_pods():

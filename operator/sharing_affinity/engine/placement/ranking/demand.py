@@ -120,7 +120,7 @@ class Demand:
 
 
 class Rival(NamedTuple):
-    """A pending pod that needs the clean devices of the nodes where it may run, from ``clean`` devices on."""
+    """A pending pod that needs the clean devices of each node where it may run, and which has ``clean``."""
 
     pod: Pod
     where: NodeIndex
@@ -179,13 +179,10 @@ class IdleDemand(Demand):
     ) -> Iterator[tuple[int, Reach, Matches]]:
         """Yield how many devices like the chosen one each request needs, if its pods may use the node."""
         for reach, settings in self._pending.items():
-            if (only_large and not _is_large(reach.spec)) or not (
-                apart := self._apart(reach, settings, chosen)
-            ):
+            apart = self._apart(reach, settings, chosen) if _is_large(reach.spec) or not only_large else None
+            if not apart or static_reason(reach.pod, node):
                 continue
-            matches = (
-                None if static_reason(reach.pod, node) else self._matching(reach.spec, chosen.candidate, own)
-            )
+            matches = self._matching(reach.spec, chosen.candidate, own)
             if matches is not None and (devices := self._needed(reach, apart, chosen.candidate)):
                 yield devices, reach, matches
 
@@ -215,11 +212,8 @@ class IdleDemand(Demand):
         pods, nodes = devices // each, self._state.nodes
         for name in where.nodes:
             clean = where.clean_on(name) if name != node.name else 0 if waits else here - taken
-            if (
-                clean >= size
-                and name in nodes
-                and not (nodes[name].is_down or static_reason(pod, nodes[name]))
-            ):
+            other = nodes.get(name) if clean >= size else None
+            if other is not None and not (other.is_down or static_reason(pod, other)):
                 pods -= clean // size
                 if pods <= 0:
                     return None

@@ -6,12 +6,12 @@ The least used devices win (`allocator/device_use.py`). Three rules keep devices
    keys, or while one claim fills a device, an idle device counts as more used the fewer are left. A pod
    joins one claim once a fifth is idle, two claims at a ninth, and so on. With keys, the last idle device
    comes after all others. Without this rule, the first value would lock every device.
-2. So do the idle devices that a pending pod needs (:mod:`demand`), and all if the namespace is near its lock
+2. Idle devices come last if a pending pod needs them (:mod:`demand`), or if the namespace is near its lock
    limit (:mod:`thrift`).
-3. So do all devices of a node that an autoscaler would remove, or that a pending pod needs emptied.
+3. All devices of a node come last if an autoscaler would remove it, or if a pending pod needs it emptied.
 
 Rule 1 is tuned by `bench trace crowding`. With a fixed reserve, either more pods wait or they get less GPU
-time. It does not depend on the claims that are there, so devices that were packed before delay no spreading.
+time. It counts devices and not claims, so pods that were packed before do not stop others from spreading.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from sharing_affinity.engine.state.node_index import with_preferred
 from sharing_affinity.extraction import Extracted
 
 _IN_USE_PER_IDLE: Final = 4
-"""An idle device counts as one claim for each so many devices in use that come with it."""
+"""With this many devices in use for each idle one, an idle device counts as one claim."""
 _RIVALS: Final = 8
 """Each pending pod that needs the winner's devices costs a further contest. After so many, all are needed."""
 _LAST: Final = 1 << 20

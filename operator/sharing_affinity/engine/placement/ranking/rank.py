@@ -4,6 +4,7 @@ A device without allocated claims is *clean*. Its first claim *locks* it to that
 subnet, and only claims with the same setting can then share it. Some drivers leave the setting loaded
 afterwards (`keepsSetting`). A clean device is then *warm* for claims with that setting, and else *cold*.
 *Default spreading* is the PodTopologySpread score of replicas that have no topologySpreadConstraints.
+`allocationPolicy: Spread` is something else, and fills only `device_use`.
 
 :mod:`contest` fills the fields, and :mod:`explanation` names the first one in which two nodes differ.
 """
