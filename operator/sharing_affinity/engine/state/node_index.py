@@ -348,7 +348,7 @@ def _larger(first: Room, second: Room) -> Room:
 
 def _add(here: NodeIndex, place: Place) -> None:
     if place.devices:
-        tally = here.tallies.setdefault(place.extractors, Tally())
+        tally = here.tallies.get(place.extractors) or here.tallies.setdefault(place.extractors, Tally())
         tally.devices += place.devices
         tally.clean += place.clean_devices
         tally.filled += place.filled
@@ -359,15 +359,17 @@ def _add(here: NodeIndex, place: Place) -> None:
     here.nodes.add(place.node, _NOTHING)
     if place.clean is None and not place.keys:
         return
-    openings = here.openings.setdefault(place.extractors, Openings())
+    openings = here.openings.get(place.extractors) or here.openings.setdefault(place.extractors, Openings())
     if place.clean is not None:
         openings.clean.add(place.node, place.clean)
     for keys, room in place.keys.items():
-        openings.locked.setdefault(keys, NodeRooms()).add(place.node, room)
+        _rooms_of(openings.locked, keys).add(place.node, room)
     for (keys, claims), room in place.by_claims:
-        if claims not in (by_claims := openings.by_claims.setdefault(keys, {})):
-            by_claims[claims] = NodeRooms()
-        by_claims[claims].add(place.node, room)
+        _rooms_of(openings.by_claims.setdefault(keys, {}), claims).add(place.node, room)
+
+
+def _rooms_of(by_key: dict[Any, NodeRooms], key: object) -> NodeRooms:
+    return by_key[key] if key in by_key else by_key.setdefault(key, NodeRooms())
 
 
 def _remove(here: NodeIndex, place: Place) -> None:

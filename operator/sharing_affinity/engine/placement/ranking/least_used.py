@@ -109,7 +109,8 @@ class LeastUsed:
         return bool(rival)
 
     def _is_needed(self, node: Node) -> bool:
-        return len(self._rivals) == _RIVALS or any(rival.needs(node) for rival in self._rivals)
+        rivals = self._rivals
+        return bool(rivals) and (len(rivals) == _RIVALS or any(rival.needs(node) for rival in rivals))
 
     def _of_node(self, node: Node) -> float:
         is_awaited = any(rival.waits and rival.needs(node) for rival in self._rivals)

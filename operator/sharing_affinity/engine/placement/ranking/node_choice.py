@@ -67,12 +67,9 @@ def _least_used(attempt: Attempt, choice: Choice, first: Winner) -> Winner:
     least_used, headroom = least_used_of(attempt, choice), attempt.headroom
     if least_used is None or (solution := least_used.search(first.node)) is None:
         return first
-    is_too_many = headroom is not None and not is_affordable(attempt, headroom, solution)
-    return (
-        first
-        if is_too_many or least_used.finds_rival(first.node, solution)
-        else first._replace(solution=solution)
-    )
+    if headroom is not None and not is_affordable(attempt, headroom, solution):
+        return first
+    return first if least_used.finds_rival(first.node, solution) else first._replace(solution=solution)
 
 
 def _on_its_node(attempt: Attempt, choice: Choice, first: Winner) -> Winner:
