@@ -6,16 +6,9 @@ tests/long/test_nvidia_driver.py runs the page with the real driver.
 import pytest
 import yaml
 from harness import recipes
-from harness.transcripts import Command, File, difference, steps
+from harness.transcripts import File, steps
 
 STEPS = list(steps((recipes.EXAMPLES.parent / "docs/tasks/idle-gpus.md").read_text()))
-
-
-def test_the_page_shows_what_simulate_prints(cli, monkeypatch):
-    monkeypatch.chdir(recipes.EXAMPLES.parent)
-    (command,) = (step for step in STEPS if isinstance(step, Command))
-    code, printed, warnings = cli.run(*command.argv[1:])
-    assert (code, difference(command.expected, printed), warnings) == (0, "", "")
 
 
 def test_the_example_has_the_files_of_the_page():
