@@ -153,7 +153,10 @@ class DrainSearch:
         return [] if any(t.tolerates(CORDON) for spec in specs for t in spec.tolerations) else movers
 
     def _may_lose_named_claim(self, pods: Sequence[Pod]) -> bool:
-        """Whether such a claim keeps its devices, and so its node, depends on when the replacements come."""
+        """Check whether these pods are the only users of a named ResourceClaim.
+
+        The claim then keeps its devices only if a replacement comes in time, so its node cannot be foreseen.
+        """
         leaving = {pod.key for pod in pods}
         named = (claim for pod in pods for claim in self._state.claims_of(pod) if not claim.owner_pod)
         return any(all(user.key in leaving for user in self._state.live_pods(claim)) for claim in named)

@@ -330,7 +330,7 @@ class Placer:
         return Unplaced(Reason.NO_NODE, finding, hints=refusal.awaited(attempt))
 
     def _excluded(self, pod_claims: PodClaims, *, is_placed: bool = False) -> Excluded:
-        """A pod that spreads does not want to join a lock, so it meets conflicts only if it is refused."""
+        """Count the devices that keys rule out. With Spread, other locks count only for a refused pod."""
         conflicts = no_keys = 0
         for way in pod_claims.holding():
             for matches, pool, keys in self.reader.keyed(pod_claims, way):

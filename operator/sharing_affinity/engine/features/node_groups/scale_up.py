@@ -60,6 +60,6 @@ class ScaleUp:
     expected: dict[str, tuple[Pod, ...]] = field(default_factory=dict)
     """The existing nodes that waiting pods will get in a moment, with these pods."""
     untried_since: dict[str, float] = field(default_factory=dict)
-    """For these nodes, since when one of the pods has had no turn, although it is woken."""
+    """For each node of ``expected``, the oldest last attempt among its woken pods. Infinite without any."""
     undecided_since: str | None = None
     """The creationTimestamp of the oldest pod that was left out, because it has no decision yet."""

@@ -229,7 +229,7 @@ class Contest:
         if leader is None or leader.solution is None or not (leader.locks or attempt.pod_claims.preferred):
             return leader
         if self._spreads and not leader.needed and packing.keeps_reserve(attempt, leader.solution):
-            asks_demand = self._limited and self._least_used is None  # which has a wider check of its own
+            asks_demand = self._limited and self._least_used is None  # LeastUsed checks pending pods itself
             if asks_demand and (pending := self._demand.rival(leader.node, leader.solution)):
                 for entry in entries:
                     entry.needed |= static_reason(pending, entry.node) is None

@@ -120,7 +120,7 @@ class Demand:
 
 
 class Rival(NamedTuple):
-    """A pending pod that needs the clean devices of each node where it may run, and which has ``clean``."""
+    """A pending pod that needs the clean devices of the nodes that suit it and have at least ``clean``."""
 
     pod: Pod
     where: NodeIndex

@@ -44,8 +44,8 @@ _Need = tuple[str, float | None, int]
 _RESOURCES: Final = ("cpu", "memory")
 _VARIANCE: Final = 0.16
 """Pods differ, so a node that has just enough for average pods may still strand devices. This is the
-variance for each free device. It is 0 for a pod that spreads: its nodes are otherwise equal, and the small
-differences would pair the busiest pods (`bench trace crowding`)."""
+variance for each free device. It is 0 with `allocationPolicy: Spread`. There it would decide most ties, which
+costs a point of GPU time in `bench trace crowding`."""
 _WHOLE: Final = 0.02
 """The cost of any whole node. It doubles for the last of its type."""
 _SCARCE: Final = 0.3
@@ -88,7 +88,10 @@ class Gauge:
         self.pressures = attempt.state.scarcity.pressures()
 
     def waste(self, node: Node, ways: Sequence[Supply], on_idle: Sequence[Supply] = ()) -> Waste:
-        """``ways`` has the alternative that each request gets on the node. Those ``on_idle`` join none."""
+        """``ways`` has the alternative that each request gets on the node.
+
+        The requests ``on_idle`` take an idle device, even if they could join one that is in use.
+        """
         name = node.meta.name
         self._fill.refresh()
         if not (own := self._fill.of.get(name)):
