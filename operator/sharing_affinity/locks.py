@@ -89,14 +89,25 @@ class Occupancy:
     @property
     def several(self) -> list[str]:
         """The keys for which the holders have several values, although the device is Locked."""
-        return [name for name, value in self.keys if value == _SEVERAL]
+        return several(self.keys)
 
     def preferred(self) -> set[tuple[str, str]]:
         """The preferred keys of all holders, with their values."""
         return {pair for hold in self.holds for pair in hold.preferred}
 
+    def unmixed(self) -> set[tuple[str, str]]:
+        """The preferred keys that have only one value on the device, with that value."""
+        present = self.preferred()
+        names = [name for name, _ in present]
+        return {pair for pair in present if names.count(pair[0]) == 1}
+
 
 FREE = Occupancy((), LockState.CLEAN, (), "", False, False, {})
+
+
+def several(lock: KeyMap) -> list[str]:
+    """Return the keys of a lock that have several values. No claim can join such a lock."""
+    return [name for name, value in lock if value == _SEVERAL]
 
 
 def derive(holds: Iterable[Hold], driver: str = "") -> Occupancy:

@@ -18,8 +18,8 @@ from sharing_affinity.allocator import preference
 from sharing_affinity.allocator.model import Candidate, Chosen, Leaf, Problem, Use
 from sharing_affinity.locks import Ledger
 
-_WORST: Final = preference.FULL + 2
-"""The missed points of one preferred key: more than on a device that has only other values."""
+_WORST: Final = 2 * preference.FULL + 1
+"""The missed points of one preferred key: more than on a device that has another value."""
 
 
 def of_idle(claims: float, preferred_keys: int, *, spare: bool) -> Use:

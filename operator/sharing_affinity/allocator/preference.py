@@ -3,10 +3,11 @@
 | the holders have | points for the key |
 | --- | --- |
 | only the request's value | 2 |
-| the request's value and others | 1 |
 | no value, or there are no holders | 0 |
-| only other values | -1 |
+| several values | -1 |
+| one other value | -2 |
 
+So a pod joins a mixed device only if it has to mix anyway, and such devices come apart as pods are replaced.
 Devices and nodes are ordered by the same rule, :func:`rank`.
 
 The points of several keys and devices are added. `has_spare_devices` of the engine says whether clean devices
@@ -29,10 +30,10 @@ def agreement(wanted: KeyMap, present: Collection[tuple[str, str]]) -> int:
     points = 0
     for key, value in wanted:
         values = {other for name, other in present if name == key}
-        if value in values:
-            points += FULL if len(values) == 1 else 1
-        elif values:
+        if len(values) > 1:
             points -= 1
+        elif values:
+            points += FULL if value in values else -FULL
     return points
 
 

@@ -287,7 +287,7 @@ def place_of(
                 keys[occupancy.keys] = left if before is None else _larger(before, left)
                 entries = [occupancy.keys]
                 if pool.preferred:
-                    entries += (with_preferred(occupancy.keys, pair) for pair in occupancy.preferred())
+                    entries += (with_preferred(occupancy.keys, pair) for pair in occupancy.unmixed())
                     for entry in entries[1:]:
                         keys[entry] = _larger(keys.get(entry, left), left)
                 if pool.spreads:

@@ -47,12 +47,46 @@ def test_the_order_of_devices():
     for device, tiers in held.items():
         hold(w, device, *tiers)
     hold(w, "eth5", "gold", subnet="B")
-    for best in ("eth4", "eth3", "eth2"):
+    for best in ("eth4", "eth2"):
         assert devices(ask(w, "gold")) == [best]
         for index in range(len(held[best])):
             w.release(f"n0-{best}-{index}")
     assert devices(ask(w, "gold")) == ["eth0"]
+    w.release("n0-eth3-0")
+    w.release("n0-eth3-1")
     assert devices(ask(w, None)) == ["eth1"]
+
+
+@pytest.mark.parametrize("policy", ["Pack", "Spread"])
+@pytest.mark.parametrize("nodes", [4, 130])
+def test_a_pod_mixes_only_if_it_must(nodes, policy):
+    w = world(nodes, 1, [TIER], {"allocationPolicy": policy})
+    for number in range(3, nodes):
+        hold(w, "eth0", "gold", "silver", node=f"n{number}")
+    hold(w, "eth0", "silver", node="n0")
+    hold(w, "eth0", "gold", "gold", "gold", node="n1")
+    assert (ask(w, "gold").node, ask(w, "bronze").node) == ("n1", "n2")
+    w.gone("Node", "n1")
+    assert ask(w, "gold").node == "n2"
+    w.gone("Node", "n2")
+    assert "n0" not in (ask(w, "gold").node, ask(w, "bronze").node)
+
+
+def test_default_spreading_mixes_no_device():
+    w = world(2, 1, [TIER], clean_reserve=0.0)
+    hold(w, "eth0", "silver", node="n1")
+    for name in "one", "two":
+        pod = o.pod(name)
+        owner = {
+            "apiVersion": "apps/v1",
+            "kind": "ReplicaSet",
+            "name": "web",
+            "uid": "web",
+            "controller": True,
+        }
+        pod["metadata"] |= {"ownerReferences": [owner], "labels": {"app": "web"}}
+        w.show(o.claim(name, **wants("gold")), pod)
+        assert w.assume_for(name).node == "n0"
 
 
 @pytest.mark.parametrize(("nodes", "nics"), [(1, 4), (4, 1)])

@@ -48,7 +48,7 @@ class Supply(NamedTuple):
     only_joins: bool = False
     """Whether the request needs a lock that exists already."""
     liked: Tier = Tier((), None)
-    """The packed nodes where a holder has one of the request's preferred values."""
+    """The packed nodes with a device whose holders agree on one of the request's preferred values."""
     preferred_keys: int = 0
     is_limited: bool = False
     """Whether a lock limit applies to all devices of the request."""
@@ -233,7 +233,7 @@ def _sharing_nodes(
     preferred: KeyMap = (),
 ) -> list[str]:
     """The nodes that reach a device with a compatible lock in a pool of several nodes, such as a rack. With
-    ``preferred``, a holder of the device has one of these values."""
+    ``preferred``, the holders of the device agree on one of these values."""
     state, found = reader.state, set[str]()
     for pool_id in matches.elsewhere:
         place = matches.where.places.get(pool_id)
@@ -247,7 +247,7 @@ def _sharing_nodes(
             continue
         locked = [d for d in pool.devices if state.ledger.occupancy((*pool.id, d.name)).keys == keys]
         if preferred:
-            holders = ((d, state.ledger.occupancy((*pool.id, d.name)).preferred()) for d in locked)
+            holders = ((d, state.ledger.occupancy((*pool.id, d.name)).unmixed()) for d in locked)
             locked = [device for device, present in holders if not present.isdisjoint(preferred)]
         found.update(reaching(state, locked))
     return sorted(found)

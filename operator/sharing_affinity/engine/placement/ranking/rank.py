@@ -41,11 +41,17 @@ class Rank(NamedTuple):
     total_score: int = 0  # all of kube-scheduler's score plugins; the only field with --packing=false
     free_devices: float = 0  # what the pod leaves free on the node
 
+    @property
+    def mixes(self) -> int:
+        """How far the pod would share devices with other values of its preferred keys."""
+        return max(self.preferred_keys, 0)
+
 
 BEFORE_WASTE: Final = slice(Rank._fields.index("waste"))
 """The cheap fields of a `Rank`. Waste is estimated only for nodes that tie in all of them."""
 SPREAD_FIRST: Final = (
-    "pod_preferences", "device_use", "needed_by_pending_pod", "cold_starts", "early_spread", "new_locks",
+    "pod_preferences", "device_use", "mixes", "needed_by_pending_pod", "cold_starts", "early_spread",
+    "new_locks",
 )  # fmt: skip
 """The fields that find the best node for spreading a replica, even if it needs an extra device there.
 
