@@ -214,8 +214,9 @@ spec:
                       podLabel:
                         description: |-
                           The label of the pod that has the value of the key, such as `example.com/tier`. The value
-                          is stored in the allocation, so changing the label of a running pod changes no lock. The
-                          driver never sees it. Any user can set any label, so this is no security boundary.
+                          is stored in the allocation, so changing the label of a running pod changes no lock. A claim
+                          from before the key has its pod's present value. The driver never sees it.
+                          Any user can set any label, so this is no security boundary.
                         type: string
                         maxLength: 317
                         x-kubernetes-validations:
@@ -224,7 +225,7 @@ spec:
                       default:
                         description: |-
                           The value of the key if no configuration gives one: the setting that the driver then uses.
-                          With `podLabel`: the value of pods without the label, and of claims from before the key.
+                          With `podLabel`: the value of pods without the label.
                           Unset: such a claim gets no device of the driver.
                         type: string
                         minLength: 1
@@ -281,7 +282,8 @@ spec:
                     Accepted: every extractor compiles and the cost budget holds. OthersAffected: workloads that exist
                     rely on kube-scheduler for these devices. Fenced: kube-scheduler does not allocate the devices.
                     Ready: the fence holds, also without pools. ExtractorsHealthy: no extractor fails on a claim.
-                    KeysConsistent: no device has holders with different keys.
+                    KeysConsistent: no device has claims whose configs differ in a required key.
+                    PodsSeparated: no device has pods that differ in any key; False is no fault.
                     KeysEffective: no key is known to miss the setting that it should read.
                     Overridden: the driver publishes extractors of its own.
                   type: array

@@ -83,6 +83,7 @@ def test_a_new_pod_gets_the_device_that_has_or_had_its_setting(cli, commit, subn
     claim["spec"]["devices"]["config"][0]["opaque"]["parameters"]["subnet"] = subnet
     pod = o.pod("new", nodeSelector={"kubernetes.io/hostname": "n1-team"})
     pod["metadata"]["labels"] = {LABEL: tier}
-    answer = cli.answer("simulate", f"-f{STORED / commit}/cluster.json", "-f", cli.file(claim, pod))
+    files = f"-f{STORED / commit}/cluster.json", "-f", cli.file(claim, pod)
+    answer = cli.answer("simulate", *files, warning="eth2 is mixed" * (tier == "online"))
     (new,) = (one["allocation"] for one in answer["claims"] if one["name"] == "new")
     assert [one["device"] for one in new["devices"]["results"]] == [device]

@@ -23,6 +23,8 @@ IDLE, SETTINGS, SIMILAR = (
 )
 # tests/e2e/test_driver_pages.py runs the section with the example driver.
 SIMILAR = SIMILAR.replace(sections(SIMILAR)["Try it without GPUs"], "")
+# tests/integration/adoption/test_running_pods.py runs this one.
+SIMILAR = SIMILAR.replace(sections(SIMILAR)["Separate running pods"], "")
 SHORT, LONG, PLAIN = recipes.objects("nvidia-time-slicing", "ResourceClaimTemplate")
 TIER = "example.com/tier"
 

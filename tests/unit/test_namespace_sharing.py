@@ -171,7 +171,7 @@ def test_turning_it_on_closes_a_shared_device_without_an_alarm_until_one_namespa
     for namespace in (RED, BLUE, GREEN):
         assert w.start(f"new-{namespace}", "A", namespace=namespace) == []
     w.wait(60)
-    assert (w.engine.mixed_devices(), w.events, unhealthy(w)) == ((), [], [])
+    assert (w.engine.mixed_devices(), w.events, unhealthy(w)) == ((), [], ["PodsSeparated"])
     assert not w.engine.releases(w.now)
     status = pool_status(*w.engine.lock_table())
     assert (status["counts"]["locked"], status["counts"]["blocked"]) == (1, 0)
@@ -199,7 +199,7 @@ def test_different_settings_still_raise_the_alarm() -> None:
     (mixed,) = w.engine.mixed_devices()
     assert [notice.name for notice in mixed.notices if "delete this pod" in notice.message] == ["odd"]
     assert all("sharing affinity key subnet;" in notice.message for notice in mixed.notices)
-    assert (locks(w), unhealthy(w)) == ({"eth1": "Unreconstructable"}, ["KeysConsistent"])
+    assert (locks(w), unhealthy(w)) == ({"eth1": "Unreconstructable"}, ["KeysConsistent", "PodsSeparated"])
     assert w.lock("eth1").holders[0].name == "odd"
 
 
@@ -274,7 +274,7 @@ def test_planned_nodes_keep_namespaces_apart(driver: Json, nodes: int) -> None:
     assert all(isinstance(answer, Placed) for answer in w.answers.values())
 
 
-@pytest.mark.parametrize(("devices", "waiting"), [(2, []), (1, [f"pod {BLUE}/blue"])])
+@pytest.mark.parametrize(("devices", "waiting"), [(2, []), (1, [f"pod {BLUE}/blue", f"pod {RED}/red"])])
 def test_preflight_lists_shared_devices_and_the_pods_without_a_successor(
     devices: int, waiting: list[str]
 ) -> None:
@@ -283,10 +283,10 @@ def test_preflight_lists_shared_devices_and_the_pods_without_a_successor(
     blue = w.objects["ResourceClaim", BLUE, "blue"]
     w.show({**blue, "metadata": {**blue["metadata"], "creationTimestamp": "2026-06-01T00:00:00Z"}})
     found = list(findings(w.objects.values(), Proposal((o.DRIVER,), (ON,)), Options(), "default"))
-    assert any(f.verdict == "ok" and "several namespaces share node-a/eth1" in f.found for f in found)
-    wrong = [f.found.partition(": ") for f in found if f.verdict != "ok"]
+    assert any(f.verdict == "warning" and "mixed in key @namespace: node-a/eth1" in f.found for f in found)
+    wrong = [f.found.partition(": ") for f in found if f.verdict != "ok" and f.check != "mixed"]
     assert [subject for subject, _, _ in wrong] == waiting
-    assert all("with another namespace" in problem for _, _, problem in wrong)
+    assert all("several values of key @namespace" in problem for _, _, problem in wrong)
 
 
 def test_a_plan_of_extractors_shows_the_field(capsys: pytest.CaptureFixture[str]) -> None:
@@ -326,7 +326,9 @@ def test_the_commands_show_the_namespace_in_the_lock(cli: Cli) -> None:
     file = cli.file(*held, *waiter)
     expected = [{NAMESPACE_KEY: name, "subnet": "A"} for name in ("(several)", GREEN)]
 
-    assert [device["lock"] for device in cli.answer("simulate", "-f", file)["devices"]] == expected
+    assert [
+        device["lock"] for device in cli.answer("simulate", "-f", file, warning="eth1 is mixed")["devices"]
+    ] == expected
     assert [device["lock"] for device in cli.answer("locks", "-f", file)["pools"][0]["devices"]] == expected
     assert [lock["lock"] for lock in cli.answer("capacity", "-f", file)["drivers"][0]["locks"]] == expected
     code, out, _ = cli.run("explain", "pod", "waiter", "-n", RED, "-f", file)

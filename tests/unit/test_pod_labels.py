@@ -1,4 +1,4 @@
-"""Keys from pod labels in the engine: locks follow from the labels that an allocation stores."""
+"""Keys from pod labels in the engine: locks follow from the labels of an allocation, or of its pod."""
 
 import json
 
@@ -59,7 +59,8 @@ def test_only_pods_with_equal_labels_share(scoring):
     found = [w.start(f"pod-{n}", None, labels=one) for n, one in enumerate(labels)]
     assert found == [["eth1"], ["eth2"], ["eth1"], ["eth2"], [], []]
     message = w.answers["pod-4"].message
-    assert f"locked to other values of sharing affinity key tier (pod label {LABEL})" in message
+    assert f"locked to other values of sharing affinity key tier (pod label {LABEL} is missing)" in message
+    assert "set the label in the pod template (spec.template.metadata.labels)" in message
     assert "online" not in message
     w.end("pod-0")
     w.end("pod-2")
@@ -116,8 +117,8 @@ def test_adding_and_removing_the_key_closes_no_device():
     w = cluster([o.SUBNET])
     w.start("old", "A", labels=ONLINE)
     declare(w, o.SUBNET, TIER)
-    assert locks(w) == {"eth1": "subnet=A,tier=none"}
-    assert (w.start("new", "A", labels=ONLINE), w.start("plain", "A")) == (["eth2"], ["eth1"])
+    assert locks(w) == {"eth1": "subnet=A,tier=online"}
+    assert (w.start("new", "A", labels=ONLINE), w.start("plain", "A")) == (["eth1"], ["eth2"])
     assert w.start("waiter", "A", labels=OFFLINE) == []
     declare(w, o.SUBNET)
     assert locks(w) == {"eth1": "subnet=A", "eth2": "subnet=A"}
@@ -146,12 +147,57 @@ def test_values_that_met_while_the_key_was_preferred_are_no_fault():
     assert w.devices("next") == ["eth1"]
 
 
-def test_an_older_holder_of_a_key_without_a_default_keeps_its_device_alone():
-    w = cluster([])
-    w.start("old", None, labels=ONLINE)
+def test_an_older_holder_without_label_and_default_keeps_its_device_alone_until_it_is_labelled():
+    w = cluster([], devices=1)
+    w.start("old", None)
     declare(w, NEEDED)
-    assert w.start("new", None, labels=ONLINE) == ["eth2"]
-    assert w.engine.lock_table()[0].devices[0].state == "Unreconstructable"
+    assert (w.start("new", None, labels=ONLINE), locks(w)) == ([], {"eth1": "Unreconstructable"})
+    relabel(w, "old", ONLINE)
+    assert (w.devices("new"), locks(w)) == (["eth1"], {"eth1": "tier=online"})
+
+
+def test_a_renamed_label_is_read_from_the_running_pods():
+    w = cluster(devices=3)
+    for name, old in ("online", ONLINE), ("offline", OFFLINE), ("batch", {}):
+        w.start(name, None, labels=old | {"new": name})
+    declare(w, {**TIER, "podLabel": "new"})
+    assert locks(w) == {"eth1": "tier=online", "eth2": "tier=offline", "eth3": "tier=batch"}
+    assert (w.start("plain", None), w.start("replica", None, labels={"new": "online"})) == ([], ["eth1"])
+
+
+@pytest.mark.parametrize("is_of_0_5_0", [False, True])
+def test_a_label_that_was_read_as_absent_stays_absent(is_of_0_5_0):
+    w = cluster()
+    w.start("pod", None)
+    if is_of_0_5_0:
+        del claim(w, "pod")["status"]["allocation"]["devices"]["config"]
+        w.show(claim(w, "pod"))
+    relabel(w, "pod", ONLINE)
+    assert locks(w) == {"eth1": "tier=none"}
+
+
+def test_an_older_claim_keeps_its_value_between_the_end_of_its_pod_and_its_own():
+    w = cluster([], devices=1)
+    for name in "one", "two":
+        w.start(name, None, labels=ONLINE)
+    declare(w, NEEDED)
+    w.gone("Pod", "one", "default")
+    assert w.locks() == {"eth1": "tier=online"}
+
+
+def test_the_oldest_running_pod_gives_an_older_claim_its_value():
+    w = cluster([])
+    w.show(o.allocated(o.claim("media", None), "eth1"))
+    for second, (tier, node) in enumerate([("waits", ""), ("online", "node-a"), ("offline", "node-a")]):
+        named = [{"name": "nic", "resourceClaimName": "media"}]
+        pod = o.pod(tier, created=f"2026-01-01T00:00:0{second}Z", nodeName=node, resourceClaims=named)
+        pod["metadata"]["labels"] = {LABEL: tier}
+        w.show(pod)
+    w.show(o.affinity_driver([TIER]))
+    assert w.locks() == w.restarted().locks() == {"eth1": "tier=online"}
+    assert [one.value for one in w.lock("eth1").mixed] == ["offline", "online"]
+    w.gone("Pod", "online", "default")
+    assert (w.locks(), w.lock("eth1").mixed) == ({"eth1": "tier=offline"}, ())
 
 
 @pytest.mark.parametrize("labels", [ONLINE, OFFLINE, {}])
@@ -162,7 +208,7 @@ def test_a_claim_or_class_cannot_bring_the_entry(labels, of_class):
     device_class["spec"]["config"] = [entry(ONLINE)] if of_class else []
     w.show(device_class)
     w.start("pod", None, labels=labels, claim={"configs": [] if of_class else [entry(ONLINE)]})
-    assert configs(w, "pod") == [{"source": "FromClaim", **entry(labels)}] * bool(labels)
+    assert configs(w, "pod") == [{"source": "FromClaim", **entry({LABEL: ""} | labels)}]
     assert locks(w) == {"eth1": f"tier={labels.get(LABEL, 'none')}"}
 
 

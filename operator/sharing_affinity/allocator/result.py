@@ -32,7 +32,7 @@ def allocation(
     """Return the allocation of a claim. ``selected`` is the chosen alternative of each request."""
     devices: dict[str, Any] = {"results": [_result(c, new_uuid) for c in chosen]}
     configs = _configs(claim, selected)
-    if labels:
+    if labels and len(configs) < pod_labels.MAX_CONFIGS:  # only a pod without the labels may lack the room
         configs.append(pod_labels.entry(labels))
     if configs:
         devices["config"] = configs

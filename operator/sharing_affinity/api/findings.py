@@ -847,11 +847,12 @@ class Variant(Enum):
         Cause.LOCKED.advice,
         Actor.NOBODY,
     )
-    OLDER_THAN_LABEL = (
-        Cause.UNKNOWN_LOCK,
-        "device has holders that are older than sharing affinity key {key} (pod label {label})",
-        "give the key a default, or recreate the pods of these holders",
-        Actor.ADMINISTRATOR,
+    LOCKED_WITHOUT_LABEL = (
+        Cause.LOCKED,
+        Cause.LOCKED.text + " (pod label {labels} is missing)",
+        "without the label {labels}, the pod has the key's default; set the label in the pod template "
+        "(spec.template.metadata.labels), or add devices",
+        Actor.OWNER,
     )
     NO_ROOM_FOR_LABELS = (
         Cause.LARGE_CONFIGS,

@@ -9,7 +9,7 @@
           labels: {example.com/tier: online}
 
 An allocation is immutable, so a new label on a running pod changes no lock. Drivers skip the entry, because
-it is addressed to another driver.
+it is addressed to another driver. A label that the pod lacked has the value "".
 
 A claim's own labels would not do: a generated claim has only those of its template.
 """

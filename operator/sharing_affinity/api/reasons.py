@@ -28,7 +28,9 @@ SharingAffinityNodeGroup: the operator keeps its nodes and asks for more."""
 LIMITED: Final = "Limited"
 """Condition of a SharingAffinityNodeGroup: waiting pods need more nodes than its maximum."""
 KEYS_CONSISTENT: Final = "KeysConsistent"
-"""Condition of a SharingAffinityDriver: no device has holders with different keys."""
+"""Condition of a SharingAffinityDriver: no device has claims whose configs give different keys."""
+PODS_SEPARATED: Final = "PodsSeparated"
+"""Condition of a SharingAffinityDriver: no device has pods that differ in a key. False is no fault."""
 KEYS_EFFECTIVE: Final = "KeysEffective"
 """Condition of a SharingAffinityDriver: no key is known to miss the setting that it should read."""
 OVERRIDDEN: Final = "Overridden"
@@ -135,6 +137,8 @@ class DriverReason(StrEnum):
     NO_POOLS = "NoPools"
     SETTLING = "Settling"
     EQUAL_KEYS = "EqualKeys"
+    NO_MIXED_DEVICE = "NoMixedDevice"
+    MIXED_DEVICES = "MixedDevices"
     NO_UNREAD_SETTING = "NoUnreadSetting"
     UNREAD_SETTING = "UnreadSetting"
     OWN_EXTRACTORS = "OwnExtractors"
@@ -206,6 +210,7 @@ CONDITION_REASONS: Final = {
     ),
     LIMITED: (GroupReason.AT_MAXIMUM, GroupReason.BELOW_MAXIMUM),
     KEYS_CONSISTENT: (DriverReason.EQUAL_KEYS, NoticeReason.MIXED_KEYS),
+    PODS_SEPARATED: (DriverReason.NO_MIXED_DEVICE, DriverReason.MIXED_DEVICES),
     KEYS_EFFECTIVE: (DriverReason.NO_UNREAD_SETTING, DriverReason.UNREAD_SETTING, DriverReason.NOT_CHECKED),
     OVERRIDDEN: (DriverReason.OWN_EXTRACTORS,),
     OTHERS_AFFECTED: (

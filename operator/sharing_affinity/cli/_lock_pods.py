@@ -1,4 +1,4 @@
-"""What pods and nodes add to ``locks``: reservations, down nodes, and holders that never start or end.
+"""What pods and nodes add to ``locks``: labels, reservations, down nodes, and holders that are stuck.
 
 They are listed again and not watched, because the ClusterRole sharing-affinity-view may only list pods.
 """
@@ -11,8 +11,9 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Any, Final
 
-from sharing_affinity.api import parse_node
-from sharing_affinity.engine import Engine, PoolLocks
+from sharing_affinity.api import Pod, parse_node
+from sharing_affinity.api.extractors import label_keys
+from sharing_affinity.engine import Engine, Gone, PoolLocks
 from sharing_affinity.engine.reports.reservations import Reserved
 from sharing_affinity.engine.types import Options, makes_plans
 from sharing_affinity.inspection import (
@@ -43,6 +44,7 @@ class LockPods:
         self.unstarted: unstarted_holders.Unstarted = {}
         self.stuck: stuck_holders.StuckHolders = {}
         self._down: set[DeviceId] = set()
+        self._labels: object = None
         self.unseen: list[dict[str, Any]] = []
 
     async def read(self, options: Options) -> None:
@@ -50,9 +52,13 @@ class LockPods:
         claims = [claim for claim in self._engine.inventory().claims if claim.allocation is not None]
         means = ["devices may be closed for pods that are not seen here"] if makes_plans(options) else []
         means += ["restarts, and holders that never started, may not be shown"] if claims else []
+        drivers = self._engine.inventory().drivers.values()
+        if claims and any(label_keys(driver.extractors) for driver in drivers):
+            means.append("values from pod labels may be wrong")
         nodes = list(valid(parse_node, await down_nodes.nodes(self._client)))
         pods, unseen = await holder_pods.read(self._client, self._namespace, claims) if means else ([], ())
         now = self._client.server_time
+        self._take(pods, now)
         reserved: tuple[Reserved, ...] = ()
         stuck: stuck_holders.StuckHolders = {}
         down: set[DeviceId] = set()
@@ -75,8 +81,18 @@ class LockPods:
             for kind in unseen
         ]
 
+    def _take(self, pods: list[Pod], now: float) -> None:
+        """Replace the pods of the engine, whose labels can give locks and mix devices."""
+        present = {pod.meta.uid for pod in pods}
+        for pod in self._engine.inventory().pods:
+            if pod.meta.uid not in present:
+                self._engine.observe(Gone("Pod", *pod.key, pod.meta.uid), now)
+        for pod in pods:
+            self._engine.take("Pod", pod, now)
+        self._labels = [(pod.key, pod.node_name, pod.labels) for pod in pods]
+
     def _found(self) -> object:
-        return self.reserved, self.unstarted, self.stuck, self._down
+        return self.reserved, self.unstarted, self.stuck, self._down, self._labels
 
     async def follow(self, changed: Callable[[], None], lease: str | None = None) -> None:
         """Read the pods again and again, until cancelled."""

@@ -108,11 +108,11 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     snapshot.settle(engine)
     pods = _lock_pods.LockPods(client, namespace, engine)
     await pods.read(options)
-    locks, shown = engine.lock_table(), None
+    shown = None
 
     def show_changes() -> None:
         nonlocal shown
-        table = pods.mark(locks)
+        table = pods.mark(engine.lock_table())
         wanted = (pool for pool in table if _wanted(pool, args.pool))
         if (
             content := [as_json(pool, pods.unstarted, pods.reserved, pods.stuck) for pool in wanted]
@@ -128,9 +128,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
             )
 
     async def follow_locks() -> None:
-        nonlocal locks
         async for _ in snapshot.follow(client, engine, sight.kinds, time.time()):
-            locks = engine.lock_table()
             show_changes()
 
     show_changes()
@@ -151,7 +149,7 @@ def show(
     from sharing_affinity.cli._printing import formats
     from sharing_affinity.engine import DeviceState
     from sharing_affinity.engine.types import WITHDRAWN
-    from sharing_affinity.inspection import odd_holders
+    from sharing_affinity.inspection import mixing, odd_holders
 
     every = list(table)
     wanted = [locks for locks in every if _wanted(locks, args.pool)]
@@ -205,6 +203,8 @@ def show(
             print(formats.wrap(f"pool {name}: {down} device(s) take no pods, because {whose} down", "  ", ""))
         if not locks.status:
             print(formats.wrap(f"pool {name} is not usable ({locks.reason}): {locks.message}", "  ", ""))
+    for line in mixing.lines(wanted):
+        print(formats.wrap(line, "  ", ""))
     _show_unstarted(pools, wide)
     _show_stuck(pools, wide)
     sys.stdout.flush()
@@ -267,6 +267,7 @@ def as_json(
 ) -> dict[str, Any]:
     """A pool of the lock table as JSON."""
     from sharing_affinity.engine.types import WITHDRAWN
+    from sharing_affinity.inspection import mixing
     from sharing_affinity.inspection.preemption import pod_fields
     from sharing_affinity.inspection.reservations import fields
 
@@ -305,6 +306,7 @@ def as_json(
                 **({"nodeDown": True} if device.node_down else {}),
                 **({"closedFor": pod_fields(device.closed_for)} if device.closed_for else {}),
                 **reservations(device.device),
+                **mixing.fields(device),
                 "capacity": {
                     name: {"consumed": used, "total": total} for name, used, total in device.capacity
                 },

@@ -550,6 +550,15 @@ WITHDRAWN: Final = "it is in use, and its driver no longer publishes it; its cla
 
 
 @dataclass(frozen=True, slots=True)
+class MixedValue:
+    """One of several values that a key has on a device. ``users`` are its pods, or else their claims."""
+
+    key: str
+    value: str
+    users: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class DeviceLock:
     """A device in the lock table. ``capacity`` has name, consumed and total amount. Of ``holders``, those
     with odd or unknown keys come first."""
@@ -566,6 +575,7 @@ class DeviceLock:
     last_setting: KeyMap = ()
     """Only for a clean device of a driver that keeps its setting."""
     retention: float = 0.0
+    mixed: tuple[MixedValue, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -632,6 +642,8 @@ class DriverStatus:
     always_failing: bool = False
     has_rule: bool = True
     """The operator's own DeviceTaintRule fences the driver."""
+    with_mixed_pods: tuple[str, ...] = ()
+    """The devices whose pods differ in any key, also where that is no fault."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -32,6 +32,11 @@ async def read(
     return pods, sight.unseen
 
 
+async def read_all(client: Client) -> list[Pod]:
+    """Return the pods with claims of all namespaces. Raises `ApiError`, `NoAnswerError`."""
+    return list(valid(parse_pod, filter(_has_claims, await snapshot.read(client, [kinds.PODS]))))
+
+
 def _has_claims(raw: JSON) -> bool:
     return bool(
         raw["spec"].get("resourceClaims") or (raw.get("status") or {}).get("extendedResourceClaimStatus")

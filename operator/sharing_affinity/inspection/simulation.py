@@ -11,7 +11,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine import Decision, DeviceState, Engine, Placed, PodKey, Reason
 from sharing_affinity.engine.types import WITHDRAWN
-from sharing_affinity.inspection import preemption
+from sharing_affinity.inspection import mixing, preemption
 from sharing_affinity.manifests.documents import Document
 from sharing_affinity.manifests.first_mistakes import Config
 from sharing_affinity.manifests.inventory import EPOCH
@@ -223,6 +223,7 @@ def device_rows(engine: Engine) -> list[JSON]:
                     **({"lastSetting": dict(device.last_setting)} if device.last_setting else {}),
                     **({"withdrawn": True} if device.reason == WITHDRAWN else {}),
                     **({"nodeDown": True} if device.node_down else {}),
+                    **mixing.fields(device),
                 }
             )
     return sorted(rows, key=lambda r: (r["driver"], r["pool"], r["device"]))

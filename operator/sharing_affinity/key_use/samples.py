@@ -8,7 +8,8 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Claim, DeviceClass, DeviceConfig, Extractor, Pod, names
 from sharing_affinity.api.extractors import LabelExtractor
-from sharing_affinity.api.key_inputs import Allocated, Pending, in_scope_configs, key_inputs, stored_labels
+from sharing_affinity.api.holder_labels import holder_labels
+from sharing_affinity.api.key_inputs import Allocated, Pending, in_scope_configs, key_inputs
 from sharing_affinity.api.pod_labels import Labels
 from sharing_affinity.extraction import CelEvaluator, Extracted, Unsatisfied, extract
 
@@ -19,7 +20,7 @@ Configs = tuple[DeviceConfig, ...]
 class Sample(NamedTuple):
     """The requests of a claim or template for the driver.
 
-    Only a claim with a pod has ``labels``: those of its allocation, or before that those of the pod.
+    Only a claim with a pod has ``labels``: those of its allocation, or else those of the pod.
     """
 
     requests: tuple[Configs, ...]
@@ -83,7 +84,7 @@ def collect(
     for pod in (pod for pod in pods if pod.claims and not pod.finished):
         named = [key for entry in pod.claims if (key := (pod.meta.namespace, entry.claim)) in of_claims]
         for key in named:
-            labels.setdefault(key, _labels(by_key[key], pod))
+            labels.setdefault(key, holder_labels(by_key[key], {}, pod.labels))
         if named or any((pod.meta.namespace, entry.template) in of_templates for entry in pod.claims):
             asking.append(pod.labels)
     return Samples(
@@ -92,12 +93,6 @@ def collect(
         [configs for one in known.values() if (configs := in_scope_configs(one.configs, driver, ""))],
         asking,
     )
-
-
-def _labels(claim: Claim, pod: Pod) -> Labels:
-    if claim.allocation is None:
-        return pod.labels
-    return stored_labels(claim, Allocated(claim.allocation, claim.record))
 
 
 def _names(device_class: DeviceClass, driver: str) -> bool:
@@ -110,7 +105,7 @@ def _requests(
 ) -> tuple[Configs, ...]:
     if (allocation := claim.allocation) is not None:
         held = {one.request: None for one in allocation.results if one.driver == driver and not one.admin}
-        return tuple(key_inputs(claim, driver, name, Allocated(allocation, None)).configs for name in held)
+        return tuple(key_inputs(claim, driver, name, Allocated(allocation)).configs for name in held)
     found = []
     for name, spec in (way for request in claim.requests for way in request.alternatives()):
         configs = key_inputs(claim, driver, name, Pending(classes.get(spec.device_class))).configs

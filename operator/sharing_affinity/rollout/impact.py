@@ -10,10 +10,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 
-from sharing_affinity.api import AllocationResult, Claim, DeviceClass, Extractor, KeyMap
+from sharing_affinity.api import AllocationResult, Claim, DeviceClass, Extractor, KeyMap, Pod
 from sharing_affinity.api.extractors import LabelExtractor, label_keys, same_extractors
+from sharing_affinity.api.holder_labels import holder_labels, labels_by_claim
 from sharing_affinity.api.key_inputs import Allocated, Pending, key_inputs
 from sharing_affinity.api.keys import with_namespace
+from sharing_affinity.api.pod_labels import NO_LABELS, Labels
 from sharing_affinity.extraction import (
     Evaluator,
     Extracted,
@@ -93,14 +95,18 @@ def impact(
     claims: Iterable[Claim],
     evaluator: Evaluator,
     by_namespace: tuple[bool, bool] = (False, False),
+    pods: Iterable[Pod] = (),
 ) -> tuple[PoolChange, ...]:
     """The change of each pool in ``pools`` (name to devices), idle pools first. ``by_namespace``: whether the
     namespace is a key, before and after."""
-    results: dict[tuple[str, str], list[tuple[Claim, AllocationResult]]] = {}
-    for claim in sorted(claims, key=lambda claim: claim.key):
+    results: dict[tuple[str, str], list[tuple[Claim, AllocationResult, Labels]]] = {}
+    claims = sorted(claims, key=lambda claim: claim.key)
+    labels = labels_by_claim(claims, pods)
+    for claim in claims:
+        of_pod = labels.get(claim.meta.uid, NO_LABELS)
         for result in claim.allocation.results if claim.allocation is not None else ():
             if result.driver == driver and not result.admin:
-                results.setdefault((result.pool, result.device), []).append((claim, result))
+                results.setdefault((result.pool, result.device), []).append((claim, result, of_pod))
 
     def occupancy(pool: str, device: str, extractors: Extractors, separated: bool) -> Occupancy:
         managed = bool(extractors or before[pool])
@@ -148,7 +154,12 @@ def stranded(
 
 
 def _hold(
-    claim: Claim, result: AllocationResult, extractors: Extractors, evaluator: Evaluator, managed: bool
+    claim: Claim,
+    result: AllocationResult,
+    of_pod: Labels,
+    extractors: Extractors,
+    evaluator: Evaluator,
+    managed: bool,
 ) -> Hold:
     allocation, record = claim.allocation, claim.record
     assert allocation is not None
@@ -156,7 +167,8 @@ def _hold(
     if managed and record is not None and allocation.fits(record):
         recorded = next(entry.keys for entry in record.results if entry.identity == result.identity)
 
-    inputs = key_inputs(claim, result.driver, result.request, Allocated(allocation, record))
+    labels = holder_labels(claim, label_keys(extractors), of_pod)
+    inputs = key_inputs(claim, result.driver, result.request, Allocated(allocation, labels))
     of_labels = tuple(label_keys(one for one in extractors if not one.preferred))
     outcome = holder_keys(extract(extractors, inputs.configs, evaluator, inputs.labels), recorded, of_labels)
     held = claim.meta.uid, *claim.key, result.request, result.share_id, result.consumed

@@ -317,6 +317,7 @@ class Replica:
             leading=lambda: self.elector.leading,
             rules_served=self.rules_fence,
             failing=self.metrics.failing_drivers.set,
+            mixed=self.metrics.with_mixed_pods.show,
             now=self.controller.now,
             wall=_now,
             revisions=self.controller.revisions,

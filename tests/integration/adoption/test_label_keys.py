@@ -53,7 +53,7 @@ def configs(claim):
 
 
 def until_locked(site, *locks):
-    """Wait until the operator shows these locks. `locks` must find the same in the claims alone."""
+    """Wait until the operator shows these locks. `locks` must find the same by itself."""
     wanted = [("Locked", lock) for lock in locks]
     eventually(f"the locks {locks}", lambda: [row[:2] for row in site.shown_locks().values()] == wanted)
     assert [row[:2] for row in site.locks(site.cluster.kubeconfig).values()] == wanted
@@ -99,7 +99,7 @@ def test_pods_of_a_burst_share_by_label_and_neither_new_labels_nor_a_restart_cha
         until_locked(site, *locks)
         for name, tier in tiers.items():
             claim = site.get_claim(name)
-            assert configs(claim) == [{"source": "FromClaim", **entry(tier)}] * bool(tier)
+            assert configs(claim) == [{"source": "FromClaim", **entry(tier)}]
             (result,) = json.loads(claim["metadata"]["annotations"][RECORD])["results"]
             assert (result["keys"], result["labelKeys"]) == ({}, {"tier": tier or "none"})
             relabel(site, name, "batch")
@@ -141,7 +141,7 @@ def test_an_entry_in_a_claim_gives_no_value(kubeconfig, site):
         site.declare(TIER)
         eventually("the driver to be ready", lambda: is_ready(site))
         assert start(site, "online", "online") == "eth2"
-        assert bring("plain") == ("eth1", [])
+        assert bring("plain") == ("eth1", [entry("")["opaque"]])
         assert bring("offline", **{LABEL: "offline"}) == ("eth3", [entry("offline")["opaque"]])
         until_locked(site, {"tier": "none"}, {"tier": "online"}, {"tier": "offline"})
 
@@ -155,8 +155,8 @@ def test_adding_and_removing_the_key_closes_no_device(kubeconfig, site):
         adopt(site, SUBNET)
         assert (start(site, "old-a", "online", "a"), start(site, "old-b", "", "b")) == ("eth1", "eth2")
         declare(SUBNET, TIER)
-        until_locked(site, {"subnet": "a", "tier": "none"}, {"subnet": "b", "tier": "none"})
-        assert start(site, "plain", "", "a") == "eth1"
+        until_locked(site, {"subnet": "a", "tier": "online"}, {"subnet": "b", "tier": "none"})
+        assert start(site, "replica", "online", "a") == "eth1"
         site.delete_pod("old-b")
         assert start(site, "online", "online", "b") == "eth2"
         site.run("waiter", "b", labels={LABEL: "offline"})

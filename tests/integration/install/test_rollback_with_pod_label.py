@@ -57,7 +57,7 @@ def test_no_device_is_closed(own_control_plane, tmp_path, install, roll_back, is
         site.declare(SUBNET, acceptedValues=PLAIN["acceptedValues"])
         eventually("the driver to be ready", lambda: is_ready(site))
         fence = rule(site)["metadata"]["uid"]
-        assert start("older", "a", "online") == "eth1"
+        assert start("older", "a", "none") == "eth1"
 
         installation.change_to(ROOT, install)
         replace(LABELLED)

@@ -147,7 +147,9 @@ def test_an_expression_that_fails_on_a_claim():
 
 def test_of_three_settings_on_two_devices_the_youngest_would_wait():
     pods = [*running("c", "C", second=3), *running("a", "A", second=1), *running("b", "B", second=2)]
-    device, pod = wrong(*pods)
+    mixed, apart, device, pod = wrong(*pods)
+    assert "1 of 2 devices are mixed in key subnet" in mixed
+    assert "do not fit when kept apart" in apart
     assert device.startswith("device node-a/eth1: its holders have different or unknown keys")
     assert pod.startswith("pod default/c: device is locked to other values")
 
@@ -221,8 +223,11 @@ def test_a_claim_that_only_joins_is_not_blamed_for_empty_devices():
 def test_a_displaced_pod_that_only_joins_follows_a_younger_one_that_sets_the_lock():
     claim, pod = running("joiner", "B", second=1)
     claim["metadata"]["labels"] = {"sharingaffinity.dev/strategy": "NeverSetLock"}
-    (found,) = wrong(*running("first", "A"), claim, pod, *running("setter", "B", second=2))
-    assert found.startswith("device node-a/eth1")
+    pods = *running("first", "A"), claim, pod, *running("setter", "B", second=2)
+    found = replay(World(*CLUSTER, NIC, *pods).engine.inventory(), [], {o.DRIVER}).effects
+    assert [(one.kind, one.name) for one in found] == [("device", "node-a/eth1")]
+    _, _, alone = wrong(*pods)
+    assert alone.startswith("pod default/joiner: a new pod in its place would")
 
 
 def test_an_unknown_strategy_in_a_template_is_named():

@@ -43,7 +43,7 @@ def test_a_claim_that_is_older_than_a_label_key_counts_as_its_lock_does():
     w = cluster([SUBNET], {"labels": {"example.com/tier": "a"}}, {"labels": {"example.com/tier": "b"}})
     w.show(o.affinity_driver([SUBNET, TIER]))
     w.start("new", "A", labels={"example.com/tier": "a"})
-    counted = "key tier (pod label example.com/tier): of 3 claim(s), 1 give a value, 2 take the default"
+    counted = "key tier (pod label example.com/tier): of 3 claim(s), 3 give a value, 0 take the default"
     assert counted in preflight(w, [SUBNET, TIER], "ok")
 
 

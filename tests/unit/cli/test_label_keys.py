@@ -11,6 +11,7 @@ from sharing_affinity import extractors_file
 from sharing_affinity.api import parse_affinity_driver, parse_claim
 from sharing_affinity.checks.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
+from sharing_affinity.engine.adoption.effects import OLD_LOCKS
 from sharing_affinity.extraction import CelEvaluator
 from sharing_affinity.rollout.impact import impact, stranded
 
@@ -37,7 +38,9 @@ def text(cli, w, *command):
 def preflight(w, *extractors):
     proposal = Proposal((o.DRIVER,), (o.affinity_driver(extractors),))
     found = findings(w.objects.values(), proposal, Options(), "default")
-    return [(one.verdict, one.found, one.remedy) for one in found if one.verdict != "ok"]
+    return [
+        (one.verdict, one.found, one.remedy) for one in found if one.verdict != "ok" and one.check != "mixed"
+    ]
 
 
 @pytest.mark.parametrize("command", [("explain", "pod", "waiter"), ("simulate",), ("capacity",)])
@@ -95,38 +98,14 @@ def test_a_pod_that_lacks_only_capacity_is_not_warned_of_locks(cli):
     assert "for ever" in text(cli, w, "explain", "pod", "other")
 
 
-def test_preflight_lists_the_pods_whose_label_would_not_count():
-    w = cluster(devices=2)
-    w.start("labelled", None, labels=ONLINE)
-    w.start("plain", None)
-    ((verdict, found, _),) = preflight(w, TIER)
-    assert verdict == "warning"
-    assert found.startswith(
-        f"pods default/labelled would keep their devices of driver {o.DRIVER} with tier=none"
-    )
-    w.show(o.affinity_driver([TIER]))
-    w.end("labelled")
-    w.start("new", None, labels=ONLINE)
-    assert preflight(w, TIER) == []
-
-
-def test_preflight_finds_the_pod_whose_successor_would_get_no_device():
-    w = cluster()
-    w.start("first", None, labels=ONLINE)
-    w.start("second", None, labels=OFFLINE)
-    ((_, found, remedy),) = [one for one in preflight(w, TIER) if one[0] != "warning"]
-    assert found.startswith("pod default/second: ")
-    assert f"pod label {LABEL}" in found
-    assert "add devices" in remedy
-
-
 def test_preflight_asks_for_a_default_or_the_label():
     w = cluster()
     w.start("labelled", None, labels=ONLINE)
     w.start("plain", None)
     w.show(o.claim("unused", None))
     assert [(found.partition(":")[0], remedy) for _, found, remedy in preflight(w, NEEDED)] == [
-        ("device node-a/eth1", "give key tier a default for the claims that are older than it"),
+        ("device node-a/eth1", "give key tier a default for the pods without its label"),
+        ("pod default/labelled", OLD_LOCKS.remedy),
         (
             "pod default/plain (template nic)",
             "add the label to the pod template, or give the extractor a default",
@@ -210,19 +189,18 @@ def test_a_list_of_extractors_can_name_a_label_only_for_a_driver_object():
 def test_only_the_key_from_a_label_is_called_one(cli):
     w = cluster(o.SUBNET, TIER)
     w.start("holder", "A", labels=ONLINE)
-    w.start("waiter", "B")
-    said = f"key subnet, tier (tier is pod label {LABEL}) (the pod gets subnet=B,tier=none)"
+    w.start("waiter", "B", labels=OFFLINE)
+    said = f"key subnet, tier (tier is pod label {LABEL}) (the pod gets subnet=B,tier=offline)"
     assert said in text(cli, w, "explain", "pod", "waiter")
 
 
-def test_a_waiter_learns_that_holders_are_older_than_a_key_without_a_default(cli):
+def test_a_plan_takes_the_label_of_an_older_holder_from_its_pod():
     w = cluster()
-    w.start("old", None)
-    w.show(o.affinity_driver([NEEDED]))
-    w.start("waiter", None, labels=ONLINE)
-    for said in w.answers["waiter"].message, text(cli, w, "explain", "pod", "waiter"):
-        assert f"older than sharing affinity key tier (pod label {LABEL})" in said
-        assert "the key a default" in said
+    w.start("old", None, labels=ONLINE)
+    known, after = w.engine.inventory(), parse_affinity_driver(o.affinity_driver([NEEDED])).extractors
+    pools = {"node-a": ["eth1"]}, {"node-a": ()}, {"node-a": after}
+    (change,) = impact(o.DRIVER, *pools, known.claims, CelEvaluator(), pods=known.pods)
+    assert (change.breaks, change.devices[0].after.keys) == (False, (("tier", "online"),))
 
 
 def test_a_lock_limit_names_the_label():

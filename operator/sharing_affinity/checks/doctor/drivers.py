@@ -17,7 +17,7 @@ from sharing_affinity.api import names, parse_class, parse_pod, reasons
 from sharing_affinity.api.claim_templates import parse_templates
 from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.api.keys import some
-from sharing_affinity.checks import bounds, keys
+from sharing_affinity.checks import bounds, keys, mixing
 from sharing_affinity.checks.doctor import outages
 from sharing_affinity.checks.verdicts import OK, WRONG, Finding, seen
 from sharing_affinity.command_errors import suggestion
@@ -43,6 +43,7 @@ async def drivers(client: Client, only: str | None, options: Options) -> AsyncIt
     for raw in objects:
         engine.observe(Applied(raw), now)
     snapshot.settle(engine)
+    of_outages = await outages.check(client, engine, only)  # first, because locks need the pods that it adds
     declared = {status.name: status for status in engine.driver_statuses(now)}
     stored = {raw["metadata"]["name"]: raw for raw in objects if raw["kind"] == DRIVERS.kind}
     adopted = sorted({*declared, *(pool.driver for pool in engine.published()[1] if pool.affinity)})
@@ -71,9 +72,10 @@ async def drivers(client: Client, only: str | None, options: Options) -> AsyncIt
             published = engine.driver_pools(driver)
             findings += _leftovers(driver, published, table)
             findings += _pools(driver, table, objects, {pool.name for pool in published if pool.leftovers})
+            findings += mixing.findings(driver, table)
         for finding in findings:
             yield finding
-    for finding in await outages.check(client, engine, only):
+    for finding in of_outages:
         yield finding
 
 
@@ -107,6 +109,7 @@ def _declared(status: DriverStatus, raw: Json) -> Iterator[Finding]:
     # If the driver taints its devices, no stored condition says whether the operator can add a rule.
     served = not status.fenced and all(c["reason"] != reasons.DriverReason.RULES_NOT_SERVED for c in stored)
     false = [c for c in driver_view(status, rules_served=served)["conditions"] if c["status"] == "False"]
+    false = [c for c in false if c["type"] != reasons.PODS_SEPARATED]  # no fault; `mixing` reports it
     # Only the operator has tried the extractors on pending claims.
     false += [c for c in stored if c["type"] == reasons.EXTRACTORS_HEALTHY]
     what = f"{names.DRIVER_KIND} {status.name}"

@@ -7,21 +7,28 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from sharing_affinity.api import AffinityDriver, BadObject, DeviceClass, parse_class, parse_pod
+from sharing_affinity.api import (
+    AffinityDriver,
+    BadObject,
+    DeviceClass,
+    parse_affinity_driver,
+    parse_class,
+    parse_pod,
+)
 from sharing_affinity.api.bounds import LOCK_LIMITS
 from sharing_affinity.api.claim_templates import parse_templates
-from sharing_affinity.api.controllers import workload_of
+from sharing_affinity.api.controllers import VERSIONS, Ref, workload_of
 from sharing_affinity.api.custom_objects import ALLOCATION_POLICY, PACK, SPREAD
 from sharing_affinity.api.extended_resources import is_own
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks import driver_manifests, extended_resources, keys
-from sharing_affinity.checks.preflight import bounds, idle_workloads
+from sharing_affinity.checks.preflight import bounds, idle_workloads, running_pods
 from sharing_affinity.checks.verdicts import OK, UNKNOWN, WARNING, WRONG, Denied, Finding, seen
 from sharing_affinity.command_errors import suggestion
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.engine.adoption import class_changes
+from sharing_affinity.engine.adoption import class_changes, replacements
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle, unconverted
-from sharing_affinity.engine.adoption.replay import Outlook, controllers_to_read, replay
+from sharing_affinity.engine.adoption.replay import Outlook, controllers_to_read, known_objects, replay
 from sharing_affinity.engine.workloads.objects import Answers
 from sharing_affinity.manifests import documents, request_keys
 from sharing_affinity.manifests.workloads.workload import valid
@@ -141,6 +148,8 @@ def findings(
     """
     objects = {_identity(raw): raw for raw in live}
     listed = [objects.pop(key) for key in tuple(objects) if key[0] in idle_workloads.KINDS]
+    makers = {Ref(*_identity(raw)): raw for raw in listed if raw["kind"] in VERSIONS}
+    controllers = Answers({**makers, **(controllers.found if controllers else {})}, {})
     before = _changed(objects.values(), proposal)
     stored = {name: raw for (kind, _, name), raw in objects.items() if kind == kinds.DRIVERS.kind}
     for raw in proposal.objects:
@@ -159,7 +168,7 @@ def findings(
     templates = [raw for raw in objects.values() if raw["kind"] == kinds.TEMPLATES.kind]
     if proposal.drivers:
         claims = parse_templates(templates)
-        outlook = replay(inventory, claims, proposal.drivers, namespaces=True, controllers=controllers)
+        outlook = replay(inventory, claims, proposal.drivers, controllers=controllers)
         of_bounds, beyond_limits = bounds.check(engine, claims, proposal.drivers, controllers, now)
         yield from of_bounds
         for status in (one for one in engine.driver_statuses(now) if one.name in proposal.drivers):
@@ -179,25 +188,38 @@ def findings(
         outlook = _both(
             outlook, class_changes.replay(inventory, claims, proposal.drivers, before, controllers)
         )
+    also_today: list[Effect] = []
+    if today := _today(inventory.drivers, proposal, stored):
+        known = known_objects(parse_templates(templates), controllers)
+        yield from (finding for one in today for finding in running_pods.mixed(engine, known, one))
+        unreplaced, also_today = replacements.unreplaceable(inventory, known, today)
+        outlook = _both(outlook, Outlook(tuple(unreplaced)))
     yield from _pools(outlook, proposal.drivers, {pool.driver for pool in engine.published()[1]})
-    if outlook.spanning:
-        found = (
-            f"several namespaces share {some(outlook.spanning)}; their pods keep running, and each device "
-            "takes no new claim until one namespace is left"
-        )
-        yield Finding("namespaces", OK, found)
-    yield from _relabelled(outlook)
     for device_class, resource in outlook.unconverted:
         yield Finding("classes", OK, unconverted(device_class, resource))
     owners = {"/".join(pod.key): str(ref) for pod in inventory.pods if (ref := workload_of(pod))}
     yield from _workloads(outlook.effects, owners)
-    if not outlook.effects:
+    named = {effect.name for effect in outlook.effects}
+    for one in _workloads((effect for effect in also_today if effect.name not in named), owners):
+        yield replace(one, verdict=WARNING, found=f"{one.found}; that is so already")
+    if not (outlook.effects or also_today):
         subject = "no workload" if is_whole and not problems else "of those that were read, none"
         found = (
             f"{subject} would wait; checked {outlook.tried} object{'s' * (outlook.tried != 1)}. "
             "Workloads of custom kinds count only with their present pods"
         )
         yield Finding("workloads", OK, found)
+
+
+def _today(
+    drivers: dict[str, AffinityDriver], proposal: Proposal, stored: dict[str, JSON]
+) -> list[AffinityDriver]:
+    """Return the proposed objects as they are stored. An object without keys stands for kube-scheduler."""
+    return [
+        parse_affinity_driver(stored[name]) if name in stored else AffinityDriver(driver.meta, 0, ())
+        for name, driver in drivers.items()
+        if name in proposal.drivers
+    ]
 
 
 def _changed(live: Iterable[JSON], proposal: Proposal) -> dict[str, DeviceClass]:
@@ -209,7 +231,7 @@ def _changed(live: Iterable[JSON], proposal: Proposal) -> dict[str, DeviceClass]
 
 
 def _both(adoption: Outlook, change: Outlook) -> Outlook:
-    """Add the effects of classes or limits on the objects that the adoption does not list already."""
+    """Add the effects of a further replay on the objects that the adoption does not list already."""
     listed = {(effect.kind, effect.name) for effect in adoption.effects}
     more = (effect for effect in change.effects if (effect.kind, effect.name) not in listed)
     return replace(adoption, effects=(*adoption.effects, *more), tried=max(adoption.tried, change.tried))
@@ -239,24 +261,6 @@ def _pools(outlook: Outlook, drivers: Iterable[str], publishing: Collection[str]
             )
         else:
             yield Finding("pools", OK, f"the operator can allocate from all pools of driver {driver}")
-
-
-def _relabelled(outlook: Outlook) -> Iterator[Finding]:
-    """One finding for each value that running pods would keep against their label."""
-    pods: dict[tuple[str, str, str, str], set[str]] = {}
-    for pod, held in outlook.relabelled:
-        if held.value:  # otherwise its device has a finding
-            pods.setdefault((held.driver, held.extractor.name, held.extractor.label, held.value), set()).add(
-                pod
-            )
-    for (driver, key, label, value), names in sorted(pods.items()):
-        found = (
-            f"pods {some(sorted(names), 10)} would keep their devices of driver {driver} with {key}={value}, "
-            f"although their label {label} says otherwise"
-        )
-        yield Finding(
-            "labels", WARNING, found, "recreate these pods after the change, so that their label counts"
-        )
 
 
 def _workloads(effects: Iterable[Effect], owners: dict[str, str]) -> Iterator[Finding]:

@@ -10,7 +10,7 @@ from sharing_affinity.api import policy_parameter
 from sharing_affinity.api.names import SERVED_SCHEDULERS
 from sharing_affinity.checks import extended_resources
 from sharing_affinity.checks.doctor.cluster import runtimes, version
-from sharing_affinity.checks.preflight import pods
+from sharing_affinity.checks.preflight import pods, running_pods
 from sharing_affinity.checks.verdicts import OK, WRONG, Finding, seen
 from sharing_affinity.manifests import admission
 
@@ -51,6 +51,7 @@ async def check(
         ("network", pods.network(client, workloads)),
         ("runtime", runtimes(client)),
         ("claims", _claims(client)),
+        ("locks", running_pods.upgrade(client)),
         (extended_resources.CHECK, extended_resources.check(client, installed=False)),
     ):
         findings += await seen(name, found)

@@ -15,6 +15,7 @@ def pod_name(pod: Mapping[str, Any]) -> str:
 def state(device: Mapping[str, Any]) -> str:
     """The state of a device in a table, as kubectl shows that of a cordoned node."""
     shown = "Withdrawn" if device.get("withdrawn") else str(device["state"])
+    shown += ",Mixed" if "mixed" in device else ""
     shown += ",NodeDown" if device.get("nodeDown") else ""
     shown += ",Closed" if "closedFor" in device else ""
     for_workload = any(one["for"]["kind"] != "Pod" for one in device.get("reservations", ()))

@@ -32,7 +32,7 @@ async def _plan(client: Client, args: argparse.Namespace) -> int:
 
     wanted = _wanted(args)
     now = await _read(client, args)
-    changes = _changes(now, args.driver, wanted.of, wanted.by_namespace)
+    changes = await _changes(client, now, args.driver, wanted.of, wanted.by_namespace)
     if refusal := _refusal(now, wanted):
         print(f"warning: apply would refuse this: {refusal}", file=sys.stderr)
     evaluator, classes = CelEvaluator(), await classes_of(client, args.driver)
@@ -67,7 +67,7 @@ async def _apply(client: Client, args: argparse.Namespace) -> int:
             )
         if refusal := _refusal(now, wanted):
             raise CommandError(refusal)
-        changes = _changes(now, args.driver, wanted.of, wanted.by_namespace)
+        changes = await _changes(client, now, args.driver, wanted.of, wanted.by_namespace)
         of_object = [change for change in changes if now.declared and not now.pools[change.pool].metadata]
         others = [change for change in changes if change not in of_object]
         skipped, pending, raced = await _roll_out(client, now.pools, others, args)
@@ -188,7 +188,7 @@ async def _status(client: Client, args: argparse.Namespace) -> int:
 
     now = await _read(client, args)
     _warn_of_leftovers(now)
-    changes = _changes(now, args.driver, lambda _, pool: pool.extractors)
+    changes = await _changes(client, now, args.driver, lambda _, pool: pool.extractors)
     if args.output != "table":
         content = [{**printing.as_json(c), "rolledOut": _progress(now.pools[c.pool])} for c in changes]
         sys.stdout.write(formats.as_text({"pools": content}, args.output))
@@ -252,20 +252,25 @@ def _wanted(args: argparse.Namespace) -> Wanted:
     return found
 
 
-def _changes(
+async def _changes(
+    client: Client,
     now: Snapshot,
     driver: str,
     wanted: Callable[[str, LivePool], tuple[Extractor, ...]],
     by_namespace: bool | None = None,
 ) -> Any:
+    from sharing_affinity.api.extractors import label_keys
     from sharing_affinity.extraction import CelEvaluator
+    from sharing_affinity.inspection import holder_pods
     from sharing_affinity.rollout.impact import impact
 
     devices = {name: pool.devices for name, pool in now.pools.items()}
     before = {name: pool.extractors for name, pool in now.pools.items()}
     after = {name: wanted(name, pool) for name, pool in now.pools.items()}
     scopes = (now.by_namespace, now.by_namespace if by_namespace is None else by_namespace)
-    return impact(driver, devices, before, after, now.claims, CelEvaluator(), scopes)
+    reads_labels = any(map(label_keys, (*before.values(), *after.values())))
+    pods = await holder_pods.read_all(client) if reads_labels else ()
+    return impact(driver, devices, before, after, now.claims, CelEvaluator(), scopes, pods)
 
 
 ACTIONS = {"plan": _plan, "apply": _apply, "hold": _hold, "status": _status}

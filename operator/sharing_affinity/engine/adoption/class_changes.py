@@ -101,13 +101,9 @@ class _ClassReplay(Replay):
         else:
             yield from (effects.after_change(classes, one) for one in of_decision(decision, Cause))
 
-    def _held(self, pod: Pod) -> list[Claim]:
-        claims = (self._claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims)
-        return [claim for claim in claims if claim is not None and claim.allocation is not None]
-
     def _replaced(self, pods: list[Pod]) -> Iterator[Effect]:
         trial, ledger = self._trial, self._trial.state.ledger
-        trial.take("ResourceClaim", (claim for claim in self._claims.values() if claim.allocation))
+        trial.take_holders(self._inventory)
         last = {d: pod.key for pod in pods for c in self._held(pod) for d in ledger.devices_of(c.meta.uid)}
         staying, renewed = set(last.values()), set[str]()
         for pod in sorted(pods, key=lambda pod: pod.key in staying):

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from sharing_affinity.api.findings import Cause, Finding, Variant
-from sharing_affinity.api.keys import cut, some
+from sharing_affinity.api.keys import NAMESPACE_KEY, cut, some
 
 _NAMES: Final = 10
 _LENGTH: Final = 8000
@@ -39,10 +39,8 @@ OTHER_DEVICES: Final = Obstacle(
     "create a SharingAffinityDriver with an empty list for the other driver, or ask for one driver only",
 )
 TOLERANT: Final = Obstacle("new claims that tolerate every taint would be refused", "name the taints")
-OTHER_NAMESPACE: Final = Obstacle(
-    "it shares a device with another namespace today, and a new pod in its place would find no device",
-    "add devices, or run fewer namespaces on these devices",
-)
+_STEPS: Final = "docs/tasks/similar-pods.md#separate-running-pods"
+SEPARATE: Final = f"replace the pods of mixed devices one at a time ({_STEPS})"
 NO_MATCH: Final = Obstacle("a request would match no device", "correct the selectors of the class")
 OLD_LOCKS: Final = Obstacle(
     "a new pod in its place would find no device, because running pods keep their locks",
@@ -85,8 +83,17 @@ def mixed_holders(odd: Collection[str], without_default: Collection[str]) -> Obs
     labels for which a holder has no value."""
     remedy = f"correct or delete {some(sorted(odd))}, or let the holders end"
     if without_default:
-        remedy = f"give key {some(sorted(without_default))} a default for the claims that are older than it"
+        remedy = f"give key {some(sorted(without_default))} a default for the pods without its label"
     return Obstacle("its holders have different or unknown keys, so it would accept no new claim", remedy)
+
+
+def way_apart(keys: Collection[str]) -> str:
+    """Say how to require keys in which the pods on a device differ, without losing a replica."""
+    if NAMESPACE_KEY in keys:
+        return f"separate the namespaces with a preferred label before you set shareWithin ({_STEPS})"
+    return (
+        f"set preferred: true for key {some(sorted(keys))}, and require it when no device is mixed ({_STEPS})"
+    )
 
 
 def after_change(classes: str, obstacle: Obstacle) -> Obstacle:

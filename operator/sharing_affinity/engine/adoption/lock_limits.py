@@ -28,7 +28,7 @@ def replay(
 ) -> list[Effect]:
     """Find the pods of these namespaces that would wait."""
     trial = Trial(inventory, drivers, lambda: True)
-    trial.take("ResourceClaim", (claim for claim in inventory.claims if claim.allocation))
+    trial.take_holders(inventory)
     return list(_Restart(trial, inventory, known_objects(templates, controllers), drivers).of(namespaces))
 
 

@@ -5,7 +5,7 @@ Running pods keep their devices, so the question is what happens to their succes
 1. Each claim is tried alone on empty devices. This finds what can never be allocated.
 2. The present allocations are added. Where holders of a device have different keys, the oldest one that runs
    keeps the device, and the others look for a new one. This finds what ran only because settings were mixed.
-   On request, namespaces and pod labels count as well.
+   Namespaces and pod labels are left to :mod:`replacements`.
 
 A workload without pods takes part in the first round, with its pod template.
 
@@ -33,7 +33,7 @@ from sharing_affinity.engine.adoption.trial import ANY_POD, Entry, OutOfTime, Tr
 from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.engine.reports.lock_table import driver_statuses
 from sharing_affinity.engine.types import Decision, Placed, Reason, Unplaced
-from sharing_affinity.engine.workloads.held_labels import HeldLabel, held_labels
+from sharing_affinity.engine.workloads.held_labels import held_labels
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 from sharing_affinity.engine.workloads.reader import Workloads, lineage_of
 from sharing_affinity.locks import LockState
@@ -48,18 +48,14 @@ _OF_POOLS: Final = (Cause.NO_KEYS, Cause.WITHHELD, Cause.NO_POOL, Cause.GATE_OFF
 class Outlook:
     """``tried`` is the number of pods, and of workloads, claims and templates without a pod,
     that use the drivers.
-    ``withheld`` has driver, name and problem of the pools that the operator would not use. ``spanning`` are
-    the devices that several namespaces would keep in spite of ``shareWithin``, as pool/device.
-    ``unconverted`` are the DeviceClasses whose extended resource no new pod could get, with that resource.
-    ``relabelled`` are the pods whose label is not the value that their claim would have."""
+    ``withheld`` has driver, name and problem of the pools that the operator would not use.
+    ``unconverted`` are the DeviceClasses whose extended resource no new pod could get, with that resource."""
 
     effects: tuple[Effect, ...] = ()
     tried: int = 0
     withheld: tuple[tuple[str, str, str], ...] = ()
     complete: bool = True
-    spanning: tuple[str, ...] = ()
     unconverted: tuple[tuple[str, str], ...] = ()
-    relabelled: tuple[tuple[str, HeldLabel], ...] = ()
 
 
 def controllers_to_read(pods: Iterable[Pod]) -> set[Ref]:
@@ -74,21 +70,18 @@ def replay(
     drivers: Collection[str],
     more: Callable[[], bool] = lambda: True,
     *,
-    namespaces: bool = False,
     controllers: Answers | None = None,
 ) -> Outlook:
     """Find the effects of the drivers' SharingAffinityDrivers, which are in ``inventory``.
 
     ``templates`` are the claims that templates make, named as their templates. When ``more()`` is false, the
-    replay ends with the effects so far. With ``namespaces``, a pod has an effect if it runs only because it
-    shares a device with another namespace, or with pods that have other labels. Without ``controllers``, pods
-    are made as before.
+    replay ends with the effects so far. Without ``controllers``, pods are made as before.
     """
     known = known_objects(templates, controllers)
     found: list[Effect] = []
     try:
         trial = Trial(inventory, drivers, more)
-        walk = Replay(trial, inventory, known, drivers, namespaces)
+        walk = Replay(trial, inventory, known, drivers)
         for effect in walk.effects():
             found.append(effect)
     except OutOfTime:
@@ -99,12 +92,7 @@ def replay(
         if status.name in drivers
         for pool, state, message in status.withheld
     )
-    spanning, unconverted = tuple(sorted(walk.spanning)), tuple(sorted(walk.unconverted))
-    bound = (pod for pod in inventory.pods if pod.node_name and not (pod.finished or pod.meta.deleting))
-    relabelled = tuple(
-        (_named(pod), held) for pod in bound if namespaces for held in walk.changed_labels(pod)
-    )
-    return Outlook(tuple(sorted(set(found))), walk.tried, withheld, True, spanning, unconverted, relabelled)
+    return Outlook(tuple(sorted(set(found))), walk.tried, withheld, True, tuple(sorted(walk.unconverted)))
 
 
 def known_objects(templates: Iterable[Claim], controllers: Answers | None) -> WorkloadObjects:
@@ -123,9 +111,8 @@ class Replay:
         inventory: Inventory,
         known: WorkloadObjects,
         drivers: Collection[str],
-        namespaces: bool = False,
     ) -> None:
-        self._trial, self._drivers, self._namespaces = trial, drivers, namespaces
+        self._trial, self._drivers, self._inventory = trial, drivers, inventory
         self._claims = {claim.key: claim for claim in inventory.claims}
         self._workloads = Workloads(
             known, self._claims, trial.state.classes, inventory.namespaces, pools=trial.state.pools
@@ -141,7 +128,6 @@ class Replay:
             self._templates |= {one.key: one for one in self._workloads.templates(*key)[:1]}
         self._obstacles: dict[Hashable, tuple[Obstacle, ...]] = {}
         self.tried = 0
-        self.spanning: list[str] = []
         self.unconverted: list[tuple[str, str]] = []
 
     def _successors(self, pods: list[Pod]) -> Iterator[Pod]:
@@ -167,9 +153,6 @@ class Replay:
                 yield effect
         yield from self._without_pods()
         yield from self._crowded([pod for pod in self._pods if pod.key not in stuck])
-
-    def changed_labels(self, pod: Pod) -> list[HeldLabel]:
-        return [held for held in self._workloads.changed_labels(pod) if held.driver in self._drivers]
 
     def _extended_resources(self) -> Iterator[Effect]:
         state, fenced = self._trial.state, {}
@@ -218,6 +201,10 @@ class Replay:
             claim = claim or self._claims.get((pod.meta.namespace, entry.claim))
             if claim is not None and not entry.not_needed:
                 yield entry, claim
+
+    def _held(self, pod: Pod) -> list[Claim]:
+        claims = (self._claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims)
+        return [claim for claim in claims if claim is not None and claim.allocation is not None]
 
     def _without_pods(self) -> Iterator[Effect]:
         for kind, pod in self._idle:
@@ -283,24 +270,20 @@ class Replay:
 
     def _of_odd_holders(self, odd: Collection[Claim], users: Mapping[tuple[str, str], Pod]) -> Obstacle:
         named = {f"pod {_named(users[c.key])}" if c.key in users else f"claim {_named(c)}" for c in odd}
-        held = (one for claim in odd for one in held_labels(claim, self._trial.state.pools))
+        pools, labels = self._trial.state.pools, self._trial.state.holders.pod_labels
+        held = (one for claim in odd for one in held_labels(claim, pools, labels.get(claim.meta.uid, {})))
         return effects.mixed_holders(named, {one.extractor.name for one in held if not one.value})
 
     def _crowded(self, pods: Collection[Pod]) -> Iterator[Effect]:
         trial = self._trial
-        trial.take("ResourceClaim", (claim for claim in self._claims.values() if claim.allocation))
+        trial.take_holders(self._inventory)
         displaced: set[tuple[str, str]] = set()
-        guests: set[tuple[str, str]] = set()
         users = {(pod.meta.namespace, entry.claim): pod for pod in self._pods for entry in pod.claims}
         running = {key for key, pod in users.items() if pod.phase == "Running"}
         for pool in (pool for pool in trial.state.pools.values() if pool.driver in self._drivers):
             for device in pool.listed:
                 occupancy = trial.state.ledger.occupancy((*pool.id, device.name))
-                if self._namespaces and occupancy.spans_namespaces:
-                    self.spanning.append(f"{pool.name}/{device.name}")
-                    guests |= {(hold.namespace, hold.claim) for hold in occupancy.holds}
-                is_mixed = occupancy.state is LockState.UNRECONSTRUCTABLE
-                if not (is_mixed or (self._namespaces and occupancy.several)):
+                if occupancy.state is not LockState.UNRECONSTRUCTABLE:
                     continue
                 holders = [(self._claims[h.namespace, h.claim], h.keys) for h in occupancy.holds]
                 holders.sort(
@@ -309,10 +292,8 @@ class Replay:
                 kept = next((keys for _, keys in holders if keys is not None), None)
                 odd = [claim for claim, keys in holders if keys is None or keys != kept]
                 displaced.update(claim.key for claim in odd)
-                if is_mixed and device.device.allow_multiple:
+                if device.device.allow_multiple:
                     yield Effect("device", f"{pool.name}/{device.name}", self._of_odd_holders(odd, users))
-        for pod in pods if self._namespaces else ():
-            displaced.update((pod.meta.namespace, held.claim) for held in self.changed_labels(pod))
         moving = [p for p in pods if any((p.meta.namespace, e.claim) in displaced for e in p.claims)]
         displaced |= {(p.meta.namespace, e.claim) for p in moving for e in p.claims if e.generated}
         for key in displaced & trial.state.claims.keys():
@@ -320,9 +301,8 @@ class Replay:
         # Pods that only join locks come after those that may set them.
         for pod in sorted(moving, key=lambda pod: any(c.only_joins for _, c in self._entries(pod))):
             decision = trial.decide_copy(pod, list(self._entries(pod)), keep=True)
-            is_guest = any((pod.meta.namespace, entry.claim) in guests for entry in pod.claims)
             for obstacle in of_decision(decision, (Cause.LOCKED, *Cause)):
-                yield Effect("pod", _named(pod), effects.OTHER_NAMESPACE if is_guest else obstacle)
+                yield Effect("pod", _named(pod), obstacle)
 
 
 def of_decision(decision: Decision, causes: Iterable[Cause]) -> Iterator[Obstacle]:

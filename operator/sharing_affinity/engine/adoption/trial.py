@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.api import Claim, Pod, RequestSpec, fence_of, parse_pod, parse_taint_rule
 from sharing_affinity.api.extractors import label_keys
+from sharing_affinity.api.holder_labels import labels_by_claim
 from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.engine.evaluations import Evaluations, final_answer
 from sharing_affinity.engine.placement.placer import Placer
@@ -20,6 +21,7 @@ from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import Decision, Placed
 
 _NOW: Final = 0.0
+_NEEDS: Final = ("labels", "requests", "host_ports", "pod_affinity", "pod_anti_affinity", "spread")
 ANY_POD: Final = parse_pod(
     {"kind": "Pod", "metadata": {"name": "any"}, "spec": {"tolerations": [{"operator": "Exists"}]}}
 )
@@ -72,6 +74,13 @@ class Trial:
             self.state.take(kind, view, _NOW)
         final_answer(self.check_time, self._evaluate)
 
+    def take_holders(self, inventory: Inventory) -> None:
+        """Add the allocated claims, with the values that they get from their pods."""
+        claims = [claim for claim in inventory.claims if claim.allocation]
+        if self.state.pool_cache.key_labels:
+            self.state.holders.pod_labels |= labels_by_claim(claims, inventory.pods)
+        self.take("ResourceClaim", claims)
+
     def check_time(self) -> None:
         if not self._more():
             raise OutOfTime
@@ -92,14 +101,16 @@ class Trial:
             self._reach[key] = Reach(adopted, bool(matches.affinity), bool(matches.stock))
         return self._reach[key]
 
-    def decide_copy(self, pod: Pod, entries: Sequence[Entry], *, keep: bool = False) -> Decision:
+    def decide_copy(
+        self, pod: Pod, entries: Sequence[Entry], *, keep: bool = False, whole: bool = False
+    ) -> Decision:
         """Decide on a new pod like ``pod``, with new claims for those that the state does not know.
 
-        The copy has the node constraints of the pod, and the labels that keys read. It needs no resources,
-        volumes or other pods, because an adoption changes nothing about these. With ``keep``, a placement
-        takes its devices, and none of them is on a node that is down.
+        The copy has the node constraints of the pod, and the labels that keys read. Only a ``whole``
+        copy also needs its resources and heeds other pods; none needs volumes. With ``keep``, a placement
+        takes its devices. With either, nodes that are down do not count.
         """
-        for node in sorted(self.state.down_nodes) if keep else ():
+        for node in sorted(self.state.down_nodes) if keep or whole else ():
             self.state.routes["Node"].remove(("", node), _NOW)
         namespace, tag = pod.meta.namespace, f"copy-{next(self._serial)}"
         new: dict[str, Claim] = {}
@@ -107,7 +118,7 @@ class Trial:
         for index, (entry, claim) in enumerate(entries):
             name = claim.meta.name
             if entry.generated or (namespace, name) not in self.state.claims:
-                name = f"{name}-{tag}-{index}" if keep and entry.generated else name
+                name = f"{name}-{tag}-{index}" if (keep or whole) and entry.generated else name
                 meta = replace(
                     claim.meta, namespace=namespace, name=name, uid=f"{tag}-{index}", deleting=False
                 )
@@ -126,6 +137,8 @@ class Trial:
             group=pod.group if self.state.groups.of(pod) else "",
             unsupported=pod.unsupported,
         )
+        if whole:
+            copy = replace(copy, preempts=False, **{name: getattr(pod, name) for name in _NEEDS})
         with WhatIf(self.state) as world:
             for claim in new.values():
                 world.add("ResourceClaim", claim, _NOW)

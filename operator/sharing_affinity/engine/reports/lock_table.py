@@ -9,6 +9,7 @@ from sharing_affinity.api import Quantity, names, quantity
 from sharing_affinity.api.cordons import CORDON
 from sharing_affinity.api.reasons import GONE, OBSOLETE
 from sharing_affinity.engine.reports.mixed_keys import by_keys, mixed_devices
+from sharing_affinity.engine.reports.mixing import mixed_in, mixed_values
 from sharing_affinity.engine.state.acceptance import accept
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.withdrawals import unpublished
@@ -132,6 +133,7 @@ def _device(
         closed_for=next(((one.namespace, one.name) for one in owners if one.kind == "Pod"), None),
         last_setting=() if occupancy.holds else last.keys,
         retention=last.retention,
+        mixed=mixed_values(cluster, device),
     )
 
 
@@ -192,6 +194,7 @@ def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDev
         ),
         overridden=tuple(pool.name for pool in pools if pool.affinity and not pool.declared),
         mixed=tuple(f"{found.pool}/{found.device}" for found in mixed if found.driver == name),
+        with_mixed_pods=tuple(sorted("/".join(one[1:]) for pool in pools for one in mixed_in(state, pool))),
         always_failing=declared_pool is not None and _always_fails(state, declared_pool, pools),
     )
 

@@ -6,7 +6,7 @@ allocation.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import islice
 
@@ -169,6 +169,15 @@ class ClaimTracker:
                     Notice(NoticeReason.FENCE_BREACHED, "ResourceClaim", *claim.key, text, claim.meta.uid)
                 )
                 return
+
+    def users_changed(self, claims: Iterable[Claim]) -> Changes:
+        """Follow a change in the pods of these claims. Their labels can give a lock, or mix a device."""
+        holders, changes = self._holders, Changes()
+        for uid in {claim.meta.uid for claim in claims}:
+            relocked = self._pools.touch(holders.derive(uid)) if uid in holders.pod_labels else ()
+            pools = self._pools.affinity_pools(device[:2] for device in holders.ledger.devices_of(uid))
+            changes |= Changes(self._pools.freed(relocked), pools)
+        return changes
 
     def settle_extractions(self) -> Changes:
         """Update the holders whose keys have been extracted since."""

@@ -89,7 +89,7 @@ class ClusterState:
         self.pool_cache = PoolCache(options, lambda text: queue.evaluator.estimate(text))
         self.pools = self.pool_cache.pools
         self.extractor_health = ExtractorHealth()
-        self.holders = Holders(self.pools, self.extractions, self.extractor_health)
+        self.holders = Holders(self.pools, self.extractions, self.extractor_health, weakly(self.users_of))
         self.ledger = self.holders.ledger
         self.selectors = selectors or Selectors(memory)
         self.last_settings = LastSettings(self.pools, self.ledger)
@@ -201,6 +201,8 @@ class ClusterState:
         self.population = Population(self.nodes, self.usage, census, self.storage.inventory, self.extended)
         self.unreported: tuple[set[PoolId], set[str], list[BadObject]] = set(), set(), []
         """The pools, slices and problems of the changes that :meth:`Engine.settle` has not returned yet."""
+        self.mixed_by_pool: dict[PoolId, list[DeviceId]] = {}
+        """A cache for `reports/mixing.py`. It lacks the pools that have changed."""
 
         nodes, pools = self._nodes, self._pools
         self.routes = {
@@ -266,6 +268,8 @@ class ClusterState:
         self.pending.happened(changes.hints)
         pools, slices, problems = self.unreported
         pools |= changes.pools
+        for pool in changes.pools:
+            self.mixed_by_pool.pop(pool, None)
         slices |= changes.slices
         problems += changes.problems
         return changes
@@ -397,6 +401,9 @@ class ClusterState:
 
     def _pod_changed(self, before: Pod | None, pod: Pod | None, changes: Changes, now: float) -> Changes:
         self.workload_objects.follow(before, pod)
+        if self.pool_cache.key_labels and _as_user(before) != _as_user(pod):
+            claims = (claim for one in (before, pod) if one for claim in self.claims_of(one))
+            changes |= self._claims.users_changed(claims)
         if self.large_pods.is_followed and (either := pod or before):
             if pod is None or pod.finished:
                 self.large_pods.ends(either.key, now)
@@ -460,6 +467,13 @@ class ClusterState:
         self.scarcity.class_changed(name)
         self._pods.refresh_extended(self.classes)
         return Changes(frozenset({hints.device_class(name)}))
+
+
+def _as_user(pod: Pod | None) -> object:
+    """Return the fields that decide whether the labels of a pod count for its claims."""
+    if pod is None or not pod.claims:
+        return None
+    return pod.meta.uid, pod.claims, pod.labels, pod.node_name, pod.nominated_node, pod.finished
 
 
 def _workload_route(known: objects.WorkloadObjects, kind: str, follow: Callable[[float], Changes]) -> Route:

@@ -7,8 +7,7 @@ the two differ, the device is Unreconstructable: no new claim gets it until it i
 An unallocated claim is a holder as well, while the write that its record announces may still succeed. Then
 devices and keys come from the record, and the capacity from the claim.
 
-Keys from pod labels come from the labels in the allocation, never from the pod. An allocation from before
-such a key has no labels, so its claim has the default.
+Keys from pod labels come from the allocation, or else from the claim's pod (`api/holder_labels.py`).
 
 Where the namespace is a key, it always comes from the claim's metadata, which nobody can change.
 
@@ -18,13 +17,16 @@ extracted as well, but the lock does not wait for them.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from sharing_affinity.allocator import capacity
-from sharing_affinity.api import Allocation, Claim, KeyMap, Quantity, Record, RecordedResult, RequestSpec
+from sharing_affinity.api import Allocation, Claim, KeyMap, Pod, Quantity, Record, RecordedResult, RequestSpec
+from sharing_affinity.api.extractors import label_keys
+from sharing_affinity.api.holder_labels import first_pod, stored_labels
 from sharing_affinity.api.key_inputs import Allocated, KeyInputs, key_inputs
 from sharing_affinity.api.keys import with_namespace, without_namespace
+from sharing_affinity.api.pod_labels import NO_LABELS, Labels
 from sharing_affinity.api.record import all_keys
 from sharing_affinity.engine.queue.extraction_queue import Awaited, ExtractionQueue
 from sharing_affinity.engine.state.extractor_health import ExtractorHealth
@@ -51,19 +53,31 @@ class _Holding(NamedTuple):
 
 
 class Holders:
-    """Holders by claim UID. Methods return the devices whose holders or keys changed."""
+    """Holders by claim UID. Methods return the devices whose holders or keys changed.
+
+    ``users`` lists the pods that reference a claim.
+    """
 
     def __init__(
-        self, pools: Mapping[PoolId, Pool], extractions: ExtractionQueue, health: ExtractorHealth
+        self,
+        pools: Mapping[PoolId, Pool],
+        extractions: ExtractionQueue,
+        health: ExtractorHealth,
+        users: Callable[[tuple[str, str]], Iterable[Pod]],
     ) -> None:
         self.ledger = Ledger()
         self.selections = Selections(pools, self.ledger)
         self._pools = pools
         self._extractions = extractions
-        self._health = health
+        self._health, self._users = health, users
         self._holding: dict[str, _Holding] = {}
         self.unextracted: dict[str, None] = {}
         """The UIDs of the holders whose keys are still being extracted."""
+        self.pod_labels: dict[str, Labels] = {}
+        """The labels of the pod, for each holder that takes a value from it.
+
+        A claim is deallocated a moment after its pod has gone, and keeps its value until then.
+        """
 
     def hold(self, claim: Claim, allocation: Allocation | None, record: Record | None) -> frozenset[DeviceId]:
         """The claim holds the devices of this allocation. None: it may still get those of its record."""
@@ -81,6 +95,7 @@ class Holders:
         if self._holding.pop(uid, None) is not None:
             self.selections.dropped(uid)
         self.unextracted.pop(uid, None)
+        self.pod_labels.pop(uid, None)
         return self.ledger.drop(uid)
 
     def derive(self, uid: str) -> frozenset[DeviceId]:
@@ -104,7 +119,10 @@ class Holders:
             if pool is None or not pool.affinity:
                 hold = Hold(*held, ())
             else:
-                inputs = key_inputs(claim, pool.driver, result.request, Allocated(allocation, record))
+                labels = NO_LABELS
+                if pool.label_keys or pool.preferred:
+                    labels = self._labels(claim, allocation, record, pool)
+                inputs = key_inputs(claim, pool.driver, result.request, Allocated(allocation, labels))
                 keys, doubt = self._keys(
                     claim, allocation, result.request, pool, inputs, recorded.get(result.identity)
                 )
@@ -118,6 +136,15 @@ class Holders:
     def derive_unextracted(self) -> frozenset[DeviceId]:
         """Derive the holders whose keys were not extracted yet."""
         return frozenset(device for uid in tuple(self.unextracted) for device in self.derive(uid))
+
+    def _labels(self, claim: Claim, allocation: Allocation, record: Record | None, pool: Pool) -> Labels:
+        keys = label_keys((*pool.extractors, *pool.preferred))
+        stored = stored_labels(claim, allocation, record, keys)
+        if stored.keys() >= set(keys.values()):
+            return stored
+        if (pod := first_pod(claim, self._users(claim.key))) is not None:
+            self.pod_labels[claim.meta.uid] = pod.labels
+        return {**self.pod_labels.setdefault(claim.meta.uid, NO_LABELS), **stored}
 
     def _recorded(self, claim: Claim, record: Record | None) -> Iterator[tuple[DeviceId, Hold]]:
         asked = _asked(claim)

@@ -1,6 +1,6 @@
 """Compares the pod labels in a claim's allocation with those of a pod.
 
-They differ if the pod was relabelled, is older than the key, or shares the claim of another pod.
+They differ if the pod was relabelled, or shares the claim of another pod.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Claim
 from sharing_affinity.api.extractors import LabelExtractor
-from sharing_affinity.api.key_inputs import Allocated, stored_labels
+from sharing_affinity.api.holder_labels import holder_labels
 from sharing_affinity.pools import Pool, PoolId
 
 
@@ -27,17 +27,18 @@ class HeldLabel(NamedTuple):
         return self.extractor.value(labels) != self.value
 
 
-def held_labels(claim: Claim, pools: Mapping[PoolId, Pool]) -> list[HeldLabel]:
-    """Return the keys from pod labels in the locks of a claim."""
+def held_labels(claim: Claim, pools: Mapping[PoolId, Pool], of_pod: Mapping[str, str]) -> list[HeldLabel]:
+    """Return the keys from pod labels in the locks of a claim, whose pod has the labels ``of_pod``."""
     if (allocation := claim.allocation) is None:
         return []
     held = (pools.get((one.driver, one.pool)) for one in allocation.results if not one.admin)
     extractors = {
         (pool.driver, one): None for pool in held if pool and pool.label_keys for one in pool.extractors
     }
-    stored = stored_labels(claim, Allocated(allocation, claim.record))
     return [
-        HeldLabel(claim.meta.name, driver, one, one.value(stored))
+        HeldLabel(
+            claim.meta.name, driver, one, one.value(holder_labels(claim, {one.name: one.label}, of_pod))
+        )
         for driver, one in extractors
         if isinstance(one, LabelExtractor)
     ]

@@ -255,7 +255,7 @@ class Workloads:
 
     def _held_labels(self, pod: Pod) -> list[HeldLabel]:
         claims = filter(None, (self._claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims))
-        return [held for claim in claims for held in held_labels(claim, self._pools)]
+        return [held for claim in claims for held in held_labels(claim, self._pools, pod.labels)]
 
     def _stand_for(self, held: Claim, entries: Iterable[PodClaim]) -> bool:
         """Whether the templates of a conversion ask for the same devices as kube-scheduler's claim."""

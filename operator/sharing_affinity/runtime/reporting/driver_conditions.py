@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import datetime
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
 import structlog
@@ -49,6 +49,7 @@ def driver_view(status: DriverStatus, *, rules_served: bool) -> dict[str, Any]:
         make_condition(reasons.READY, *_ready(status, rules_served)),
         extractors_healthy(status.failures),
         make_condition(reasons.KEYS_CONSISTENT, not status.mixed, *_consistent(status)),
+        make_condition(reasons.PODS_SEPARATED, not status.with_mixed_pods, *_separated(status)),
     ]
     if status.overridden:
         message = (
@@ -84,10 +85,19 @@ def _fenced(status: DriverStatus, rules_served: bool) -> tuple[str, str]:
 
 def _consistent(status: DriverStatus) -> tuple[str, str]:
     if not status.mixed:
-        return DriverReason.EQUAL_KEYS, "no device is known to have holders with different keys"
+        return DriverReason.EQUAL_KEYS, "no device is known to have claims whose configs give different keys"
     return NoticeReason.MIXED_KEYS, (
         f"claims with different keys share {some(status.mixed)}; `sharing-affinity locks` names the odd "
         "claims first: delete their pods"
+    )
+
+
+def _separated(status: DriverStatus) -> tuple[str, str]:
+    if not (mixed := status.with_mixed_pods):
+        return DriverReason.NO_MIXED_DEVICE, "no device has pods that differ in a key"
+    return DriverReason.MIXED_DEVICES, (
+        f"{len(mixed)} of {status.devices} devices are mixed: {some(mixed)}; `sharing-affinity locks` names "
+        "their pods"
     )
 
 
@@ -122,7 +132,7 @@ def _withheld(status: DriverStatus, pool: str, reason: str, message: str) -> tup
 
 class DriverConditions:
     """See the module. ``ask``, ``blind``, ``now`` and ``revisions`` are the controller's. ``failing`` takes
-    the number of drivers with failing extractors."""
+    the number of drivers with failing extractors, and ``mixed`` the number of mixed devices by driver."""
 
     def __init__(
         self,
@@ -137,11 +147,12 @@ class DriverConditions:
         now: Callable[[], float],
         wall: Callable[[], datetime.datetime],
         revisions: Revisions | None = None,
+        mixed: Callable[[Mapping[tuple[str, ...], float]], None] = lambda _: None,
     ) -> None:
         self._client, self._pacer = client, pacer
         self._ask, self._blind, self._leading, self._rules_served = ask, blind, leading, rules_served
         self._failing, self._now, self._wall = failing, now, wall
-        self._revisions = revisions
+        self._revisions, self._mixed = revisions, mixed
         self._written: dict[str, LiveStatus] = {}
         """What is stored, by UID."""
 
@@ -159,9 +170,11 @@ class DriverConditions:
             if not self._leading():
                 self._written.clear()
                 self._failing(0)
+                self._mixed({})
             elif not self._blind():
                 found = await self._ask(lambda engine: engine.driver_statuses(self._now()))
                 self._failing(sum(bool(status.failures) for status in found))
+                self._mixed({(status.name,): len(status.with_mixed_pods) for status in found})
                 self._written = {s.uid: self._written[s.uid] for s in found if s.uid in self._written}
                 if not any(status.settling for status in found):
                     seen = latest

@@ -25,6 +25,7 @@ from sharing_affinity.engine.types import Ending, Review
 from sharing_affinity.runtime.kube.kinds import FEEDS
 from sharing_affinity.runtime.kube.outcome import Outcome
 from sharing_affinity.runtime.reporting.capacity_metrics import CapacityMetrics
+from sharing_affinity.runtime.reporting.series import Series
 
 PREFIX = "sharing_affinity_"
 
@@ -73,7 +74,14 @@ class Metrics:
             "ineffective_keys", "Keys of SharingAffinityDrivers that let different settings share a device."
         )
         self.mixed_devices = self._gauge(
-            "mixed_devices", "Devices that claims with different keys share (expected: 0)."
+            "mixed_devices", "Devices with claims whose configs differ in a required key (expected: 0)."
+        )
+        self.with_mixed_pods = Series(
+            self._gauge(
+                "devices_with_mixed_pods",
+                "Devices of a SharingAffinityDriver whose pods differ in any key, also if that is no fault.",
+                "driver",
+            )
         )
         self._device_starts = self._counter(
             "device_starts",

@@ -62,6 +62,7 @@ def test_progress(change: dict[str, object], fenced: str, ready: str) -> None:
         "Ready": ready,
         "ExtractorsHealthy": "True Healthy",
         "KeysConsistent": "True EqualKeys",
+        "PodsSeparated": "True NoMixedDevice",
     }
 
 

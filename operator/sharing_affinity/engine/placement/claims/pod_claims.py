@@ -344,7 +344,8 @@ class ClaimReader:
         if len(claim.configs) + sum([len(one.configs) for one in classes.values() if one]) < MAX_CONFIGS:
             return False
         ways = (way for ways in alternatives for way in ways if not way.spec.admin)
-        return bool(labels_to_store(pod, (pool for way in ways for pool, _ in self.extractor_sets(way))))
+        pools = (pool for way in ways for pool, _ in self.extractor_sets(way))
+        return any(labels_to_store(pod, pools).values())
 
     def _native(self, claim: Claim, alternatives: Alternatives, fenced: Sequence[str]) -> list[str]:
         """The ``fenced`` requests whose pools have only a fence that a command has assumed."""
@@ -456,7 +457,7 @@ def labels_to_store(pod: Pod, pools: Iterable[Pool]) -> dict[str, str]:
     read: set[str] = set()
     for pool in pools:
         read.update(pool.label_keys.values(), label_keys(pool.preferred).values() if pool.preferred else ())
-    return {name: pod.labels[name] for name in sorted(read) if pod.labels.get(name)}
+    return {name: pod.labels.get(name, "") for name in sorted(read)}
 
 
 def likeness(state: ClusterState, key: PodKey) -> Hashable:

@@ -195,7 +195,7 @@ class Attempt(NodeFit):
     def _refuse(self, node: Node, problem: Problem, reserved: Mapping[DeviceId, Finding]) -> Solution | None:
         """Note why the last search has failed."""
         self.retry.extend(problem.unsettled.values())
-        verdict = judge_node(self.state, node, problem, reserved)
+        verdict = judge_node(self.state, node, problem, reserved, self.pod.labels)
         if self.headroom is not None:
             verdict = self.headroom.on(node).blamed(verdict, fits_without=self._only_limited)
         self.verdicts[node.name] = verdict

@@ -11,16 +11,16 @@ from sharing_affinity.allocator.impossible import impossible_constraint
 from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.keys import NAMESPACE_KEY, render
+from sharing_affinity.api.pod_labels import Labels
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
-from sharing_affinity.engine.workloads.held_labels import held_labels
 from sharing_affinity.extraction import Extracted, SliceError, Unsatisfied, Withheld
 from sharing_affinity.locks import DeviceId, LockState
 from sharing_affinity.pools import REMEDIES, PoolState
 
 
 def judge_node(
-    state: ClusterState, node: Node, problem: Problem, reserved: Mapping[DeviceId, Finding]
+    state: ClusterState, node: Node, problem: Problem, reserved: Mapping[DeviceId, Finding], of_pod: Labels
 ) -> NodeVerdict:
     """The verdict on a node whose device search found nothing. ``reserved`` has reservations as reasons."""
     if (never := impossible_constraint(problem)) is not None:
@@ -43,7 +43,7 @@ def judge_node(
             for candidate in leaf.candidates:
                 known = verdicts.get(candidate.id)
                 if known is None or (known.cause is Cause.TOGETHER and problem.claims[leaf.claim].only_joins):
-                    verdicts[candidate.id] = _reason(state, leaf, candidate, problem, reserved)
+                    verdicts[candidate.id] = _reason(state, leaf, candidate, problem, reserved, of_pod)
     devices = (*(DeviceVerdict(*device, reason) for device, reason in verdicts.items()), *withdrawn)
     if unmatched is not None:
         return NodeVerdict(node.name, unmatched, devices)
@@ -99,6 +99,7 @@ def _reason(
     candidate: Candidate,
     problem: Problem,
     reserved: Mapping[DeviceId, Finding],
+    of_pod: Labels,
 ) -> Finding:
     """The first check that the device fails."""
     occupancy = state.ledger.occupancy(candidate.id)
@@ -121,7 +122,7 @@ def _reason(
     if problem.lacks_feature_for(candidate):
         return Cause.NODE_OPERATIONS()
     if candidate.pool.affinity and not admin:
-        if (reason := _affinity_reason(state, leaf, candidate, problem)) is not None:
+        if (reason := _affinity_reason(state, leaf, candidate, problem, of_pod)) is not None:
             return reason
         if candidate.id in problem.closed:
             return reserved.get(candidate.id) or Cause.KEPT_OUT()
@@ -143,7 +144,7 @@ def _may_be_set(problem: Problem, candidate: Candidate, extraction: Extracted) -
 
 
 def _affinity_reason(
-    state: ClusterState, leaf: Leaf, candidate: Candidate, problem: Problem
+    state: ClusterState, leaf: Leaf, candidate: Candidate, problem: Problem, of_pod: Labels
 ) -> Finding | None:
     extraction = problem.keys[candidate.pool.id, leaf.claim, leaf.name]
     label_keys = candidate.pool.label_keys
@@ -164,10 +165,6 @@ def _affinity_reason(
         return Cause.CANNOT_JUDGE(problem=extraction.message)
     occupancy = state.ledger.occupancy(candidate.id)
     if occupancy.state is LockState.UNRECONSTRUCTABLE:
-        claims = (state.claims.get((hold.namespace, hold.claim)) for hold in occupancy.holds if label_keys)
-        held = (one for claim in claims if claim for one in held_labels(claim, state.pools))
-        if older := next((one.extractor for one in held if not one.value), None):
-            return Variant.OLDER_THAN_LABEL(key=older.name, label=older.label)
         return Cause.UNKNOWN_LOCK()
     if occupancy.keys != extraction.keys:
         joins = problem.claims[leaf.claim].only_joins and not _may_be_set(problem, candidate, extraction)
@@ -177,10 +174,14 @@ def _affinity_reason(
             foreign = occupancy.holds and NAMESPACE_KEY in keys
             differing = NAMESPACE_KEY if foreign else ", ".join(sorted(keys))
             if not (joins or foreign) and (of_labels := sorted(keys & label_keys.keys())):
+                values = f"the pod gets {render(extraction.keys)}"
+                if absent := [label_keys[key] for key in of_labels if not of_pod.get(label_keys[key])]:
+                    return Variant.LOCKED_WITHOUT_LABEL(
+                        keys=differing, labels=", ".join(absent), values=values
+                    )
                 labels = ", ".join(
                     f"{f'{key} is ' * (len(keys) > 1)}pod label {label_keys[key]}" for key in of_labels
                 )
-                values = f"the pod gets {render(extraction.keys)}"
                 return Variant.LOCKED_BY_LABEL(keys=differing, labels=labels, values=values)
             cause = Cause.NO_LOCK if joins else Cause.LOCKED
             return cause(keys=differing, values=f"claim has {render(extraction.keys)}")

@@ -1,0 +1,77 @@
+"""The checks of ``sharing-affinity preflight`` for the locks that running pods give their devices."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator
+from dataclasses import replace
+
+from sharing_affinity.api import AffinityDriver, KeyMap, fence_of
+from sharing_affinity.api.extractors import label_keys
+from sharing_affinity.api.keys import render, some
+from sharing_affinity.checks import mixing
+from sharing_affinity.checks.verdicts import OK, WARNING, WRONG, Finding
+from sharing_affinity.engine import Applied, Engine
+from sharing_affinity.engine.adoption import replacements
+from sharing_affinity.engine.adoption.effects import way_apart
+from sharing_affinity.engine.workloads.objects import WorkloadObjects
+from sharing_affinity.inspection import holder_pods
+from sharing_affinity.locks import several
+from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube.client import Client
+
+
+def mixed(engine: Engine, known: WorkloadObjects, today: AffinityDriver) -> Iterator[Finding]:
+    """Count the mixed devices under the proposed object, and say whether the pods fit when kept apart.
+
+    The engine has that object, and gets its fence.
+    """
+    name, inventory = today.meta.name, engine.inventory()
+    if not all(pool.affinity for pool in engine.driver_pools(name)):
+        engine.observe(Applied(fence_of(name, "")))
+    snapshot.settle(engine)
+    driver, table = inventory.drivers[name], engine.lock_table(pool.id for pool in engine.driver_pools(name))
+    if not (found := list(mixing.findings(name, table))):
+        if driver.extractors or driver.by_namespace:
+            yield Finding(mixing.CHECK, OK, f"driver {name}: no device is mixed")
+        return
+    yield from found
+    devices = [device for pool in table for device in pool.devices]
+    needed, waiting = replacements.apart(inventory, known, name)
+    if not waiting:
+        fits = f"driver {name}: the pods fit when kept apart: they need {needed} of {len(devices)} devices"
+        yield Finding(mixing.CHECK, OK, fits)
+        return
+    is_stricter = driver.by_namespace > today.by_namespace or not {*driver.required} <= {*today.required}
+    yield Finding(
+        mixing.CHECK,
+        WRONG if is_stricter and any(several(device.keys) for device in devices) else WARNING,
+        f"driver {name}: the pods do not fit when kept apart: no room is left for {some(waiting)}",
+        "add devices, or use fewer values. A key with preferred: true lets no pod wait",
+    )
+
+
+async def upgrade(client: Client) -> AsyncIterator[Finding]:
+    """Name the locks that version 0.5.0 derives otherwise, because it never takes a label from a pod."""
+    engine = Engine()
+    for raw in await snapshot.read(client, (replace(kind, optional=True) for kind in snapshot.LOCK_KINDS)):
+        engine.observe(Applied(raw))
+    if not any(label_keys(driver.required) for driver in engine.inventory().drivers.values()):
+        return
+    snapshot.settle(engine)
+    before = engine.lock_table()
+    for pod in await holder_pods.read_all(client):
+        engine.take("Pod", pod)
+    changes: dict[tuple[str, KeyMap, KeyMap], list[str]] = {}
+    for old_pool, pool in zip(before, engine.lock_table(), strict=True):
+        for old, new in zip(old_pool.devices, pool.devices, strict=True):
+            if old.keys != new.keys:
+                changes.setdefault((pool.driver, old.keys, new.keys), []).append(f"{pool.pool}/{new.device}")
+    for (driver, old_lock, lock), devices in changes.items():
+        found = (
+            f"driver {driver}: an upgrade from 0.5.0 changes the lock of {some(devices, 10)} from "
+            f"{render(old_lock) or 'unknown'} to {render(lock)}"
+        )
+        if keys := several(lock):
+            yield Finding("locks", WARNING, f"{found}, which no new pod can join", way_apart(keys))
+        else:
+            yield Finding("locks", OK, found)

@@ -1,0 +1,143 @@
+"""Tries the replacements of running pods in the full cluster, under the locks that its holders give.
+
+There are two questions: can each pod be replaced while all others stay, and do all pods fit when no device is
+mixed? Resources of nodes and rules between pods count, because a replacement may need another node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import replace
+from typing import Final, NamedTuple
+
+from sharing_affinity.api import AffinityDriver, Claim, Pod, names
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.marks import without_guard
+from sharing_affinity.engine.adoption import effects
+from sharing_affinity.engine.adoption.effects import Effect, Obstacle
+from sharing_affinity.engine.adoption.replay import Replay
+from sharing_affinity.engine.adoption.trial import Entry, Trial
+from sharing_affinity.engine.reports.inventory import Inventory
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.types import Unplaced
+from sharing_affinity.engine.workloads.objects import WorkloadObjects
+
+_OF_LOCKS: Final = (Cause.LOCKED, Cause.UNKNOWN_LOCK)
+
+
+class Apart(NamedTuple):
+    """The number of devices that the pods take when they are kept apart, and the pods that get none."""
+
+    devices: int
+    waiting: list[str]
+
+
+def unreplaceable(
+    inventory: Inventory, known: WorkloadObjects, today: Collection[AffinityDriver]
+) -> tuple[list[Effect], list[Effect]]:
+    """Find the pods whose replacement would wait: only after the change, and for a lock already ``today``."""
+    drivers = {driver.meta.name for driver in today}
+    after = _Replacements(inventory, known, drivers)
+    if not (refused := [(pod, refusal) for pod in after.running if (refusal := after.refusal(pod))]):
+        return [], []
+    before = _Replacements(_with(inventory, today), known, drivers)
+    new, old = [], []
+    for pod, refusal in refused:
+        effect = Effect("pod", "/".join(pod.key), after.obstacle(pod, refusal))
+        if (earlier := before.refusal(pod)) is None:
+            new.append(effect)
+        elif any(reason.cause in _OF_LOCKS for reason in earlier.diagnosis.counts()):
+            old.append(effect)
+    return new, old
+
+
+def apart(inventory: Inventory, known: WorkloadObjects, name: str) -> Apart:
+    """Pack all running pods of a driver again, as if all its keys were required."""
+    driver = inventory.drivers[name]
+    strict = (replace(one, preferred=False, default=one.default or "(none)") for one in driver.extractors)
+    driver = replace(driver, extractors=tuple(strict), spreads=False)
+    return _Replacements(_with(inventory, [driver]), known, {name}).packed()
+
+
+def _with(inventory: Inventory, drivers: Iterable[AffinityDriver]) -> Inventory:
+    views = inventory.drivers | {driver.meta.name: driver for driver in drivers}
+    setting = dict(inventory.setting) | {names.DRIVER_KIND: tuple(views.values())}
+    return replace(inventory, setting=tuple(setting.items()))
+
+
+class _Replacements(Replay):
+    """``running`` has the successors of the pods that hold devices of the drivers."""
+
+    def __init__(self, inventory: Inventory, known: WorkloadObjects, drivers: Collection[str]) -> None:
+        super().__init__(trial := Trial(inventory, drivers, lambda: True), inventory, known, drivers)
+        trial.take_holders(inventory)
+        trial.take("Pod", (pod for pod in inventory.pods if pod.node_name))
+        self._state = trial.state
+        self.running = [pod for pod in self._pods if pod.node_name and self._has_device(pod)]
+
+    def _old(self, successor: Pod) -> list[Claim]:
+        """List the allocated claims of the pod that a successor replaces."""
+        return self._held(self._state.pods[successor.key])
+
+    def _has_device(self, pod: Pod) -> bool:
+        return any(device[0] in self._drivers for device in self._state.devices_of(self._state.pods[pod.key]))
+
+    def _leave(self, world: WhatIf, pod: Pod, claims: Iterable[Claim]) -> None:
+        world.count(pod, "")
+        for claim in claims:
+            world.hold(claim.meta.uid, ())
+
+    def refusal(self, pod: Pod) -> Unplaced | None:
+        """Replace one pod, and take that back. A claim that other pods use stays allocated."""
+        kept = {one.meta.name for one in self._old(pod) if len(without_guard(one.reserved_for)) > 1}
+        entries = [(replace(e, generated=e.claim not in kept), claim) for e, claim in self._entries(pod)]
+        with WhatIf(self._state) as world:
+            self._leave(world, pod, (one for one in self._old(pod) if one.meta.name not in kept))
+            decision = self._trial.decide_copy(pod, entries, whole=True)
+        return decision if isinstance(decision, Unplaced) else None
+
+    def obstacle(self, pod: Pod, refusal: Unplaced) -> Obstacle:
+        """Say why a replacement does not get the place of its pod."""
+        state, problem = self._state, "a new pod in its place would wait"
+        old = state.pods[pod.key]
+        if keys := {
+            key for device in state.devices_of(old) for key in state.ledger.occupancy(device).several
+        }:
+            problem += f", because its device has several values of key {', '.join(sorted(keys))}"
+            return Obstacle(problem, effects.way_apart(keys))
+        for label in state.pool_cache.key_labels:
+            if old.labels.get(label) != pod.labels.get(label):
+                problem += f", because its pod template does not give it the same label {label}"
+                return Obstacle(problem, "set the label in the pod template, or add clean devices")
+        own = (one.reason for one in refusal.diagnosis.nodes if one.node == pod.node_name)
+        reason = next(own, refusal.finding)
+        if reason is None or reason.cause in _OF_LOCKS:
+            return effects.OLD_LOCKS
+        return Obstacle(f"{problem}: {reason}", reason.lasts(True).advice)
+
+    def packed(self) -> Apart:
+        """Take all pods off their devices for good, and place their successors, the hardest first."""
+        state, waiting = self._state, []
+        order, world = sorted(self.running, key=self._ease), WhatIf(state)
+        ending = [pod for pod in state.pods.values() if pod.meta.deleting or pod.finished]
+        for pod in (*order, *ending):
+            self._leave(world, pod, self._old(pod))
+        for pod in order:
+            if isinstance(
+                self._trial.decide_copy(pod, [*self._renamed(pod)], keep=True, whole=True), Unplaced
+            ):
+                waiting.append("/".join(pod.key))
+        return Apart(sum(device[0] in self._drivers for device in state.ledger.devices()), waiting)
+
+    def _renamed(self, pod: Pod) -> Iterator[Entry]:
+        """Yield new claims for a pod. Pods that name one claim share its copy if their labels are equal."""
+        values = [pod.labels.get(label) for label in self._state.pool_cache.key_labels]
+        for entry, claim in self._entries(pod):
+            yield entry, replace(claim, meta=replace(claim.meta, name=f"{claim.meta.name}/{values}"))
+
+    def _ease(self, pod: Pod) -> tuple[object, ...]:
+        holds = [hold for claim in self._old(pod) for _, hold in self._state.ledger.holds_of(claim.meta.uid)]
+        follows = bool(pod.pod_affinity) or any(claim.only_joins for claim in self._old(pod))
+        is_free = not (pod.node_selector or pod.node_affinity or pod.pod_anti_affinity or pod.host_ports)
+        size = sum(amount.nano for hold in holds for amount in hold.consumed.values())
+        return follows, is_free, -len(holds), -size

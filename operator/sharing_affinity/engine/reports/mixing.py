@@ -1,0 +1,61 @@
+"""Finds mixed devices: those whose pods differ in a key, required or preferred.
+
+All commands, the condition PodsSeparated and its metric use this definition. It changes no lock. So the
+present labels of all pods count, whatever an allocation has stored. A missing label without a default is a
+value of its own. A claim without a known pod counts with its own values.
+
+Mixing is often inherited or allowed. :mod:`mixed_keys` raises the alarm for the part that is a fault.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from sharing_affinity.api.extractors import LabelExtractor
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.types import MixedValue
+from sharing_affinity.locks import DeviceId, Hold
+from sharing_affinity.pools import Pool
+
+
+def mixed_values(state: ClusterState, device: DeviceId) -> tuple[MixedValue, ...]:
+    """List the values of the keys in which the pods on a device differ. Empty: the device is not mixed."""
+    pool, occupancy = state.pools.get(device[:2]), state.ledger.occupancy(device)
+    if pool is None or not (pool.label_keys or pool.preferred or occupancy.doubt or occupancy.several):
+        return ()
+    found: dict[str, dict[str, set[str]]] = defaultdict(lambda: defaultdict(set))
+    for hold in occupancy.holds:
+        for name, values in _users(state, pool, hold):
+            for key, value in values.items():
+                found[key][value].add(f"{hold.namespace}/{name}")
+    return tuple(
+        MixedValue(key, value, tuple(sorted(users)))
+        for key, values in sorted(found.items())
+        if len(values) > 1
+        for value, users in sorted(values.items())
+    )
+
+
+def mixed_in(state: ClusterState, pool: Pool) -> list[DeviceId]:
+    """List the mixed devices of a pool."""
+    if pool.id not in state.mixed_by_pool:
+        devices = ((*pool.id, device.name) for device in pool.listed)
+        state.mixed_by_pool[pool.id] = [device for device in devices if mixed_values(state, device)]
+    return state.mixed_by_pool[pool.id]
+
+
+def _users(state: ClusterState, pool: Pool, hold: Hold) -> Iterator[tuple[str, dict[str, str]]]:
+    """Yield the name and the values of each pod of a holder."""
+    claim = state.claims.get((hold.namespace, hold.claim))
+    if claim is None or state.allocation_of(claim) is None:
+        return  # the record of a lost write
+    of_claim = dict((*(hold.keys or ()), *hold.preferred))
+    of_labels = [one for one in (*pool.extractors, *pool.preferred) if isinstance(one, LabelExtractor)]
+    pods = [pod for pod in state.users_of(claim.key) if not pod.finished]
+    if len(pods) > 1:  # a further pod that names the claim may never fit on its node
+        pods = [p for p in pods if p.node_name or p.nominated_node or p.meta.uid in claim.reserved_for]
+    for pod in pods:
+        yield pod.meta.name, of_claim | {one.name: one.value(pod.labels) for one in of_labels}
+    if not pods:
+        yield hold.claim, of_claim

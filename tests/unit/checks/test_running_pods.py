@@ -1,0 +1,131 @@
+"""`preflight -f` on a busy cluster, and what all reporters say of mixed devices."""
+
+import pytest
+from harness import objects as o
+from harness.commands import Cli
+from harness.preempting import Preempting
+
+from sharing_affinity.checks import mixing
+from sharing_affinity.checks.preflight.adoption import Proposal, findings
+from sharing_affinity.engine import Options
+from sharing_affinity.runtime.reporting.driver_conditions import driver_view
+
+LABEL = "example.com/tier"
+TIER = {"name": "tier", "podLabel": LABEL, "default": "none"}
+PREFERRED = {**TIER, "preferred": True}
+
+
+def busy(*devices, cpu="100m"):
+    """What kube-scheduler has placed. Each node has one device. A letter is the tier and subnet of a pod."""
+    found = [o.device_class()]
+    for number, tiers in enumerate(devices):
+        node = f"n{number}"
+        found += (
+            o.node(node, allocatable={"cpu": "4"}),
+            o.device_slice([o.device("gpu", "4", fence=False)], pool=node),
+        )
+        for index, tier in enumerate(tiers):
+            name, containers = (
+                f"{tier}{number}{index}",
+                [{"name": "main", "resources": {"requests": {"cpu": cpu}}}],
+            )
+            pod = o.pod(name, nodeName=node, containers=containers, status={"phase": "Running"})
+            pod["metadata"]["labels"] = {LABEL: tier}
+            found += o.allocated(o.claim(name, tier), "gpu", pool=node), pod
+    return found
+
+
+def preflight(objects, *extractors, **spec):
+    proposal = Proposal((o.DRIVER,), (o.affinity_driver(extractors, **spec),))
+    return list(findings(objects, proposal, Options(), "default"))
+
+
+def waiting(found, verdict="wrong"):
+    subjects = (one.found.partition(":")[0] for one in found if one.verdict == verdict)
+    return [one.removeprefix("pod default/") for one in subjects if one.startswith("pod ")]
+
+
+def of_mixing(found):
+    return [(one.verdict, one.found.partition(": ")[2]) for one in found if one.check == "mixed"]
+
+
+def test_full_devices_of_one_tier_each_are_adopted_without_a_warning():
+    found = preflight(busy("aaaa", "bbbb"), TIER)
+    assert {one.verdict for one in found} == {"ok"}
+    assert of_mixing(found) == [("ok", "no device is mixed")]
+
+
+@pytest.mark.parametrize("key", [TIER, o.SUBNET])
+def test_the_majority_of_a_mixed_device_cannot_be_replaced_either(key):
+    assert waiting(preflight(busy("aab", "b"), key)) == ["a00", "a01"]
+    assert waiting(preflight(busy("aab", "b", ""), key)) == []
+
+
+def test_a_replacement_also_needs_the_cpu_of_its_new_node():
+    assert waiting(preflight(busy("ab", "aa", "b", cpu="1"), TIER)) == []
+    assert waiting(preflight(busy("ab", "aa", "b", cpu="2"), TIER)) == ["a00"]
+
+
+def test_the_advice_is_a_preferred_key_with_which_no_pod_waits():
+    objects = busy("aab", "ab", "b")
+    assert all("preferred: true" in one.remedy for one in preflight(objects, TIER) if one.verdict != "ok")
+    found = preflight(objects, PREFERRED)
+    assert not waiting(found)
+    assert of_mixing(found) == [
+        ("warning", "2 of 3 devices are mixed in key tier: n1/gpu, n0/gpu"),
+        ("ok", "the pods fit when kept apart: they need 2 of 3 devices"),
+    ]
+
+
+@pytest.mark.parametrize("policy", ["Pack", "Spread"])
+@pytest.mark.parametrize(("key", "verdict"), [(TIER, "wrong"), (PREFERRED, "warning")])
+def test_pods_that_do_not_fit_apart(key, verdict, policy):
+    _, apart = of_mixing(preflight(busy("abcd", "", ""), key, allocationPolicy=policy))
+    assert apart == (verdict, "the pods do not fit when kept apart: no room is left for default/d03")
+
+
+def test_what_the_stored_object_causes_already_is_only_a_warning():
+    found = preflight([*busy("aab", "b"), o.affinity_driver([TIER])], TIER, allocationPolicy="Spread")
+    assert (waiting(found), waiting(found, "warning")) == ([], ["a00", "a01"])
+    assert not any("no workload would wait" in one.found for one in found)
+
+
+def test_a_pod_that_kube_scheduler_could_not_replace_is_not_listed():
+    cordoned = o.node("n0") | {"spec": {"unschedulable": True}}
+    assert {one.verdict for one in preflight([*busy("aa", "bbbb"), cordoned], TIER)} == {"ok"}
+
+
+@pytest.mark.parametrize(
+    ("at_first", "label", "key", "lock"),
+    [
+        ([], "b", TIER, {"tier": "(several)"}),
+        ([PREFERRED], "b", PREFERRED, {}),
+        ([TIER], "a", TIER, {"tier": "a"}),
+    ],
+    ids=["older holders", "preferred", "relabelled"],
+)
+def test_all_reporters_agree_on_a_mixed_device_and_raise_no_alarm(
+    tmp_path, capsys, at_first, label, key, lock
+):
+    w = Preempting("off", o.node(), o.affinity_driver(at_first), o.device_slice([o.device()]))
+
+    def conditions():
+        view = driver_view(w.engine.driver_statuses(w.now)[0], rules_served=False)
+        return {one["type"]: one["message"] for one in view["conditions"] if one["status"] == "False"}
+
+    assert w.start("one", None, labels={LABEL: "a"}) == w.start("two", None, labels={LABEL: label})
+    w.show(o.affinity_driver([key]))
+    assert bool(conditions()) is (label == "b")
+    w.change(("default", "two"), "metadata", labels={LABEL: "b"})
+    cli, line = Cli(tmp_path, capsys), "eth1 is mixed (tier=a: default/one; tier=b: default/two)"
+    file = cli.file(*w.objects.values())
+    for pool in cli.answer("locks", "-f", file)["pools"][0], cli.answer("simulate", "-f", file, warning=line):
+        assert [(one["lock"], one["mixed"]) for one in pool["devices"]] == [(lock, {"tier": ["a", "b"]})]
+    assert line in " ".join(cli.run("locks", "-f", file)[1].split())
+    (of_doctor,) = mixing.findings(o.DRIVER, w.engine.lock_table())
+    assert of_doctor in preflight(w.objects.values(), key)
+    assert "1 of 1 devices are mixed" in of_doctor.found
+    assert "1 of 1 devices are mixed" in conditions()["PodsSeparated"]
+    assert (len(conditions()), w.engine.mixed_devices(), w.events) == (1, (), [])
+    w.end("two")
+    assert not conditions()
