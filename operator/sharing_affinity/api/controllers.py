@@ -8,13 +8,22 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
+from sharing_affinity.api.added_labels import (
+    COMPLETION_INDEX,
+    DAEMON_GENERATION,
+    GENERATION_LABEL,
+    AddedLabels,
+    read_added_labels,
+)
+from sharing_affinity.api.added_labels import REVISION_HASH as REVISION_HASH
+from sharing_affinity.api.added_labels import TEMPLATE_HASH as TEMPLATE_HASH
 from sharing_affinity.api.errors import BadObject
 from sharing_affinity.api.jobs import Retries, read_retries, replaces_pods
 from sharing_affinity.api.kubernetes_version import KubernetesVersion
 from sharing_affinity.api.meta import ObjectMeta, read_meta
 from sharing_affinity.api.pods import Pod, forbids_moves, kind_of, parse_pod
 from sharing_affinity.api.reader import Reader
-from sharing_affinity.api.replicas import read_replica
+from sharing_affinity.api.replicas import annotated_number, read_replica
 from sharing_affinity.api.shares import parse_share
 from sharing_affinity.api.stateful_sets import StatefulUpdate, read_stateful_update
 
@@ -23,11 +32,6 @@ VERSIONS: Final = {
     "ReplicationController": "v1",
     "Job": "batch/v1",
 }
-TEMPLATE_HASH: Final = "pod-template-hash"
-REVISION_HASH: Final = "controller-revision-hash"
-DAEMON_GENERATION: Final = "deprecated.daemonset.template.generation"
-"""An annotation of a DaemonSet. Its new pods get the value in the label `GENERATION_LABEL`."""
-GENERATION_LABEL: Final = "pod-template-generation"
 
 
 class Ref(NamedTuple):
@@ -50,6 +54,7 @@ class Controller:
     replicas: int
     """The pods that it wants. For a Job or DaemonSet, only whether it still makes pods."""
     template: Pod
+    added: AddedLabels
     digest: str
     """Equal for a Deployment and its current ReplicaSet."""
     revision: tuple[str, str] | None
@@ -73,6 +78,28 @@ class Controller:
     """Of a Job. Ask it before the eviction of a pod is suggested."""
     updated: int = 0
     """The nodes on which a DaemonSet counts a pod of the present template."""
+
+    def has_made(self, pod: Pod) -> bool:
+        """Check whether one of its pods is of the present template."""
+        return self.revision in pod.labels.items() if self.revision else not self.changed
+
+    def next_pod(self, replaced: Pod | None = None, later: int = 0) -> Pod:
+        """Return the pod that it would create now, before admission: its first one, or a replacement.
+
+        With ``later``, it is the pod that a rollout replaces so many steps after ``replaced``.
+        """
+        revision, index = self.digest[:10], 0
+        if replaced is not None:
+            index = annotated_number(replaced.labels.get(COMPLETION_INDEX))
+            if self.has_made(replaced):
+                revision = replaced.labels.get(REVISION_HASH, revision)
+        if self.stateful is not None:
+            first = self.stateful.ordinals.start
+            index = annotated_number(replaced.meta.name.rpartition("-")[2]) if replaced else first
+            if later:
+                index = first + (index - first - later) % max(self.replicas, 1)
+            revision = self.revision[1] if self.revision else revision
+        return replace(self.template, labels={**self.template.labels, **self.added.of_pod(revision, index)})
 
     def max_unavailable(self, version: KubernetesVersion) -> int | None:
         """Return a StatefulSet's limit, or None if the field has no effect and pods go one at a time."""
@@ -132,7 +159,10 @@ def workload_of(pod: Pod) -> Ref | None:
 
 
 def parse_controller(raw: Mapping[str, Any]) -> Controller:
-    """An object of a kind in `VERSIONS`. Raises `BadObject`."""
+    """An object of a kind in `VERSIONS`, or the next Job of a CronJob. Raises `BadObject`."""
+    if raw["kind"] == "CronJob":
+        job = Reader.document_of(raw, "CronJob").obj("spec").obj("jobTemplate").obj("spec")
+        raw = {"kind": "Job", "metadata": raw.get("metadata"), "spec": job.data}
     root = Reader.document_of(raw, kind := raw["kind"])
     meta, metadata, spec = read_meta(root), root.obj("metadata"), root.obj("spec")
     owners = (one for one in metadata.each("ownerReferences") if one.flag("controller"))
@@ -150,6 +180,7 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
         owner=owner,
         replicas=0 if meta.deleting else replicas,
         template=_pod(spec.obj("template"), meta),
+        added=read_added_labels(kind, root),
         digest=template_digest(spec.obj("template")),
         revision=_revision(kind, root),
         observed=root.obj("status").integer("observedGeneration", generation) >= generation,

@@ -220,6 +220,31 @@ def test_the_next_pod_has_the_label_of_its_template_whatever_the_running_one_has
     assert w.engine.workloads.successor(parse_pod(dump.pod)).labels["tier"] == "a"
 
 
+@pytest.mark.parametrize("kind", ["Deployment", "ReplicaSet", "StatefulSet"])
+@pytest.mark.parametrize(
+    ("label", "key", "moving"),
+    [
+        ("tier", {}, ()),
+        ("tier", {"default": "none"}, ()),
+        ("tier", {"preferred": True}, ()),
+        ("tier", {"default": "0"}, ("Deployment", "ReplicaSet", "StatefulSet")),
+        ("apps.kubernetes.io/pod-index", {}, ("StatefulSet",)),
+    ],
+)
+def test_a_label_that_only_the_pod_has_comes_again_only_from_its_controller(cli, kind, label, key, moving):
+    dump = Dump(kind)
+    dump.objects = [raw for raw in dump.objects if raw["kind"] != names.SLICE_KIND]
+    for raw in (*dump.objects, *dump.waiters):
+        if raw["kind"] == "ResourceSlice":
+            raw["spec"]["pool"]["resourceSliceCount"] = 1
+        elif raw["kind"] == "Pod":
+            raw["metadata"].setdefault("labels", {})[label] = "0"
+        elif allocation := raw.get("status", {}).get("allocation"):
+            allocation["devices"]["config"].append(entry({label: "0"}))
+    dump.objects.append(o.affinity_driver([o.SUBNET, {"name": "tier", "podLabel": label, **key}]))
+    assert dump.outcome(cli) == (kind in moving, kind in moving)
+
+
 def test_the_last_ready_pod_of_a_stuck_rollout_stays(cli):
     dump = Dump("Deployment")
     claim, crashing, *_ = holder("web-2", "A", "b/eth1")

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
-from sharing_affinity.api import BadObject, Pod, names, parse_affinity_driver, parse_class, parse_pod
+from sharing_affinity.api import Pod, names, parse_affinity_driver, parse_class, parse_pod
+from sharing_affinity.api.controllers import VERSIONS, parse_controller
+from sharing_affinity.engine.workloads.objects import WorkloadObjects
+from sharing_affinity.engine.workloads.reader import Workloads
 from sharing_affinity.key_use.gaps import gaps, path_of
 from sharing_affinity.key_use.samples import collect
 from sharing_affinity.manifests import claim_templates
@@ -27,7 +30,16 @@ def mistakes(documents: Sequence[Document]) -> Iterator[tuple[Document, str, str
         for kind in CLAIM_KINDS
     )
     classes = list(valid(parse_class, (raw for raw in raws if raw["kind"] == "DeviceClass")))
-    pods = [pod for raw in raws for pod in _pods(raw)]
+    namespaces = {_name(raw): _labels(raw) for raw in raws if raw["kind"] == "Namespace"}
+    workloads = Workloads(WorkloadObjects({}), {}, {one.meta.name: one for one in classes}, namespaces)
+    pods = [
+        pod if pod.node_name else workloads.successor(replace(pod, scheduled=True))
+        for raw in raws
+        for pod in _pods(raw)
+    ]
+    used = {(pod.meta.namespace, entry.template) for pod in pods for entry in pod.claims}
+    for key in sorted(used - {one.key for one in templates}):
+        templates += workloads.templates(*key)  # those of converted extended resources
     publishing = set(values_at([raw for raw in raws if has_extractors(raw)], "spec.driver", str))
     for document in declared:
         for driver in valid(parse_affinity_driver, [document.raw]):
@@ -37,18 +49,21 @@ def mistakes(documents: Sequence[Document]) -> Iterator[tuple[Document, str, str
 
 
 def _pods(raw: Mapping[str, Any]) -> Iterator[Pod]:
-    """Yield a pod, or the pod template of a workload."""
-    namespace = next(values_at(raw, "metadata.namespace", str), "default")
-    templates = (
-        one
-        for path in ("spec.template", "spec.jobTemplate.spec.template")
-        for one in values_at(raw, path, dict)
-    )
-    for pod in [raw] if raw["kind"] == "Pod" else templates:
-        metadata = {
-            "name": "any",
-            "namespace": namespace,
-            "labels": next(values_at(pod, "metadata.labels", dict), {}),
-        }
-        with suppress(BadObject):
-            yield parse_pod({**pod, "kind": "Pod", "metadata": metadata})
+    """Yield a pod, or the next pod of a workload. For other projects' kinds, that is the bare template."""
+    metadata = {"name": _name(raw), "namespace": next(values_at(raw, "metadata.namespace", str), "default")}
+    if raw["kind"] in (*VERSIONS, "CronJob"):
+        yield from (one.next_pod() for one in valid(parse_controller, [{**raw, "metadata": metadata}]))
+        return
+    paths = ("spec.template", "spec.jobTemplate.spec.template")
+    for pod in [raw] if raw["kind"] == "Pod" else (one for p in paths for one in values_at(raw, p, dict)):
+        yield from valid(
+            parse_pod, [{**pod, "kind": "Pod", "metadata": {**metadata, "labels": _labels(pod)}}]
+        )
+
+
+def _name(raw: Mapping[str, Any]) -> str:
+    return next(values_at(raw, "metadata.name", str), "") or "any"
+
+
+def _labels(raw: Mapping[str, Any]) -> dict[str, str]:
+    return next(values_at(raw, "metadata.labels", dict), {})

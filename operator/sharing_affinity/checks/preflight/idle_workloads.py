@@ -8,7 +8,6 @@ from typing import Any, Final
 
 from sharing_affinity.api import BadObject, Pod
 from sharing_affinity.api.controllers import VERSIONS, Ref, controller_of, parse_controller, workload_of
-from sharing_affinity.api.reader import Reader
 from sharing_affinity.inspection.workload_pods import CRON_JOBS
 from sharing_affinity.runtime.kube import snapshot, workloads
 from sharing_affinity.runtime.kube.client import Client
@@ -38,7 +37,7 @@ async def read(client: Client) -> tuple[list[JSON], list[Kind]]:
 
 
 def next_pods(objects: Iterable[JSON], pods: Iterable[Pod]) -> Iterator[tuple[str, Pod] | BadObject]:
-    """Yield the kind and the pod template of each idle workload, or why it cannot be read.
+    """Yield the kind and the next pod of each idle workload, or why it cannot be read.
 
     The pods of a CronJob or of a paused Deployment may be of an earlier template, so these always count.
     """
@@ -46,19 +45,14 @@ def next_pods(objects: Iterable[JSON], pods: Iterable[Pod]) -> Iterator[tuple[st
     busy = {ref for pod in live for ref in (controller_of(pod), workload_of(pod))}
     for raw in objects:
         try:
-            view = parse_controller(_as_job(raw) if raw["kind"] == CRON_JOBS.kind else raw)
+            view = parse_controller(raw)
         except BadObject as error:
             yield error
             continue
         is_idle = view.paused or Ref(raw["kind"], *view.meta.key) not in busy
         is_revision = view.parent is not None and raw["kind"] != "Job"
         if is_idle and not (is_revision or view.meta.deleting or _has_ended(raw)):
-            yield raw["kind"], view.template
-
-
-def _as_job(cron_job: JSON) -> JSON:
-    spec = Reader.document_of(cron_job, CRON_JOBS.kind).obj("spec").obj("jobTemplate").obj("spec")
-    return {"kind": "Job", "metadata": cron_job["metadata"], "spec": spec.data}
+            yield raw["kind"], view.next_pod()
 
 
 def _has_ended(raw: JSON) -> bool:

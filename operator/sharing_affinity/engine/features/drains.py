@@ -112,6 +112,7 @@ class DrainSearch:
     def __init__(self, plans: Plans, now: float, *, repacking: bool) -> None:
         self._state, self._now = plans.state, now
         self._repacker = Repacker(plans, now) if repacking else None
+        self._workloads = plans.state.workloads()
         self._emptied: set[DeviceId] = set()
         self._jobs = _JobLosses(plans.state)
 
@@ -144,7 +145,7 @@ class DrainSearch:
         if any(self._state.stuck_on([device.id], self._now)):
             return []
         # Not the holders at the start: an earlier drain may have moved a pod with several devices.
-        pods = [*map(self._state.workloads().replacement, self._state.evictable_pods(device.id))]
+        pods = [*map(self._workloads.replacement, self._state.evictable_pods(device.id))]
         movers = [self._state.mover_of(pod) for pod in pods if isinstance(pod, Pod)]
         if len(movers) < len(pods) or self._may_lose_named_claim([pod for pod, _ in movers]):
             return []

@@ -24,6 +24,7 @@ from sharing_affinity.api.controllers import (
     VERSIONS,
     Controller,
     Ref,
+    controller_of,
     parse_controller,
     top_of,
     workload_of,
@@ -125,6 +126,14 @@ class WorkloadObjects:
         """A controller as far as it is known, and whether a read ``since`` a time has to be awaited."""
         view = self.views.get(ref)
         return view if isinstance(view, Controller) else None, self.on_demand and self.ask(ref, since)
+
+    def maker_of(self, pod: Pod) -> Controller | None:
+        """Return the controller of a pod, if it was read. In files, either of them may lack the UID."""
+        view = self.views.get(ref) if (ref := controller_of(pod)) else None
+        if not isinstance(view, Controller):
+            return None
+        comparable = view.meta.uid and pod.owner_uid and "/" not in pod.owner_uid
+        return None if comparable and view.meta.uid != pod.owner_uid else view
 
     def _job(self, ref: Ref, since: float) -> tuple[Controller | None, bool]:
         """As `controller`, but a standby reads it too. After a failover, a deleted Job would be gone."""

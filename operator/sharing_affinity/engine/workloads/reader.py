@@ -23,6 +23,7 @@ from sharing_affinity.api.controllers import (
     workload_of,
 )
 from sharing_affinity.api.extended_resources import converting, opts_out, template_named
+from sharing_affinity.api.extractors import LabelExtractor
 from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.workloads import successors
@@ -176,26 +177,32 @@ class Workloads:
         return converting(self._classes.values())
 
     def _maker(self, pod: Pod) -> Controller | None:
-        """The controller that would replace a pod. In files, either of them may lack the UID."""
+        """The controller that would replace a pod."""
         controller = self._controller(controller_of(pod))
-        if controller is None or not controller.replicas:
-            return None
-        comparable = controller.meta.uid and pod.owner_uid and "/" not in pod.owner_uid
-        return None if comparable and controller.meta.uid != pod.owner_uid else controller
+        return self.objects.maker_of(pod) if controller is not None and controller.replicas else None
+
+    @cached_property
+    def _key_labels(self) -> set[str]:
+        return {one.label for one in _label_extractors(self._pools.values())}
+
+    def relabelled(self, pod: Pod, later: int = 0) -> Pod:
+        """Give a pod the labels that keys would read from `Controller.next_pod`, if its controller is known.
+
+        A label that only the pod has may come from a webhook, or from a person. Nothing shows which.
+        """
+        if (controller := self.objects.maker_of(pod)) is None:
+            return pod
+        if (stated := controller.next_pod(pod, later).labels) == pod.labels:
+            return pod
+        others = {name: value for name, value in pod.labels.items() if name not in self._key_labels}
+        return replace(pod, labels=others | {name: stated[name] for name in self._key_labels & stated.keys()})
 
     def successor(self, pod: Pod, held: Claim | None = None) -> Pod:
         """The pod that would be made now (:mod:`successors`). Without a controller, it is made as before."""
         classes, held = self._classes_for(pod), held or self._by_scheduler(pod)
         pod = successors.as_admitted(pod)
         if (controller := self._maker(pod)) is not None:
-            pod = successors.from_template(pod, controller, classes)
-            # Unlike its spec, the labels of a pod can change without a trace.
-            stated = {**pod.labels, **controller.template.labels}
-            if any(
-                stated.get(one.extractor.label) != pod.labels.get(one.extractor.label)
-                for one in self._held_labels(pod)
-            ):
-                pod = replace(pod, labels=stated)
+            pod = self.relabelled(successors.from_template(pod, controller, classes))
         return successors.converted(pod, classes, held) if pod.scheduled else pod
 
     def _classes_for(self, pod: Pod) -> successors.Converting:
@@ -222,12 +229,12 @@ class Workloads:
         if (controller := self._maker(pod)) is None or controller.template.node_name:
             return Stay.UNKNOWN
         successor = self.successor(pod)
-        if self.changed_labels(pod) or self.changed_labels(successor):
+        if self.changed_labels(pod) or self._differ_in_a_key(pod, successor):
             return Stay.OTHER_LABEL
         outdated = controller.revision not in (None, *pod.labels.items()) or not controller.observed
         admitted, held = successors.as_admitted(pod), self._by_scheduler(pod)
         alike = successors.converted(admitted, self._classes_for(pod), held) if held else admitted
-        if (outdated and controller.kind == "StatefulSet") or successor != alike:
+        if (outdated and controller.kind == "StatefulSet") or successor != self.relabelled(alike):
             return Stay.OTHER_POD
         if held and not alike.claims:
             return Stay.UNCONVERTED
@@ -240,6 +247,13 @@ class Workloads:
         if successors.is_as_made(pod, controller):
             return pod
         return replace(pod, tolerations=controller.template.tolerations)  # others may be added by hand
+
+    def _differ_in_a_key(self, pod: Pod, successor: Pod) -> bool:
+        """Compare the labels that the pod's own pools read, also for preferred keys."""
+        claims = filter(None, (self._claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims))
+        results = (one for claim in claims if claim.allocation for one in claim.allocation.results)
+        pools = filter(None, (self._pools.get((one.driver, one.pool)) for one in results if not one.admin))
+        return any(one.value(pod.labels) != one.value(successor.labels) for one in _label_extractors(pools))
 
     def _gets_again(self, pod: Pod, entry: PodClaim) -> bool:
         if (claim := self._claims.get((pod.meta.namespace, entry.claim))) is None:
@@ -271,6 +285,11 @@ class Workloads:
             content = of and (of.selectors, [(config.driver, config.parameters) for config in of.configs])
             found.append(repr((replace(spec, device_class=""), content)))
         return sorted(found)
+
+
+def _label_extractors(pools: Iterable[Pool]) -> Iterator[LabelExtractor]:
+    extractors = (one for pool in pools for one in pool.extractors + pool.preferred)
+    return (one for one in extractors if isinstance(one, LabelExtractor))
 
 
 def _asks(claim: Claim) -> object:

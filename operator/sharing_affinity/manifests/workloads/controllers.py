@@ -9,9 +9,8 @@ from itertools import islice
 from typing import Final
 
 from sharing_affinity.api import Pod, parse_pod, parse_volume_claim
+from sharing_affinity.api.added_labels import COMPLETION_INDEX, DAEMON_GENERATION
 from sharing_affinity.api.controllers import (
-    DAEMON_GENERATION,
-    REVISION_HASH,
     TEMPLATE_HASH,
     parse_controller,
     read_share,
@@ -38,7 +37,6 @@ from sharing_affinity.manifests.workloads.workload import (
 )
 from sharing_affinity.nodes import fit
 
-_COMPLETION_INDEX: Final = "batch.kubernetes.io/job-completion-index"
 _DELETION_COST: Final = "controller.kubernetes.io/pod-deletion-cost"
 _JOB_CONTROLLER: Final = "kubernetes.io/job-controller"
 _DAEMON_TOLERATIONS: Final = (
@@ -110,7 +108,7 @@ def _deployment(workload: Workload) -> Plan:
         newest = max(current, key=lambda pod: pod.meta.created).meta.name
         same = next(controller_of(raw) for raw in objects if raw["metadata"]["name"] == newest)
     owner = same or Owner("ReplicaSet", name, naming.uid(f"{workload.uid}/{name}"))
-    labels = {TEMPLATE_HASH: owner.name.rpartition("-")[2]}
+    labels = workload.added.of_pod(owner.name.rpartition("-")[2])
     plan = replace(_replicas(workload, owner, labels, current), costs=_costs(objects))
     if not paused and (owner not in sets or _has_template(sets[owner], workload)):
         # Pods of a ReplicaSet that the input lacks may be of any revision.
@@ -254,11 +252,7 @@ def _member(
         yield workload.part(f"spec.volumeClaimTemplates[{index}]", {**claim, "metadata": metadata})
         volumes[volume] = {"name": volume, "persistentVolumeClaim": {"claimName": metadata["name"]}}
     others = [one for one in workload.pod_spec.get("volumes") or () if str(one.get("name")) not in volumes]
-    labels = {
-        REVISION_HASH: revision,
-        "statefulset.kubernetes.io/pod-name": name,
-        "apps.kubernetes.io/pod-index": str(ordinal),
-    }
+    labels = workload.added.of_pod(revision, ordinal)
     yield workload.pod(name, labels, {"volumes": [*volumes.values(), *others]}, turn=turn)
 
 
@@ -322,7 +316,7 @@ def _daemon_set(workload: Workload) -> Plan:
 
 def _daemon_revision(workload: Workload, pods: list[Pod]) -> tuple[dict[str, str], JSON]:
     """The labels of a DaemonSet's new pods, and the DaemonSet with their generation."""
-    raw, labels = workload.document.raw, {REVISION_HASH: workload.revision}
+    raw, labels = workload.document.raw, workload.added.of_pod(workload.revision)
     if workload.is_revised:
         annotations = {
             **workload.root.obj("metadata").obj("annotations").data,
@@ -358,19 +352,16 @@ def _job(workload: Workload) -> Plan:
         workload.note("spec.suspend", "a suspended Job makes no pods; to place them, set the field to false")
     if ended or spec.flag("suspend"):
         wanted = 0
-    labels: dict[str, str] = {}
-    if not spec.flag("manualSelector"):
-        for prefix in ("", "batch.kubernetes.io/"):
-            labels |= {f"{prefix}job-name": workload.name, f"{prefix}controller-uid": workload.uid}
+    labels = workload.added.of_pod(workload.revision)
     count = max(wanted - len(pods), 0)
     made = (workload.pod(workload.generated_name(f"{workload.name}-", n), labels) for n in range(count))
-    if spec.text("completionMode") == "Indexed":
+    if workload.added.indexed:
         if not spec.has("completions"):
             raise spec.fail("completions", "is missing; an Indexed Job needs it")
         made = (
             workload.pod(
                 workload.generated_name(f"{workload.name[: 56 - len(str(index))]}-{index}-", index),
-                {**labels, _COMPLETION_INDEX: str(index)},
+                workload.added.of_pod(workload.revision, index),
                 turn=turn,
             )
             for turn, index in enumerate(islice(_open_indexes(workload, pods + done), count))
@@ -383,7 +374,7 @@ def _open_indexes(workload: Workload, pods: list[Pod]) -> Iterator[int]:
     """The indexes of a Job that have neither a pod nor a result."""
     status = workload.root.obj("status")
     texts = [status.text("completedIndexes"), status.text("failedIndexes")]
-    texts += [pod.labels.get(_COMPLETION_INDEX, "") for pod in pods]
+    texts += [pod.labels.get(COMPLETION_INDEX, "") for pod in pods]
     spans = re.findall("([0-9]{1,10})(?:-([0-9]{1,10}))?", ",".join(texts))
     start, end = 0, workload.count("completions")
     for first, last in sorted((int(first), int(last or first)) for first, last in spans):

@@ -10,6 +10,7 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from sharing_affinity.api import BadObject, KubernetesVersion, Node, Pod, parse_node, parse_pod
+from sharing_affinity.api.added_labels import read_added_labels
 from sharing_affinity.api.controllers import Controller, claim_sources, parse_controller
 from sharing_affinity.api.reader import Reader, format_time
 from sharing_affinity.api.replicas import read_containers
@@ -136,6 +137,7 @@ class Workload:
         if not self.template.has("spec"):
             raise self.template.fail("spec", "is missing")
         self.labels = self.template.obj("metadata").text_map("labels")
+        self.added = read_added_labels(self.kind, self.root)
         self.pod_spec = surroundings.defaults.spec(document, self.template.obj("spec"))
         self.sample = self.view(self.pod_spec)
         self.revision = naming.letters(json.dumps(self.template.data, sort_keys=True), 10)

@@ -7,6 +7,7 @@ not depend on each other, it does so only for the nodes that it looks at.
 from __future__ import annotations
 
 import sys
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -49,7 +50,8 @@ class Rehearsal:
         self._claims = {pod.key: state.open_claims(pod) for pod in self._waiters}
         self._left: set[PodKey] = set()
         self._looked_at: set[PoolId] = set()
-        self._came: set[PodKey] = set()
+        self._came: Counter[PodKey] = Counter()
+        self._workloads = state.workloads()
         self._cleaned: set[DeviceId] = set()
         self.closed: set[DeviceId] = set()
         self.uncordoned: Uncordoned | None = None
@@ -180,7 +182,7 @@ class Rehearsal:
         if (winner := self._winner(attempt, only)) is None:
             return None
         self._arrived += 1
-        self._came.add(like.key)
+        self._came[like.key] += 1
         move = self._relocation.arrive(mover, attempt, winner)
         if uncordoned is not None:  # the devices of a cordoned node may be those of a common pool
             uncordoned.nodes.update(uncordoned.left(self._state, like, move.node, ()).nodes)
@@ -277,7 +279,7 @@ class Rehearsal:
                     self._world.count(attempt.pod, node.name)
                     self._note(node.name, partial(self._world.count, attempt.pod, node.name))
                     self._arrived += 1
-                    self._came.add(self._waiter.key)
+                    self._came[self._waiter.key] += 1
         return self._arrived >= pods
 
     def clean(self, node: Node, *, of_pods: bool) -> None:
@@ -321,6 +323,8 @@ class Rehearsal:
         claims = [self._world.invent(claim, claim.meta.uid + suffix) for claim in self._claims[pod.key]]
         if pod.key in self._came:  # each member of a StatefulSet has volumes of its own
             pod = replace(pod, volumes=(), storage=NO_STORAGE)
+            if self._state.pool_cache.key_labels:
+                pod = self._workloads.relabelled(pod, self._came[pod.key])
         if node is not None and pod.controller.startswith("DaemonSet/"):  # its affinity names one node
             pod = replace(pod, node_affinity=None)
         if self.uncordoned is not None:
