@@ -1,7 +1,8 @@
 """What ``kubectl apply`` makes of a stored object and a manifest.
 
 A field of the manifest replaces the stored one. A stored field stays, unless the previous manifest had it and
-this one does not. kubectl keeps the previous manifest in an annotation. Status and identity always stay.
+this one does not. kubectl keeps the previous manifest in an annotation. For other tools, see
+:mod:`removed_fields`. Status and identity always stay.
 
 `simulate --cluster` merges in memory. A dry run on the server needs the right to write, and cannot see the
 other new objects.
@@ -14,19 +15,13 @@ from contextlib import suppress
 from typing import Any, Final
 
 from sharing_affinity.api import quantity
+from sharing_affinity.manifests import removed_fields
 from sharing_affinity.manifests.documents import JSON
+from sharing_affinity.manifests.merge_keys import by_key
 
 _LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _SERVERS: Final = ("uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "generation")
 """The fields of metadata that only the API server sets."""
-_MERGE_KEYS: Final = {
-    **dict.fromkeys(("containers", "initContainers", "env", "volumes", "resourceClaims"), "name"),
-    **dict.fromkeys(("imagePullSecrets", "schedulingGates"), "name"),
-    "ports": "containerPort",
-    "volumeMounts": "mountPath",
-    "topologySpreadConstraints": "topologyKey",
-}
-"""The lists of pods that are merged entry by entry. All others are replaced as a whole."""
 _DEFAULTS: Final = {
     "allocationMode": "ExactCount",
     "count": 1,
@@ -61,11 +56,20 @@ def created(manifest: JSON, now: str) -> JSON:
 
 def applied(stored: JSON, manifest: JSON) -> JSON:
     """The object after the manifest is applied."""
-    previous = None
-    with suppress(KeyError, TypeError, ValueError, RecursionError):
-        previous = _writable(json.loads(stored["metadata"]["annotations"][_LAST_APPLIED]))
-    merged: JSON = _merged(stored, previous, _writable(manifest))
+    given = _writable(manifest)
+    merged: JSON = _merged(removed_fields.without_removed(stored, given), _previous(stored), given)
     return merged
+
+
+def doubtful_fields(changed: JSON, manifest: JSON) -> list[str]:
+    """The fields that `applied` has left in a workload, although the previous manifest may have had them."""
+    return [] if _previous(changed) else removed_fields.kept(changed, manifest)
+
+
+def _previous(stored: JSON) -> JSON | None:
+    with suppress(KeyError, TypeError, ValueError, RecursionError):
+        return _writable(json.loads(stored["metadata"]["annotations"][_LAST_APPLIED]))
+    return None
 
 
 def refused_field(stored: JSON, changed: JSON) -> str:
@@ -95,20 +99,12 @@ def _merged(stored: Any, previous: Any, given: Any, field: str = "", amounts: bo
                     stored.get(key), before.get(key), value, key, amounts or _has_amounts(key, value)
                 )
         return merged
-    key = _MERGE_KEYS.get(field, "")
-    entries, wanted = _by_key(stored, key), _by_key(given, key)
+    entries, wanted = by_key(stored, field), by_key(given, field)
     if entries is not None and wanted is not None:
-        merged = _merged(entries, _by_key(previous, key), wanted)
+        merged = _merged(entries, by_key(previous, field), wanted)
         # Without a change, the stored order stays.
         return stored if merged == entries else list(merged.values())
     return stored if _is_stored_as(stored, given, amounts) else given
-
-
-def _by_key(entries: Any, key: str) -> JSON | None:
-    if not key or not isinstance(entries, list) or not all(isinstance(e, dict) and key in e for e in entries):
-        return None
-    found = {str(entry[key]): entry for entry in entries}
-    return found if len(found) == len(entries) else None
 
 
 def _is_stored_as(stored: Any, given: Any, amounts: bool) -> bool:

@@ -131,6 +131,12 @@ class Inventory:
                 problem = "cannot be changed, so the object stays as it is; delete it, or use another name"
                 self.notes.add(document, field, problem, fails=True)
                 return
+            if is_workload and (kept := applying.doubtful_fields(raw, document.raw)):
+                problem = (
+                    f"the answer keeps {', '.join(kept)} of the stored object; Helm or server-side apply may "
+                    "remove a field that the manifest lacks; to simulate that, set it to null"
+                )
+                self.notes.add(document, "", problem)
         elif self._is_refused(document, None):
             return
         else:

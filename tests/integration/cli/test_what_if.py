@@ -22,6 +22,7 @@ from e2e.names import fresh_namespace
 from sharing_affinity.api import parse_pod
 from sharing_affinity.engine import Options
 from sharing_affinity.inspection import offline
+from sharing_affinity.manifests import applying
 from sharing_affinity.manifests.documents import read
 
 pytestmark = pytest.mark.integration
@@ -404,3 +405,22 @@ def test_the_bounds_of_autoscalers(stage):
         caller = stage.limited(role)
         _, warnings = stage.predict(workload("Deployment", "off", "blue"), caller=caller)
         assert ("cannot list horizontalpodautoscalers.autoscaling" not in warnings) == listed
+
+
+@pytest.mark.parametrize("verb", [("apply", "--server-side"), ("create",)], ids=["Helm 4", "Helm 3"])
+def test_helm_removes_the_fields_that_a_manifest_no_longer_has(stage, verb):
+    def send(manifest, *words):
+        stage.file.write_text(yaml.safe_dump(manifest))
+        stage.cluster.kubectl(*words, "--field-manager=helm", "-n", stage.namespace, "-f", str(stage.file))
+        return stage.cluster.request("GET", f"/apis/apps/v1/namespaces/{stage.namespace}/deployments/web")
+
+    stage.publish(stage.node("a"), ["eth1"])
+    before = workload("Deployment", "web", "blue", {"nodeSelector": {"disk": "none"}})
+    before["spec"]["template"]["metadata"]["labels"]["tier"] = "online"
+    before["spec"]["template"]["spec"]["containers"][0]["ports"] = [{"containerPort": 80}]
+    stored, after = send(before, *verb), workload("Deployment", "web", "blue")
+    assert applying.applied(stored, before)["spec"]["template"] == stored["spec"]["template"]
+    content, _ = stage.predict(*stage.templates("blue"), after)
+    assert [bool(pod["node"]) for pod in content["pods"] if pod["namespace"] == stage.namespace] == [True]
+    real = send(after, *(verb if "apply" in verb else ("replace",)))
+    assert applying.applied(stored, after)["spec"]["template"] == real["spec"]["template"]
