@@ -183,6 +183,13 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list]
+  # Whether a replacement would name the same claim.
+  - apiGroups: [apps]
+    resources: [replicasets, statefulsets, daemonsets]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [replicationcontrollers]
+    verbs: [get]
   # Whether an eviction can fail a Job.
   - apiGroups: [batch]
     resources: [jobs]

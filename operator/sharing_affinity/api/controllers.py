@@ -101,6 +101,20 @@ class Controller:
             revision = self.revision[1] if self.revision else revision
         return replace(self.template, labels={**self.template.labels, **self.added.of_pod(revision, index)})
 
+    def replaced_resources(self, pod: Pod) -> set[str]:
+        """Name the extended resources of the template that one of its pods lacks."""
+        return {name for name in self.template.requests if "/" in name and name not in pod.requests}
+
+    def injected_claims(self, pod: Pod) -> set[str]:
+        """Name the claims that a webhook has put into one of its pods, as that of HAMi-DRA does.
+
+        An older pod may have a name from its own template, so it must also lack a resource of this one.
+        """
+        entries = {entry.name for entry in self.template.claims}
+        named = {entry.claim for entry in pod.claims if not entry.generated and entry.name not in entries}
+        named.difference_update(entry.claim for entry in self.template.claims)
+        return named if named and (self.has_made(pod) or self.replaced_resources(pod)) else set()
+
     def max_unavailable(self, version: KubernetesVersion) -> int | None:
         """Return a StatefulSet's limit, or None if the field has no effect and pods go one at a time."""
         return self.stateful.max_unavailable(version) if self.stateful else None

@@ -14,6 +14,7 @@ from sharing_affinity.cli import _access
 from sharing_affinity.cli._engine_options import options_of
 from sharing_affinity.command_errors import NO_ACCESS, CommandError
 from sharing_affinity.engine import Options
+from sharing_affinity.engine.types import uses_evictions
 from sharing_affinity.engine.workloads.reader import lineage_of
 from sharing_affinity.inspection import last_settings, leadership, offline, partial_view
 from sharing_affinity.inspection.simulation import JSON, Simulation
@@ -78,8 +79,8 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
         if objects is None:
             unseen.append(kind)
             stored += [marker(kind.kind)] if kind.advisory else []
-    if options.repack:
-        stored += await _controllers(client, stored)
+    if uses_evictions(options):
+        stored += await _controllers(client, stored, options)
     unlisted = {kind.kind for kind in unseen}
     simulation = offline.build(documents, options, namespace, stored, client.server_time, unlisted)
     coming = valid(
@@ -94,10 +95,14 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
     return simulation
 
 
-async def _controllers(client: Client, stored: Sequence[JSON]) -> list[JSON]:
-    """The further workloads that repacking may move. New pods can make any device worth emptying."""
+async def _controllers(client: Client, stored: Sequence[JSON], options: Options) -> list[JSON]:
+    """The further workloads that repacking may move, or whose pods may have their claims from a webhook.
+
+    New pods can make any device worth emptying.
+    """
     pods = valid(parse_pod, (r for r in stored if r["kind"] == "Pod" and r["spec"].get("resourceClaims")))
-    refs = {ref for pod in pods if pod.owner_uid for ref in lineage_of(pod) or ()}
+    pods = (p for p in pods if (options.repack and p.owner_uid) or not all(e.generated for e in p.claims))
+    refs = {ref for pod in pods for ref in lineage_of(pod) or ()}
     answers = await workloads.read(client, refs.difference(map(identity_of, stored)))
     warn(f"cannot get {kind.resource}: {_access.STAYING}" for kind in workloads.unread(answers))
     return list(answers.found.values())

@@ -18,7 +18,7 @@ from sharing_affinity.engine.placement.candidates.node_order import choose
 from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.filters.ordinary import for_resources
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.relocation import Relocation, evictable_pods, find_loose_locks, mover_of
+from sharing_affinity.engine.relocation import Relocation, evictable_pods, find_loose_locks, may_own, mover_of
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.lasting import outlast
 from sharing_affinity.engine.state.never_started import starts_no_pod
@@ -89,7 +89,7 @@ class Handle:
         self.what_if, self.soon, self.without_nodes = partial(WhatIf, state), state.soon, state.without_nodes
         self.evaluations, self.catch_up = evaluations, partial(catch_up, state)
         self.relocation, self.mover_of = partial(Relocation, state, placer), partial(mover_of, state)
-        self.evictable_pods = partial(evictable_pods, state)
+        self.evictable_pods, self.may_own = partial(evictable_pods, state), partial(may_own, state)
         self.loose_locks = partial(find_loose_locks, state)
 
         # Requests

@@ -75,13 +75,31 @@ def loose_among(uses: Iterable[DeviceUse]) -> list[Lock]:
     return found
 
 
+def may_own(state: ClusterState, pod: Pod, claim: Claim) -> bool:
+    """Check that a pod's replacement is not known to use the same claim.
+
+    A claim without an owner is the pod's own if a webhook has injected it into this pod alone. Only the
+    controller shows that, so it has to be read before an eviction.
+    """
+    if claim.owner_pod:
+        return claim.owner_pod == pod.meta.uid
+    if not pod.controller or any(key != pod.key for key in state.pods_of_claim.get(claim.key, ())):
+        return False
+    if any(entry.generated and entry.claim == claim.meta.name for entry in pod.claims):
+        return False  # it is the claim of a PodGroup
+    controller = state.workload_objects.maker_of(pod)
+    return controller is None or claim.meta.name in controller.injected_claims(pod)
+
+
 def evictable_pods(state: ClusterState, device: DeviceId) -> list[Pod]:
     """The live pods of a device, as the queue would take them. None of them if one cannot be evicted, has no
     controller, or would not release its claim."""
     pods = {}
     for hold in state.ledger.occupancy(device).holds:
         claim = state.claims.get((hold.namespace, hold.claim))
-        if claim is None or not claim.owner_pod or claim.key not in state.pods_of_claim:
+        if claim is None or claim.key not in state.pods_of_claim:
+            return []
+        if not claim.owner_pod and not all(may_own(state, pod, claim) for pod in state.users_of(claim.key)):
             return []
         for pod in state.live_pods(claim):
             if not pod.controller or len(state.surroundings.budgets.guarding(pod)) > 1:
@@ -95,7 +113,7 @@ def mover_of(state: ClusterState, pod: Pod) -> Mover:
     if any(entry.by_scheduler for entry in pod.claims) and (node := state.nodes.get(pod.node_name)):
         claimed = {claim.meta.name for claim in for_resources(state, pod, node)}
         pod = replace(pod, requests={name: n for name, n in pod.requests.items() if name not in claimed})
-    return Mover(pod, tuple(claim for claim in state.claims_of(pod) if claim.owner_pod == pod.meta.uid))
+    return Mover(pod, tuple(claim for claim in state.claims_of(pod) if may_own(state, pod, claim)))
 
 
 class Relocation:

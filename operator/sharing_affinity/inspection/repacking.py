@@ -10,12 +10,13 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from sharing_affinity.api import Pod
-from sharing_affinity.engine import Placed, PodKey
+from sharing_affinity.api.pods import PodClaim
+from sharing_affinity.engine import Applied, Gone, Placed, PodKey
 from sharing_affinity.engine.types import Evict, StorePlan
 from sharing_affinity.engine.workloads.reader import lineage_of
 from sharing_affinity.inspection import controller_manager
 from sharing_affinity.inspection.preemption import pod_fields
-from sharing_affinity.inspection.simulation import Simulation
+from sharing_affinity.inspection.simulation import JSON, Simulation
 from sharing_affinity.manifests import naming
 
 
@@ -87,14 +88,30 @@ def _review(simulation: Simulation) -> bool:
 
 def _move(simulation: Simulation, pod: Pod, waiter: PodKey) -> None:
     new = simulation.engine.workloads.successor(pod)
+    before = {entry.claim: simulation.claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims}
     _update(simulation, replace(pod, meta=replace(pod.meta, deleting=True), evicted=True))
     controller_manager.delete(simulation, pod)
     meta = replace(pod.meta, uid=naming.uid(f"{pod.meta.uid}/replacement"), deleting=False)
     new = replace(
         new, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending", evicted=False
     )
-    claims = tuple(replace(entry, claim="") if entry.generated else entry for entry in new.claims)
-    new = replace(new, claims=claims)
+    new = replace(
+        new, claims=tuple(_renewed(simulation, new, entry, before.get(entry.claim)) for entry in new.claims)
+    )
     simulation.engine.take("Pod", controller_manager.admit(simulation, new, {}), simulation.now)
     nodes = {"oldNode": pod.node_name, "newNode": None}
     simulation.moves.append({**pod_fields(pod.key), **nodes, "for": pod_fields(waiter)})
+
+
+def _renewed(simulation: Simulation, pod: Pod, entry: PodClaim, old: JSON | None) -> PodClaim:
+    """Return an entry as a new pod has it. In place of a webhook, make a claim like the ``old`` one."""
+    if not entry.generated:
+        return entry
+    if entry.template or old is None:
+        return replace(entry, claim="")
+    key, uid = (pod.meta.namespace, entry.claim), old["metadata"]["uid"]
+    metadata = {"namespace": key[0], "name": key[1], "uid": naming.uid(f"{uid}/replacement")}
+    simulation.claims[key] = {**old, "metadata": metadata, "status": {}}
+    simulation.engine.observe(Gone("ResourceClaim", *key, uid), simulation.now)
+    simulation.engine.observe(Applied(simulation.claims[key]), simulation.now)
+    return replace(entry, generated=False)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Container, Iterator
 from typing import TYPE_CHECKING
 
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.controllers import Ref, controller_of
 from sharing_affinity.api.extended_resources import shape_of
 from sharing_affinity.api.keys import some
 from sharing_affinity.engine.relocation import loose_among
@@ -18,7 +18,8 @@ if TYPE_CHECKING:
 
 
 async def read(client: Client, simulation: Simulation) -> list[Kind]:
-    """Read those of stored plans, of the devices that could be emptied, and of the pods that wait.
+    """Read those of stored plans, of the devices that could be emptied, and of the pods that wait or may be
+    their victims.
 
     Returns the kinds that cannot be read.
     """
@@ -38,9 +39,18 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
     ending = (pod for pod in simulation.every_pod.values() if pod.meta.deleting)
     pods += (pod for pod in ending if pod.controller.startswith(("StatefulSet/", "DaemonSet/")))
     refs = [*reader.objects.wanted, *(ref for pod in pods if pod.claims for ref in references(pod))]
-    answers = await workloads.read(client, refs)
+    answers = await workloads.read(client, [*refs, *_of_named_claims(simulation)])
     reader.objects.note(answers, float("inf"))  # a command reads once
     return workloads.unread(answers)
+
+
+def _of_named_claims(simulation: Simulation) -> Iterator[Ref]:
+    """Yield the controllers that show whether a possible victim has its claim from a webhook."""
+    highest = max((pod.priority for pod in simulation.pods.values()), default=float("-inf"))
+    for pod in simulation.every_pod.values():
+        is_named = not pod.finished and not all(entry.generated for entry in pod.claims)
+        if is_named and pod.priority < highest and (ref := controller_of(pod)):
+            yield ref
 
 
 async def read_owners(client: Client, simulation: Simulation, namespaces: Container[str]) -> None:

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 
 import pytest
 from harness import apps
+from harness import extended as x
 from harness.health import doctor
 from harness.nic import allocate
 from harness.operator import FINALIZER, MERGE, RBAC, SUBNET, Site, answer, command, eventually
@@ -319,6 +320,27 @@ def test_a_drain_warns_of_the_jobs_that_it_can_fail(rack):
     done = rack.drain("--dry-run", caller=blind)
     assert (done.returncode, done.stderr.count("it cannot be read")) == (0, 2)
     rack.cluster.kubectl("delete", "-n", rack.namespace, "jobs", "--all", "--wait=false")
+
+
+def test_a_pod_with_a_claim_from_a_webhook_needs_no_force(rack, operator, tmp_path):
+    def inject(pod):
+        body = {"metadata": {"generateName": "own-"}, "spec": rack.claim_spec()}
+        name = rack.cluster.request("POST", rack.path("claim"), body)["metadata"]["name"]
+        return [
+            {
+                "op": "add",
+                "path": "/spec/resourceClaims",
+                "value": [{"name": name, "resourceClaimName": name}],
+            }
+        ]
+
+    rack.adopt()
+    with x.patching_pods(rack, tmp_path, inject):
+        rack.serve("web", resourceClaims=[])
+        rack.offer("eth1", "eth2")
+        done = rack.drain()
+        assert done.returncode == 0, done.stderr
+        eventually("the replacement", lambda: rack.in_use() == ["eth2"])
 
 
 @pytest.mark.parametrize("way", ["by name", "tolerates the cordon"])

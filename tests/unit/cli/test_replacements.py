@@ -288,6 +288,48 @@ def test_a_converted_pod_moves_only_while_its_class_converts(cli, label, outcome
     assert dump.outcome(cli) == outcome
 
 
+def with_named_claim(kind, by):
+    dump = Dump(kind)
+    del dump.claim["metadata"]["ownerReferences"], dump.pod["status"]["resourceClaimStatuses"]
+    dump.pod["spec"]["resourceClaims"] = dump.spec["resourceClaims"] = [
+        {"name": "nic", "resourceClaimName": "web-0"}
+    ]
+    if by == "webhook":
+        del dump.spec["resourceClaims"]
+        dump.spec["containers"][0]["resources"]["limits"] = {GPU: "1"}
+    return dump
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "ReplicaSet", "StatefulSet"])
+def test_a_pod_moves_with_a_claim_from_a_webhook_but_not_with_one_that_its_template_names(cli, kind):
+    assert with_named_claim(kind, "template").outcome(cli) == (0, 0)
+    dump = with_named_claim(kind, "webhook")
+    assert dump.outcome(cli) == (1, 1)
+    found = cli.answer("simulate", "--repack=true", "-f", dump.file)
+    assert {pod["name"]: pod["node"] for pod in found["pods"]} == {"web-0": "b", "waiter": "a"}
+    lose_controller(dump)
+    assert dump.outcome(cli) == (0, 0)
+
+
+@pytest.mark.parametrize("generation", [1, 2])
+def test_the_next_pod_gets_a_new_claim_from_the_webhook_in_place_of_its_resource(generation):
+    dump = with_named_claim("Deployment", "webhook")
+    dump.pod["metadata"]["generation"] = generation
+    new = World(*dump.objects).engine.workloads.successor(parse_pod(dump.pod))
+    assert ([(one.claim, one.generated) for one in new.claims], GPU in new.requests) == (
+        [("web-0", True)],
+        False,
+    )
+
+
+@pytest.mark.parametrize("by", ["webhook", "template"])
+def test_simulate_warns_that_new_pods_lack_the_claims_of_a_webhook(cli, by):
+    dump = with_named_claim("Deployment", by)
+    scaled = {**dump.top, "metadata": {"name": "web"}, "spec": {**dump.top["spec"], "replicas": 2}}
+    said = cli.run("simulate", "-f", cli.file(*dump.objects, scaled))[2]
+    assert ("a webhook adds ResourceClaims" in said) == (by == "webhook")
+
+
 def from_before_the_conversion():
     dump = Dump("Deployment")
     dump.device_class |= o.device_class(config=[o.nic("A")], extendedResourceName=GPU)

@@ -147,19 +147,19 @@ class DrainSearch:
         # Not the holders at the start: an earlier drain may have moved a pod with several devices.
         pods = [*map(self._workloads.replacement, self._state.evictable_pods(device.id))]
         movers = [self._state.mover_of(pod) for pod in pods if isinstance(pod, Pod)]
-        if len(movers) < len(pods) or self._may_lose_named_claim([pod for pod, _ in movers]):
+        if len(movers) < len(pods) or self._may_lose_named_claim(movers):
             return []
         requests = (request for _, claims in movers for claim in claims for request in claim.requests)
         specs = (spec for request in requests for _, spec in request.alternatives())
         return [] if any(t.tolerates(CORDON) for spec in specs for t in spec.tolerations) else movers
 
-    def _may_lose_named_claim(self, pods: Sequence[Pod]) -> bool:
+    def _may_lose_named_claim(self, movers: Sequence[planned.Mover]) -> bool:
         """Check whether these pods are the only users of a named ResourceClaim.
 
         The claim then keeps its devices only if a replacement comes in time, so its node cannot be foreseen.
         """
-        leaving = {pod.key for pod in pods}
-        named = (claim for pod in pods for claim in self._state.claims_of(pod) if not claim.owner_pod)
+        leaving = {pod.key for pod, _ in movers}
+        named = (claim for pod, own in movers for claim in self._state.claims_of(pod) if claim not in own)
         return any(all(user.key in leaving for user in self._state.live_pods(claim)) for claim in named)
 
     def _try(

@@ -58,7 +58,7 @@ def parse(raw: Mapping[str, Any]) -> View:
 
 
 class WorkloadObjects:
-    """``traced`` is called with the time of a read that may show which pods are siblings."""
+    """``traced`` is called with the time of a read that may show which pods are siblings, or victims."""
 
     def __init__(self, pods: Mapping[PodKey, Pod], traced: Callable[[float], None] = lambda _: None) -> None:
         self._pods, self._traced = pods, traced
@@ -76,6 +76,8 @@ class WorkloadObjects:
         """What questions have lacked, each with the earliest time of a read that would do."""
         self._reads: dict[Ref, tuple[float, bool]] = {}
         """When each object was asked for, and whether it was not found."""
+        self.of_holders: set[Ref] = set()
+        """The controllers that have to be read before their pods can be victims."""
         self.revision = 0
         """Grows with each call of `note`."""
         self.lacking_costs: dict[str, None] = {}
@@ -134,6 +136,13 @@ class WorkloadObjects:
             return None
         comparable = view.meta.uid and pod.owner_uid and "/" not in pod.owner_uid
         return None if comparable and view.meta.uid != pod.owner_uid else view
+
+    def knows_maker(self, holder: Pod, now: float) -> bool:
+        """Check that a pod's controller was read. Otherwise want it, and also before that read expires."""
+        is_known, ref = self.maker_of(holder) is not None, controller_of(holder)
+        if ref is not None and self.ask(ref, now - durations.WORKLOAD_READ_EXPIRY / 2) and not is_known:
+            self.of_holders.add(ref)
+        return is_known
 
     def _job(self, ref: Ref, since: float) -> tuple[Controller | None, bool]:
         """As `controller`, but a standby reads it too. After a failover, a deleted Job would be gone."""
@@ -202,7 +211,10 @@ class WorkloadObjects:
         self.owners.found([ref for ref in answers.found if ref in self.views], self.views.get)
         self.owners.failed({ref: answers.failed.get(ref, 0) for ref in traced}, asked_at)
         has_owner = self.job_owners.found(map(self.views.get, answers.found), asked_at)
-        if has_owner or self.owners.outdated or any(ref.kind not in ("StatefulSet", "Job") for ref in traced):
+        answered = self.of_holders - self.wanted.keys()
+        self.of_holders -= answered
+        is_news = has_owner or answered or self.owners.outdated
+        if is_news or any(ref.kind not in ("StatefulSet", "Job") for ref in traced):
             self._traced(asked_at)
 
 

@@ -24,6 +24,7 @@ from sharing_affinity.api.controllers import (
 )
 from sharing_affinity.api.extended_resources import converting, opts_out, template_named
 from sharing_affinity.api.extractors import LabelExtractor
+from sharing_affinity.api.marks import without_guard
 from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.api.reader import parse_time
 from sharing_affinity.engine.workloads import successors
@@ -202,8 +203,16 @@ class Workloads:
         classes, held = self._classes_for(pod), held or self._by_scheduler(pod)
         pod = successors.as_admitted(pod)
         if (controller := self._maker(pod)) is not None:
-            pod = self.relabelled(successors.from_template(pod, controller, classes))
+            made = successors.from_template(pod, controller, classes, controller.injected_claims(pod))
+            pod = self.relabelled(successors.with_own(made, self._made_for(pod, controller)))
         return successors.converted(pod, classes, held) if pod.scheduled else pod
+
+    def _made_for(self, pod: Pod, controller: Controller) -> set[str]:
+        """Name the injected claims that are reserved for no other pod."""
+        claims = (self._claims.get((pod.meta.namespace, name)) for name in controller.injected_claims(pod))
+        return {
+            one.meta.name for one in claims if one and {*without_guard(one.reserved_for)} <= {pod.meta.uid}
+        }
 
     def _classes_for(self, pod: Pod) -> successors.Converting:
         return {} if opts_out(pod.labels, self._namespaces.get(pod.meta.namespace, {})) else self.converting
@@ -234,11 +243,15 @@ class Workloads:
         outdated = controller.revision not in (None, *pod.labels.items()) or not controller.observed
         admitted, held = successors.as_admitted(pod), self._by_scheduler(pod)
         alike = successors.converted(admitted, self._classes_for(pod), held) if held else admitted
-        if (outdated and controller.kind == "StatefulSet") or successor != self.relabelled(alike):
+        own = self._made_for(pod, controller)
+        if own and not controller.has_made(pod):
+            return Stay.OTHER_POD  # the webhook may get other amounts
+        expected = self.relabelled(successors.with_own(alike, own))
+        if (outdated and controller.kind == "StatefulSet") or successor != expected:
             return Stay.OTHER_POD
         if held and not alike.claims:
             return Stay.UNCONVERTED
-        if not all(self._gets_again(pod, entry) for entry in admitted.claims):
+        if not all(entry.claim in own or self._gets_again(pod, entry) for entry in admitted.claims):
             return Stay.OTHER_CLAIM
         if held is None or alike == admitted:
             pod = admitted

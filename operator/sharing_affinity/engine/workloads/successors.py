@@ -3,11 +3,13 @@
 A new pod is its template plus what admission adds, such as sidecars and tolerations. Only the running pod
 shows these additions. So the successor is that pod, with all that the template asks for beyond it. Our own
 policy for extended resources is played.
+
+A claim that a webhook has made for the pod is made again. Its entry is `generated`, but has no template.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
@@ -32,19 +34,28 @@ def is_as_made(pod: Pod, controller: Controller) -> bool:
     )
 
 
-def from_template(pod: Pod, controller: Controller, classes: Converting) -> Pod:
+def from_template(pod: Pod, controller: Controller, classes: Converting, injected: Collection[str]) -> Pod:
     """Identity, node and status stay those of ``pod``. So the result equals it if nothing would change."""
     template, as_made = controller.template, is_as_made(pod, controller)
-    claims = tuple(_claims(pod, template, classes, as_made=as_made))
+    claims = tuple(_claims(pod, template, classes, injected, as_made=as_made))
     shapes = filter(None, (shape_of(entry.template) for entry in claims))
     claimed = {r for s in shapes if s.device_class in classes for r in resources_of(classes[s.device_class])}
+    claimed.update(controller.replaced_resources(pod) if injected else ())
     asked = _requests(pod, template, as_made=as_made)
     requests = {name: amount for name, amount in asked.items() if name not in claimed}
     pod = replace(pod, claims=claims, requests=requests, gates=template.gates)
     return pod if as_made else _with_rules_of(template, pod)
 
 
-def _claims(pod: Pod, template: Pod, classes: Converting, *, as_made: bool) -> Iterator[PodClaim]:
+def with_own(pod: Pod, claims: Collection[str]) -> Pod:
+    """Mark the entries of these claims as made for each pod."""
+    entries = (replace(entry, generated=True) if entry.claim in claims else entry for entry in pod.claims)
+    return replace(pod, claims=tuple(entries)) if claims else pod
+
+
+def _claims(
+    pod: Pod, template: Pod, classes: Converting, injected: Collection[str], *, as_made: bool
+) -> Iterator[PodClaim]:
     stated = {entry.name: entry for entry in template.claims}
     for entry in pod.claims:
         if (new := stated.pop(entry.name, None)) is not None:
@@ -54,7 +65,7 @@ def _claims(pod: Pod, template: Pod, classes: Converting, *, as_made: bool) -> I
             asked = sum(template.requests.get(name, 0) for name in resources)
             if resources and (as_made or asked == sum(shape.counts)):
                 yield entry
-        elif as_made:
+        elif as_made or entry.claim in injected:
             yield entry
     yield from stated.values()
 

@@ -53,9 +53,18 @@ def plans(inventory: Inventory, defaults: PodDefaults, version: KubernetesVersio
                     largest = max(workload.autoscalers, key=lambda one: one.minimum)
                     raise InputError([largest.document.describe("spec.minReplicas", problem)])
                 raise workload.spec.fail("parallelism" if workload.kind == "Job" else "replicas", problem)
+            _note_webhook(workload, plan)
             total += plan.count
             found.append(plan)
     return found
+
+
+def _note_webhook(workload: Workload, plan: Plan) -> None:
+    """Warn if the new pods lack the claims that a webhook has given to the present ones."""
+    pods, stored = (*plan.current, *plan.old, *plan.surplus), workload.stored_view
+    if plan.count and stored is not None and any(map(stored.injected_claims, pods)):
+        problem = "a webhook adds ResourceClaims to its pods; the new pods are simulated without these claims"
+        workload.note("spec.template", problem)
 
 
 def _admitted(workload: Workload, plan: Plan) -> Plan:

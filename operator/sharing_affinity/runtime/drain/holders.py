@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
-from sharing_affinity.api import Claim, marks, names
+from sharing_affinity.api import Claim, marks, names, parse_pod
 from sharing_affinity.api.claims import parse_claim, parse_held_claim
+from sharing_affinity.api.controllers import controller_of, parse_controller
 from sharing_affinity.api.cordons import CORDON, DeviceName
 from sharing_affinity.api.errors import BadObject
 from sharing_affinity.api.replicas import INDEX_FAILURES, annotated_number
-from sharing_affinity.runtime.kube import snapshot
+from sharing_affinity.runtime.kube import snapshot, workloads
 from sharing_affinity.runtime.kube.client import Client
 from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS
 
@@ -42,6 +44,8 @@ class Holder:
     claim: Claim
     consumers: tuple[Raw, ...]
     users: tuple[User, ...] = ()
+    injected: bool = False
+    """Whether a webhook has made the claim for its only user."""
 
     def __str__(self) -> str:
         return f"claim {self.claim.meta.namespace}/{self.claim.meta.name}"
@@ -86,9 +90,19 @@ async def with_users(client: Client, holders: Iterable[Holder]) -> list[Holder]:
     async def complete(holder: Holder) -> Holder:
         pods = await _pods(client, holder)
         live = (pod for pod in pods if pod["status"].get("phase") not in ("Succeeded", "Failed"))
-        return replace(holder, users=tuple(map(_user, live)))
+        injected = len(pods) == 1 and await _is_injected(client, holder.claim, pods[0])
+        return replace(holder, users=tuple(map(_user, live)), injected=injected)
 
     return await asyncio.gather(*map(complete, holders))
+
+
+async def _is_injected(client: Client, claim: Claim, user: Raw) -> bool:
+    """Ask the pod's controller. If that cannot be read, its template may name the claim."""
+    with suppress(KeyError, BadObject):
+        if not claim.owner_pod and (ref := controller_of(pod := parse_pod(user))):
+            controller = parse_controller((await workloads.read(client, [ref])).found[ref])
+            return claim.meta.name in controller.injected_claims(pod)
+    return False
 
 
 async def _pods(client: Client, holder: Holder) -> list[Raw]:

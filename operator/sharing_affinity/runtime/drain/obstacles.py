@@ -40,7 +40,7 @@ def of_pod(user: User, holder: Holder, consent: Consent, *, newcomer: bool) -> I
 
 
 def _way_back(user: User, holder: Holder) -> str:
-    if holder.claim.owner_pod != user.uid:
+    if holder.claim.owner_pod != user.uid and not holder.injected:
         return f"it uses {holder} by name"
     return f"{holder} tolerates the cordon" if holder.tolerates_cordon else ""
 

@@ -29,7 +29,9 @@ from typing import Final, TypeVar
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.plans import StoredPlan
+from sharing_affinity.api.reader import parse_time
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.holders import Allowance, has_evicted
 from sharing_affinity.engine.features.preemption.outcome import can_follow, devices_of, is_served_soon, note
@@ -176,6 +178,9 @@ class Admission:
         own = self.plans.by_pod.get(pod.key)
         option = planner.to_evict(Allowance.beside_plans(self.plans, own)) if evicts else None
         if option is not None and option.victims:
+            is_new = now < (parse_time(pod.meta.created) or 0.0) + durations.WORKLOAD_READ_RETRY
+            if is_new and state.workload_objects.of_holders:
+                return None  # these reads may show cheaper victims, and they wake the pod
             return None if is_served_soon(state, pod, now) else option
         return option or planner.to_close() if closes else None
 

@@ -29,7 +29,7 @@ class Holder(NamedTuple):
         """Whether the claim is released without further help."""
         return self.known and not self.pods
 
-    def victim_for(self, waiter: Pod) -> Pod | None:
+    def victim_for(self, state: Handle, waiter: Pod, now: float) -> Pod | None:
         """The pod whose eviction releases the claim, if the waiter outranks it.
 
         A claim that pods share by name is not released: replacements join it past the operator.
@@ -37,8 +37,13 @@ class Holder(NamedTuple):
         if not self.known or len(self.pods) != 1:
             return None
         pod = self.pods[0]
-        shared = pod.controller and not self.claim.owner_pod
-        return None if shared or pod.group or pod.priority >= waiter.priority else pod
+        if pod.group or pod.priority >= waiter.priority:
+            return None
+        if self.claim.owner_pod or not pod.controller:
+            return pod
+        return (
+            pod if state.may_own(pod, self.claim) and state.workload_objects.knows_maker(pod, now) else None
+        )
 
 
 def holders_of(state: Handle, devices: Iterable[DeviceId], evicted: Collection[str] = ()) -> list[Holder]:

@@ -83,7 +83,7 @@ def carried_out(
     gone = holders_of(state, devices, victims)
     if victims:
         hit = [holder for holder in gone if any(pod.meta.uid in victims for pod in holder.pods)]
-        if not moved and not all(holder.victim_for(attempt.pod) for holder in hit):
+        if not moved and not all(holder.victim_for(state, attempt.pod, attempt.view.now) for holder in hit):
             return None
         gone = hit + [holder for holder in gone if holder.ending]
     confined = attempt.excluding(lambda device: device not in devices)

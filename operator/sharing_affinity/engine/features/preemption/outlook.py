@@ -43,7 +43,7 @@ def outlook(state: Handle, plan: Plan, now: float) -> Finding:
         progress = progress.lasts(stay_held(state, plan.waiter, found.devices, plan.locks))
         if state.options.lock_preemption == LockPreemption.EVICT and plan.waiter.preempts:
             holders = holders_of(state, found.devices)
-            victims = [holder.victim_for(plan.waiter) for holder in holders if not holder.ending]
+            victims = [holder.victim_for(state, plan.waiter, now) for holder in holders if not holder.ending]
             if all(victims) and (budget := budget_against(state, [*filter(None, victims)], plan.waiter)):
                 return Cause.BUDGET_IN_THE_WAY(situation=progress, budget=budget).lasts(progress.lasting)
     if plan.preempted:

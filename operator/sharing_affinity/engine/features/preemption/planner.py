@@ -226,7 +226,7 @@ class Planner(VictimSearch):
         """
         if self._rests(device, True):
             return False
-        can_go = [holder.ending or holder.victim_for(self._pod) is not None for holder in holders]
+        can_go = [holder.ending or self._victim(holder) is not None for holder in holders]
         return all(can_go) or (any(can_go) and self._has_own_keys(device))
 
     def _sets(self, devices: Sequence[DeviceId]) -> Iterator[tuple[DeviceId, ...]]:
@@ -243,8 +243,11 @@ class Planner(VictimSearch):
             return chain.from_iterable(combinations(devices, size) for size in sizes)
         return chain(combinations(devices, 1), [tuple(devices)])
 
+    def _victim(self, holder: Holder) -> Pod | None:
+        return holder.victim_for(self._state, self._pod, self._attempt.view.now)
+
     def _victims(self, holders: Iterable[Holder]) -> list[Pod]:
-        return list({pod.key: pod for h in holders if (pod := h.victim_for(self._pod)) is not None}.values())
+        return list({pod.key: pod for h in holders if (pod := self._victim(h)) is not None}.values())
 
     def _fewest(
         self, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost, allowance: Allowance

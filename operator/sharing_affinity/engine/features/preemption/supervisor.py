@@ -38,6 +38,7 @@ from itertools import islice
 from typing import Final
 
 from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.controllers import controller_of
 from sharing_affinity.api.plans import StoredPlan
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import durations
@@ -109,7 +110,13 @@ class Execution:
 
     def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
         """Return what the waiter gets, or why no pod may be evicted now. Raises `NotReady`."""
-        return self.play(attempt, node, self._plan.devices)
+        outcome, unread = (
+            self.play(attempt, node, self._plan.devices),
+            self._state.workload_objects.of_holders,
+        )
+        if outcome is None and any(controller_of(pod) in unread for pod in self.next_victims()):
+            raise NotReady(())  # as after a change of the leader
+        return outcome
 
     def places(self) -> Sequence[Place]:
         """List the other places that the plan needs."""

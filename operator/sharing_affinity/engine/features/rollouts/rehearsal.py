@@ -14,7 +14,7 @@ from functools import partial
 from itertools import takewhile
 from typing import Final
 
-from sharing_affinity.api import Node, Pod
+from sharing_affinity.api import Claim, Node, Pod
 from sharing_affinity.api.storage import NO_STORAGE
 from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.rollouts.cordons import Uncordoned, tolerating_cordons
@@ -84,7 +84,7 @@ class Rehearsal:
 
     def shares_claim(self, like: Pod) -> bool:
         """Check whether all new pods use one claim. Then the first one settles it."""
-        return any(not claim.owner_pod for claim in self._claims[like.key])
+        return not all(self._state.may_own(like, claim) for claim in self._claims[like.key])
 
     def limit(self, limits: Mapping[str, int] | None) -> None:
         """Go on with other lock limits for the namespace, or with none."""
@@ -146,13 +146,18 @@ class Rehearsal:
             for uid in list(state.ledger.claims_in(pool.id)):
                 hold = state.ledger.holds_of(uid)[0][1]
                 claim = state.claims.get((hold.namespace, hold.claim))
-                is_unused = claim is not None and claim.owner_pod and not state.live_pods(claim)
+                is_unused = claim is not None and not state.live_pods(claim) and self._is_left(claim)
                 if claim and is_unused and not state.stuck_users(claim, self._now):
                     self._recall(node.name)
                     self._world.hold(uid, ())
                     self._note(node.name, partial(self._world.hold, uid, ()))
                     found = True
         return found
+
+    def _is_left(self, claim: Claim) -> bool:
+        """Check that no replacement joins a claim whose pods have ended."""
+        is_own = any(self._state.may_own(pod, claim) for pod in self._state.users_of(claim.key))
+        return bool(claim.owner_pod) or claim.meta.deleting or is_own
 
     def pods_on(self, node: str) -> list[PodKey]:
         self._left_in_step -= 1 / 4
