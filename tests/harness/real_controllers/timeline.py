@@ -1,4 +1,4 @@
-"""Prints a history: its inputs, the changes of its pods and plans, and the operator's Events."""
+"""Prints a history: its inputs, the changes of pods, plans and placeholders, and the operator's Events."""
 
 import re
 from bisect import bisect_left
@@ -7,6 +7,7 @@ from itertools import pairwise
 from harness.real_controllers.moves import PLAN, is_evicted
 from harness.real_controllers.progress import refusal_of, without_nodes
 from harness.real_controllers.record import (
+    PLACEHOLDER,
     condition,
     devices_of,
     ends,
@@ -33,6 +34,8 @@ def timeline(record):
         entries += _of_pod(record, life)
     for life in record.lives("ResourceClaim").values():
         entries += _of_claim(record, life)
+    for life in record.lives(PLACEHOLDER).values():
+        entries += _of_placeholder(life)
     entries += _events(record)
     entries.sort()
     starts = [one for one in record.operator_starts if entries and entries[0][0] < one[0] < entries[-1][0]]
@@ -66,6 +69,13 @@ def _of_pod(record, life):
             for uid, other in record.lives("Pod").items():
                 text = text.replace(uid, name_of(other[0].body))
             yield version, f"{name_of(pod)}: PLAN {text}"
+
+
+def _of_placeholder(life):
+    state = None
+    for version, pod, there in life:
+        if state != (state := f"placeholder on {node_of(pod) or 'no node'}" if there else "gone"):
+            yield version, f"{name_of(pod)}: {state}"
 
 
 def _of_claim(record, life):
