@@ -41,7 +41,7 @@ class Cluster(Paced, Autoscaled):
 
     def __init__(self, machine=workloads.PLAIN, mode="off", most=0, tenancy=None, **options):
         self.tenancy, self.namespaces = tenancy or workloads.Tenancy(), {}
-        super().__init__(most, *workloads.setting(tenancy), mode=mode, closed_share=1.0, **TIMES, **options)
+        super().__init__(most, *workloads.setting(tenancy), mode=mode, closed_share=1.0, **TIMES | options)
         self.machine = machine
         self.asks_of, self.replicas, self.ends_at, self.away, self.nominated = {}, {}, {}, {}, {}
         self.log, self.ran, self.made, self.born, self.lost = [], {}, 0, {}, set()

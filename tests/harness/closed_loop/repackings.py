@@ -18,7 +18,8 @@ from sharing_affinity.manifests.documents import Document
 def could_repack(cluster, waiter):
     """Whether the holders of one device fit on other locks in any order, and then the waiter does."""
     scene = predictions.with_coming_pods(cluster, waiter)
-    ask, closed = scene.asks[waiter], {d[1:] for plan in cluster.engine.plans() for d in plan.devices}
+    lasting = (plan for plan in cluster.engine.plans() if plan.evicts or plan.pod[1] != waiter)
+    ask, closed = scene.asks[waiter], {device[1:] for plan in lasting for device in plan.devices}
     if scene.headroom(ask.namespace) <= 0:
         return False
     for node, device in {(held.node, d) for held in scene.held.values() for d in held.devices} - closed:

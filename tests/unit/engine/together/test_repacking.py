@@ -5,6 +5,7 @@ from harness import objects as o
 from harness.bounds import OTHER, bounded
 from harness.closed_loop.cluster import Cluster
 from harness.closed_loop.situations import ONE_DEVICE, WAITER, WEB, done, start
+from harness.closed_loop.watched import WatchedCluster
 from harness.closed_loop.workloads import Ask, Want
 from harness.volumes import ZONE
 
@@ -97,3 +98,23 @@ def test_no_pod_moves_that_could_not_lock_its_device_again(limit, moves):
     cluster.show(o.claim("waiter", "w", namespace=OTHER), o.pod("waiter", namespace=OTHER))
     take_turns(cluster)
     assert bool(done(cluster, "evict")) is moves
+
+
+@pytest.mark.parametrize("mode", ["close", "evict"])
+@pytest.mark.parametrize(("closer", "waiters"), [("waiter", 1), ("waiter", 2), ("other", 1)])
+def test_a_replica_moves_to_a_closed_device_only_for_the_pod_that_has_closed_it(mode, closer, waiters):
+    cluster = WatchedCluster(ONE_DEVICE, mode, reopen_after=600.0)
+    cluster.add_node("b")
+    start(cluster, WEB._replace(app="bare", controller=""))
+    (filler,) = start(cluster, WEB._replace(app="filler", wants=(Want("a", 3),), controller=""))
+    cluster.add_node("a")
+    start(cluster, WEB, 3)
+    if closer == "other":
+        start(cluster, Ask("other", (Want("o"),), zone="b"))
+    start(cluster, WAITER, waiters)
+    (plan,) = (one for one in cluster.engine.plans() if one.node == cluster.node_of(filler))
+    assert cluster.asks_of[plan.pod[1]].app == closer
+    cluster.delete(filler)
+    cluster.wait(90)
+    expected = (3, []) if closer == "waiter" else (0, ["other", "waiter"])
+    assert (len(done(cluster, "move")), pending(cluster)) == expected

@@ -7,7 +7,8 @@ Moves are played one after the other, as they are carried out. A replacement
 3. leaves its workload with pods on two nodes, if it had that;
 4. takes the fullest device, which is the last that would be emptied in turn;
 5. uses no more of its namespace's lock limit than spreading may;
-6. takes nothing that is reserved for others, whatever its priority.
+6. takes nothing that is reserved for others, whatever its priority. It may join a device that the waiter has
+   only closed, because the moves replace that plan.
 
 One predicate, `Repacker.objection`, judges the holders for the plan and before each eviction. So the survey
 of devices may be outdated, and the pods that were queued at its start share it.
@@ -189,7 +190,8 @@ class Repacker:
         together: Collection[str],
     ) -> tuple[list[Move] | None, Outcome | None]:
         """The moves, and what the waiter then gets. Raises `Abort` and `NotReady`."""
-        state = self._state
+        state, own = self._state, self._plans.by_pod.get(attempt.pod.key)
+        replaced = own if own is not None and not own.victims else None
         with state.what_if() as world:
             relocation = state.relocation(world, attempt.view.now, attempt.now)
             for holder in (holder for holder in holders_of(state, devices) if holder.ending):
@@ -198,7 +200,7 @@ class Repacker:
                 relocation.leave(state.mover_of(pod) for pod in holder.leaving)
                 world.hold(holder.claim.meta.uid, ())
             world.count(attempt.pod, node.name)
-            moves = self.move(relocation, devices, movers, node.name, together)
+            moves = self.move(relocation, devices, movers, node.name, together, replaced)
             if moves is None:
                 return None, None
             world.count(attempt.pod, "")
@@ -212,6 +214,7 @@ class Repacker:
         movers: Iterable[Mover],
         node: str,
         together: Collection[str],
+        replaced: Plan | None = None,
     ) -> list[Move] | None:
         """Move pods off devices of a node. None: one has no place. Raises `Abort` and `NotReady`."""
         state, moves = self._state, []
@@ -220,7 +223,9 @@ class Repacker:
             home = state.nodes.get(state.usage.placements().get(mover.pod.key) or node)
             had = _locks(held for claim in mover.claims for held in state.ledger.holds_of(claim.meta.uid))
             relocation.leave([mover])
-            attempt = relocation.attempt(mover, partial(self._is_closed, closed), _LOWEST_PRIORITY)
+            attempt = relocation.attempt(mover, partial(self._is_closed, closed, replaced), _LOWEST_PRIORITY)
+            if attempt is not None and replaced is not None:
+                attempt = attempt.overriding(lambda reservation: reservation is replaced)
             barred = () if mover.pod.owner_uid in together else self._last_other_node(mover.pod, home)
             if attempt is None or (winner := self._place(mover, attempt, home, barred)) is None:
                 return None
@@ -229,9 +234,9 @@ class Repacker:
                 return None  # as after a change of the DeviceClass
         return moves
 
-    def _is_closed(self, closed: Collection[DeviceId], device: DeviceId) -> bool:
-        state = self._state
-        if device in closed or device in self._plans.by_device or not state.ledger.occupancy(device).holds:
+    def _is_closed(self, closed: Collection[DeviceId], replaced: Plan | None, device: DeviceId) -> bool:
+        state, plan = self._state, self._plans.by_device.get(device)
+        if device in closed or plan not in (None, replaced) or not state.ledger.occupancy(device).holds:
             return True
         return state.starts_no_pod(device, self._now)
 
