@@ -19,14 +19,15 @@ def key(
     problem: Problem, leaf: Leaf, last_setting: Callable[[DeviceId], LastSetting]
 ) -> Callable[[Candidate], tuple[int, float]]:
     """Return the sort key for the devices of a request."""
+    labels = {one.id[:2]: one.pool.label_keys for one in leaf.candidates if one.pool.label_keys}
     wanted = {
-        (pool, setting_of(found.keys), claim == leaf.claim and name == leaf.name)
+        (pool, setting_of(found.keys, labels.get(pool, ())), claim == leaf.claim and name == leaf.name)
         for (pool, claim, name), found in problem.keys.items()
         if isinstance(found, Extracted) and found.keys
     }
 
     def rank(candidate: Candidate) -> tuple[int, float]:
-        (retention, keys), pool = last_setting(candidate.id), candidate.id[:2]
+        (retention, keys, _), pool = last_setting(candidate.id), candidate.id[:2]
         if (pool, keys, True) in wanted:
             return 1, -retention
         return 3 if (pool, keys, False) in wanted else 2, retention

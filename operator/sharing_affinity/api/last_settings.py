@@ -19,7 +19,7 @@ from sharing_affinity.api import names
 from sharing_affinity.api.config_fields import plain_field
 from sharing_affinity.api.errors import BadObject
 from sharing_affinity.api.extractors import Extractor, LabelExtractor, expanded
-from sharing_affinity.api.keys import NAMESPACE_KEY, KeyMap, cut, key_map
+from sharing_affinity.api.keys import NAMESPACE_KEY, KeyMap, cut, key_map, without
 from sharing_affinity.api.reader import Reader
 
 KEEPS_SETTING: Final = "keepsSetting"
@@ -31,10 +31,12 @@ _MAX_RETENTION: Final = 1e9
 class LastSetting(NamedTuple):
     """Of two clean devices, the one with the lower ``retention`` changes its setting first.
 
-    ``keys`` is empty if the setting is not known."""
+    ``keys`` is empty if the setting is not known. ``shown`` has the whole last lock but its namespace. That
+    form is stored, because 0.5.0 restores no setting that lacks a key."""
 
     retention: float = 0.0
     keys: KeyMap = ()
+    shown: KeyMap = ()
 
 
 UNUSED: Final = LastSetting()
@@ -49,9 +51,13 @@ class StoredSettings(NamedTuple):
     locked: Collection[str]
 
 
-def setting_of(lock: KeyMap) -> KeyMap:
-    """Return what a device keeps of a lock. The namespace is no part of it."""
-    return tuple([(key, cut(value, VALUE)) for key, value in lock if key != NAMESPACE_KEY])
+def setting_of(lock: KeyMap, label_keys: Collection[str] = ()) -> KeyMap:
+    """Return what a device keeps of a lock. The namespace is no part of it.
+
+    A driver gets no pod labels, so ``label_keys`` count only in a lock that has no key from a config.
+    """
+    keys = tuple([(key, cut(value, VALUE)) for key, value in lock if key != NAMESPACE_KEY])
+    return (without(keys, label_keys) or keys) if label_keys else keys
 
 
 @lru_cache(maxsize=64)

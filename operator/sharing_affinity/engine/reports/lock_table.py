@@ -131,7 +131,7 @@ def _device(
         capacity=_capacity(occupancy, totals),
         reason=reason,
         closed_for=next(((one.namespace, one.name) for one in owners if one.kind == "Pod"), None),
-        last_setting=() if occupancy.holds else last.keys,
+        last_setting=() if occupancy.holds else last.shown,
         retention=last.retention,
         mixed=mixed_values(cluster, device),
     )

@@ -82,16 +82,15 @@ class LastSettings:
         for device in dict.fromkeys(self._ledger.devices_of(uid) if use is not Use.UNBOUND else ()):
             if (known := self.by_pool.get(device[:2])) is not None:
                 occupancy, before = self._ledger.occupancy(device), known.devices.get(device[2], UNUSED)
-                keys = (
-                    setting_of(occupancy.keys) if has_started and occupancy.state is LockState.LOCKED else ()
-                )
+                lock = occupancy.keys if has_started and occupancy.state is LockState.LOCKED else ()
+                keys = setting_of(lock, self._pools[device[:2]].label_keys)
                 floor = self._floors.get(device[0], 0.0) + _TICK
                 if keys != before.keys or not keys:
                     floor = max(floor, before.retention)
                 # A device on which a pod did not start may be broken, so it is the last choice for a while.
                 retention = min(max(floor, before.retention) + (1 if has_started else _LEAD), floor + _LEAD)
                 self._floors[device[0]] = floor
-                known.devices[device[2]] = LastSetting(round(retention, _DIGITS), keys)
+                known.devices[device[2]] = LastSetting(round(retention, _DIGITS), keys, setting_of(lock))
 
     def restore(self, stored: StoredSettings) -> bool:
         """Take the entries that are missing. Returns whether the pool can have any."""
@@ -111,6 +110,7 @@ class LastSettings:
         for name, last in missing.items():
             has_ended = name in stored.locked and not self._ledger.occupancy((*pool.id, name)).holds
             # It has had a holder more, and is newer than those with as many.
-            known.devices[name] = LastSetting(last.retention + 2, last.keys) if has_ended else last
+            retention = last.retention + 2 * has_ended
+            known.devices[name] = LastSetting(retention, setting_of(last.keys, pool.label_keys), last.keys)
         self.pool_changed(pool.id)
         return True

@@ -31,7 +31,7 @@ from itertools import islice
 from typing import Final
 
 from sharing_affinity.allocator import Solution
-from sharing_affinity.api import Node
+from sharing_affinity.api import KeyMap, Node
 from sharing_affinity.api.last_settings import setting_of
 from sharing_affinity.engine.placement.candidates.node_order import Supply, reaching
 from sharing_affinity.engine.placement.candidates.reserve import repel
@@ -44,6 +44,7 @@ from sharing_affinity.engine.placement.ranking.room import Room
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.large_pods import ALL
 from sharing_affinity.engine.state.scarcity import Pressures
+from sharing_affinity.extraction import Extracted
 from sharing_affinity.pools import PoolId
 
 _WARM: Final = 0.1
@@ -60,7 +61,7 @@ NOTHING: Final = Rank()
 def starts(state: ClusterState, solution: Solution) -> tuple[int, int]:
     """Count the idle devices that a pod gets: those with its setting still loaded, and the others."""
     are_warm = [
-        state.last_settings.of(one.candidate.id).keys == setting_of(one.keys)
+        state.last_settings.of(one.candidate.id).keys == setting_of(one.keys, one.candidate.pool.label_keys)
         for one in newly_locked(state, solution)
         if one.candidate.pool.keeps_setting
     ]
@@ -75,6 +76,14 @@ def warmth_of(attempt: Attempt, supplies: Sequence[Sequence[Supply]]) -> Warmth 
     return Warmth(attempt, keeping) if keeping and attempt.state.options.packing else None
 
 
+def _settings_of(attempt: Attempt, supply: Supply) -> set[tuple[str, KeyMap]]:
+    return {
+        (pool.driver, setting_of(found.keys, pool.label_keys))
+        for _, pool, found in attempt.reader.keyed(attempt.pod_claims, supply.way)
+        if isinstance(found, Extracted) and found.keys
+    }
+
+
 class Warmth:
     """Scores nodes for one pod by the settings that are still loaded on their unused devices.
 
@@ -83,7 +92,7 @@ class Warmth:
 
     def __init__(self, attempt: Attempt, ways: Sequence[Supply]) -> None:
         self._attempt, self._state, self._ways = attempt, attempt.state, ways
-        self._settings = {id(own.way): {(d, setting_of(keys)) for d, keys in own.lock} for own in ways}
+        self._settings = {id(own.way): _settings_of(attempt, own) for own in ways}
         self._drivers = {driver for settings in self._settings.values() for driver, _ in settings}
         requests = attempt.pod_claims.alternatives
         self.size = sum(max(_devices(way) * (id(way) in self._settings) for way in own) for own in requests)
@@ -146,7 +155,7 @@ class Warmth:
                     continue
                 wanted += place.devices if spec.mode == "All" else 0
                 wanted -= sum(place.locked.get(keys, 0) for _, keys in supply.lock) if joins else 0
-                for (retention, keys), name, taints in place.settings:
+                for (retention, keys, _), name, taints in place.settings:
                     if (pool, name) not in taken and not (taints and repel(taints, spec)):
                         is_cold = (driver, keys) not in settings
                         ranked.append((is_cold, retention if is_cold else -retention, pool, name))
@@ -164,7 +173,7 @@ class Warmth:
         for one in newly_locked(self._state, solution):
             if one.candidate.id[0] in self._drivers:
                 last = self._state.last_settings.of(one.candidate.id)
-                if last.keys == setting_of(one.keys):
+                if last.keys == setting_of(one.keys, one.candidate.pool.label_keys):
                     warm.append(-last.retention)
                 else:
                     cold.append(last.retention)
