@@ -134,7 +134,7 @@ def run(args: argparse.Namespace) -> int:
     stalled, shortfall = list(controller_manager.stalled(simulation)), list(in_turn.shortfall(simulation))
     warn((*stalled, *workloads.missing(simulation), *shortfall, *pod_affinity.doubts(simulation)))
     warn((used := keys.use(simulation)).warnings)
-    warn(mixing.lines(simulation.engine.lock_table()))
+    warn(mixing.lines(simulation.engine.lock_table(), only_required=True))
     _show(simulation, args, used.rows)
     if args.fail_on_pending:
         _fail_on_pending(simulation, len(stalled), bool(shortfall))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from sharing_affinity.api.keys import shorten, some
+from sharing_affinity.api.keys import NAMESPACE_KEY, shorten, some
 from sharing_affinity.engine import DeviceLock, PoolLocks
 
 
@@ -17,10 +17,13 @@ def fields(device: DeviceLock) -> dict[str, Any]:
     return {"mixed": values} if values else {}
 
 
-def lines(table: Iterable[PoolLocks]) -> Iterator[str]:
+def lines(table: Iterable[PoolLocks], *, only_required: bool = False) -> Iterator[str]:
     """Yield a line for each mixed device, with the pods of each value."""
     for pool in table:
-        for device in (device for device in pool.devices if device.mixed):
+        required = {NAMESPACE_KEY, *dict(pool.extractors)}
+        for device in pool.devices:
+            if not any(one.key in required or not only_required for one in device.mixed):
+                continue
             values = (
                 f"{f'{one.key}={shorten(one.value)}' if one.value else f'no {one.key}'}: {some(one.users, 8)}"
                 for one in device.mixed
