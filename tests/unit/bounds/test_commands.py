@@ -70,7 +70,11 @@ def test_preflight_names_the_pods_that_could_not_be_replaced():
     w = Bounded(bounded())
     assert all(w.start(value, value) for value in "abc")
     assert preflight(w, bounded(3, "abc")) == []
-    namespace, pod = preflight(w, bounded(2))
+    namespace, *others, pod = preflight(w, bounded(2))
+    assert [("lock limit" in one, one.split()[2]) for one in others] == [
+        (True, "default/a:"),
+        (True, "default/b:"),
+    ]
     assert namespace.startswith("warning namespace default uses 3 device(s)")
     assert pod.startswith("wrong pod default/c: after a restart")
     (pod,) = preflight(w, bounded(accepted="ac"))

@@ -2,6 +2,7 @@
 
 import pytest
 from harness import objects as o
+from harness.apps import makers_of, workload
 from harness.commands import Cli
 from harness.preempting import Preempting
 
@@ -90,6 +91,23 @@ def test_what_the_stored_object_causes_already_is_only_a_warning():
     assert not any("no workload would wait" in one.found for one in found)
 
 
+@pytest.mark.parametrize(
+    ("other", "unavailable", "stops"), [("b", 0, True), ("b", 1, False), ("bbbb", 0, False)]
+)
+def test_a_rollout_that_only_the_key_would_stop_is_a_warning(other, unavailable, stops):
+    objects = busy("aaaa", other)
+    claim, pod = (raw for raw in objects if raw["metadata"]["name"] == "a00")
+    pod["metadata"]["labels"]["pod-template-hash"] = "5d"
+    pod["metadata"]["ownerReferences"] = [
+        {"kind": "ReplicaSet", "name": "web-5d", "uid": "u", "controller": True}
+    ]
+    web = workload("Deployment", "web", "web-5d", strategy={"rollingUpdate": {"maxUnavailable": unavailable}})
+    web["metadata"]["namespace"] = "default"
+    found = preflight([*objects, web, makers_of(pod, claim)[1]], TIER)
+    said = [(one.verdict, one.found.partition(",")[0]) for one in found if one.verdict != "ok"]
+    assert said == [("warning", "Deployment default/web: its next rollout would stop")] * stops
+
+
 def test_a_pod_that_kube_scheduler_could_not_replace_is_not_listed():
     cordoned = o.node("n0") | {"spec": {"unschedulable": True}}
     assert {one.verdict for one in preflight([*busy("aa", "bbbb"), cordoned], TIER)} == {"ok"}
@@ -119,7 +137,8 @@ def test_all_reporters_agree_on_a_mixed_device_and_raise_no_alarm(
     w.change(("default", "two"), "metadata", labels={LABEL: "b"})
     cli, line = Cli(tmp_path, capsys), "eth1 is mixed (tier=a: default/one; tier=b: default/two)"
     file = cli.file(*w.objects.values())
-    for pool in cli.answer("locks", "-f", file)["pools"][0], cli.answer("simulate", "-f", file, warning=line):
+    simulated = cli.answer("simulate", "-f", file, warning=line if key is TIER else "")
+    for pool in cli.answer("locks", "-f", file)["pools"][0], simulated:
         assert [(one["lock"], one["mixed"]) for one in pool["devices"]] == [(lock, {"tier": ["a", "b"]})]
     assert line in " ".join(cli.run("locks", "-f", file)[1].split())
     (of_doctor,) = mixing.findings(o.DRIVER, w.engine.lock_table())

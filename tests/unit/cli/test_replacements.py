@@ -192,7 +192,7 @@ def test_an_invalid_field_of_a_workload_is_named(cli):
 
 @pytest.mark.parametrize(
     ("stored", "of_pod", "of_template", "moves"),
-    [("a", "a", "a", 1), ("a", "b", "a", 0), ("a", "b", None, 0), ("a", "a", "b", 0), (None, "b", "b", 0)],
+    [("a", "a", "a", 1), ("a", "b", "a", 0), ("a", "b", None, 0), ("a", "a", "b", 0), (None, "a", "b", 0)],
 )
 def test_a_pod_moves_only_if_its_replacement_gets_the_same_key_from_a_label(
     cli, stored, of_pod, of_template, moves

@@ -188,11 +188,11 @@ def findings(
         outlook = _both(
             outlook, class_changes.replay(inventory, claims, proposal.drivers, before, controllers)
         )
-    also_today: list[Effect] = []
+    lesser: list[Effect] = []
     if today := _today(inventory.drivers, proposal, stored):
         known = known_objects(parse_templates(templates), controllers)
         yield from (finding for one in today for finding in running_pods.mixed(engine, known, one))
-        unreplaced, also_today = replacements.unreplaceable(inventory, known, today)
+        unreplaced, lesser = replacements.unreplaceable(inventory, known, today)
         outlook = _both(outlook, Outlook(tuple(unreplaced)))
     yield from _pools(outlook, proposal.drivers, {pool.driver for pool in engine.published()[1]})
     for device_class, resource in outlook.unconverted:
@@ -200,9 +200,9 @@ def findings(
     owners = {"/".join(pod.key): str(ref) for pod in inventory.pods if (ref := workload_of(pod))}
     yield from _workloads(outlook.effects, owners)
     named = {effect.name for effect in outlook.effects}
-    for one in _workloads((effect for effect in also_today if effect.name not in named), owners):
-        yield replace(one, verdict=WARNING, found=f"{one.found}; that is so already")
-    if not (outlook.effects or also_today):
+    for one in _workloads((effect for effect in lesser if effect.name not in named), owners):
+        yield replace(one, verdict=WARNING)
+    if not (outlook.effects or lesser):
         subject = "no workload" if is_whole and not problems else "of those that were read, none"
         found = (
             f"{subject} would wait; checked {outlook.tried} object{'s' * (outlook.tried != 1)}. "

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import AffinityDriver, Claim, Pod, names
+from sharing_affinity.api.controllers import Controller, Ref, workload_of
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.marks import without_guard
 from sharing_affinity.engine.adoption import effects
@@ -23,6 +24,10 @@ from sharing_affinity.engine.types import Unplaced
 from sharing_affinity.engine.workloads.objects import WorkloadObjects
 
 _OF_LOCKS: Final = (Cause.LOCKED, Cause.UNKNOWN_LOCK)
+_NO_SURGE: Final = Obstacle(
+    "its next rollout would stop, because a further pod would find no device, and no old one may go first",
+    "set maxUnavailable to 1, or add a clean device",
+)
 
 
 class Apart(NamedTuple):
@@ -35,20 +40,32 @@ class Apart(NamedTuple):
 def unreplaceable(
     inventory: Inventory, known: WorkloadObjects, today: Collection[AffinityDriver]
 ) -> tuple[list[Effect], list[Effect]]:
-    """Find the pods whose replacement would wait: only after the change, and for a lock already ``today``."""
+    """Find the pods whose replacement would wait only after the change.
+
+    The second list has lesser effects: a lock refuses it already ``today``, or only a surge pod would wait.
+    """
     drivers = {driver.meta.name for driver in today}
     after = _Replacements(inventory, known, drivers)
-    if not (refused := [(pod, refusal) for pod in after.running if (refusal := after.refusal(pod))]):
+    refused = [(pod, refusal) for pod in after.running if (refusal := after.refusal(pod))]
+    named = {workload_of(pod) for pod, _ in refused}
+    stopped = [
+        (ref, pod) for ref, pod in after.surging() if ref not in named and after.refusal(pod, surges=True)
+    ]
+    if not (refused or stopped):
         return [], []
     before = _Replacements(_with(inventory, today), known, drivers)
-    new, old = [], []
+    new, lesser = [], []
     for pod, refusal in refused:
-        effect = Effect("pod", "/".join(pod.key), after.obstacle(pod, refusal))
+        obstacle = after.obstacle(pod, refusal)
         if (earlier := before.refusal(pod)) is None:
-            new.append(effect)
+            new.append(Effect("pod", "/".join(pod.key), obstacle))
         elif any(reason.cause in _OF_LOCKS for reason in earlier.diagnosis.counts()):
-            old.append(effect)
-    return new, old
+            obstacle = obstacle._replace(problem=f"already today, {obstacle.problem}")
+            lesser.append(Effect("pod", "/".join(pod.key), obstacle))
+    for ref, pod in stopped:
+        if not before.refusal(pod, surges=True):
+            lesser.append(Effect(ref.kind, f"{ref.namespace}/{ref.name}", _NO_SURGE))
+    return new, lesser
 
 
 def apart(inventory: Inventory, known: WorkloadObjects, name: str) -> Apart:
@@ -87,12 +104,28 @@ class _Replacements(Replay):
         for claim in claims:
             world.hold(claim.meta.uid, ())
 
-    def refusal(self, pod: Pod) -> Unplaced | None:
-        """Replace one pod, and take that back. A claim that other pods use stays allocated."""
+    def surging(self) -> Iterator[tuple[Ref, Pod]]:
+        """Yield each Deployment that starts a new pod before it ends an old one, with one of its pods."""
+        for ref, pod in {ref: pod for pod in self.running if (ref := workload_of(pod))}.items():
+            view = self._workloads.objects.views.get(ref)
+            if (
+                ref.kind == "Deployment"
+                and isinstance(view, Controller)
+                and view.min_available == view.replicas
+            ):
+                yield ref, pod
+
+    def refusal(self, pod: Pod, *, surges: bool = False) -> Unplaced | None:
+        """Replace one pod, and take that back. A claim that other pods use stays allocated.
+
+        With ``surges``, the old pod stays too.
+        """
         kept = {one.meta.name for one in self._old(pod) if len(without_guard(one.reserved_for)) > 1}
+        kept |= {entry.claim for entry in pod.claims if surges and not entry.generated}
         entries = [(replace(e, generated=e.claim not in kept), claim) for e, claim in self._entries(pod)]
         with WhatIf(self._state) as world:
-            self._leave(world, pod, (one for one in self._old(pod) if one.meta.name not in kept))
+            if not surges:
+                self._leave(world, pod, (one for one in self._old(pod) if one.meta.name not in kept))
             decision = self._trial.decide_copy(pod, entries, whole=True)
         return decision if isinstance(decision, Unplaced) else None
 

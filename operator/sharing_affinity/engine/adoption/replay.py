@@ -190,7 +190,7 @@ class Replay:
         if entries and pod.scheduler not in self._trial.state.options.scheduler_names:
             yield Effect(kind, _named(pod), effects.other_scheduler(pod.scheduler))
         for entry, claim in entries:
-            source = f"template {entry.template}" if entry.generated else f"claim {entry.claim}"
+            source = f"template {entry.template}" if entry.template else f"claim {entry.claim}"
             for obstacle in self._alone(pod, entry, claim):
                 yield Effect(kind, _named(pod), obstacle, source)
 
