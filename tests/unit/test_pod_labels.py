@@ -142,6 +142,7 @@ def test_values_that_met_while_the_key_was_preferred_are_no_fault():
     assert locks(w) == {"eth1": "tier=(several)"}
     assert "several values of key tier" in w.engine.lock_table()[0].devices[0].reason
     assert w.start("next", None, labels=ONLINE) == []
+    assert "Make the key preferred, and separate the pods" in w.answers["next"].message
     w.end("offline")
     w.wait(12)
     assert w.devices("next") == ["eth1"]

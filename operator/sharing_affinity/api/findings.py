@@ -847,6 +847,12 @@ class Variant(Enum):
         Cause.LOCKED.advice,
         Actor.NOBODY,
     )
+    LOCKED_TO_SEVERAL = (
+        Cause.LOCKED,
+        "device has pods with several values of sharing affinity key {keys}, and takes no new pod",
+        "make the key preferred, and separate the pods (docs/tasks/similar-pods.md#separate-running-pods)",
+        Actor.ADMINISTRATOR,
+    )
     LOCKED_WITHOUT_LABEL = (
         Cause.LOCKED,
         Cause.LOCKED.text + " (pod label {labels} is missing)",
@@ -893,6 +899,7 @@ class Variant(Enum):
 _RANK: Final[Mapping[Cause, int]] = {cause: rank for rank, cause in enumerate(Cause)}
 CORRECTABLE: Final = (Cause.NO_KEYS, Cause.REQUEST_POLICY, Cause.TOO_LARGE, Cause.TOGETHER)
 """The causes whose advice a `Correction` replaces."""
+_ALWAYS_ADVISED: Final = (Variant.LOCKED_TO_SEVERAL, Variant.LOCKED_WITHOUT_LABEL)
 
 _STAY: Final = "long-running pods use the devices, so "
 _FREE_ONE: Final = "add a device, or stop these pods"
@@ -989,6 +996,8 @@ def fold(
     advice = [correction.text for correction in corrections]
     if first.cause not in CORRECTABLE or all(correction.passing for correction in corrections):
         advice.append(first.lasts(lasting).advice)
+    # Nodes whose devices are merely full or locked must not hide these remedies.
+    advice += sorted({one.advice for one in counts if one.variant in _ALWAYS_ADVISED}.difference(advice))
     if first.cause is not Cause.NODE_DOWN and Cause.NODE_DOWN() in counts:
         advice.insert(0, Cause.NODE_DOWN.advice)
     if cordon is not None:

@@ -81,7 +81,11 @@ def of_change(
     stored = parse_affinity_driver(raw) if raw else proposed
     lost = sorted({one.name for one in stored.required} - {one.name for one in proposed.required})
     scope = [SHARE_WITHIN] if stored.by_namespace and not proposed.by_namespace else []
-    for name in (*(f"key {key}" for key in lost), *scope):
+    preferred = {one.name for one in proposed.preferred}
+    for key in filter(preferred.__contains__, lost):
+        found = f"driver {status.name}: key {key} becomes preferred, so its values can share a device"
+        yield Finding(CHECK, WARNING, found, "if they must not, require it again when no device is mixed")
+    for name in (*(f"key {key}" for key in lost if key not in preferred), *scope):
         found = f"driver {status.name}: the change removes {name}, so pods that differ in it can share"
         yield Finding(CHECK, WARNING, f"{found} a device", "keep it in the manifest, unless that is intended")
     earlier = history.with_spec(raw or {})

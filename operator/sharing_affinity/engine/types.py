@@ -556,6 +556,7 @@ class MixedValue:
     key: str
     value: str
     users: tuple[str, ...]
+    claims: frozenset[str]
 
 
 @dataclass(frozen=True, slots=True)

@@ -196,7 +196,11 @@ def test_preflight_names_what_a_change_takes_out_of_the_lock():
     w.show(o.affinity_driver([SUBNET, VLAN, {**TIER, "preferred": True}], shareWithin="Namespace"))
     assert preflight(w, [SUBNET, VLAN], shareWithin="Namespace") == []
     removed = [line.partition(",")[0] for line in preflight(w, [{**VLAN, "preferred": True}])]
-    assert removed == [f"the change removes {name}" for name in ("key subnet", "key vlan", "shareWithin")]
+    assert removed == [
+        "key vlan becomes preferred",
+        "the change removes key subnet",
+        "the change removes shareWithin",
+    ]
 
 
 @pytest.mark.parametrize(("extractors", "warnings"), [([VLAN], 1), ([], 0)])

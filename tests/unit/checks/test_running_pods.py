@@ -9,6 +9,7 @@ from harness.preempting import Preempting
 from sharing_affinity.checks import mixing
 from sharing_affinity.checks.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
+from sharing_affinity.engine.adoption.effects import SEPARATE
 from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 
 LABEL = "example.com/tier"
@@ -106,6 +107,27 @@ def test_a_rollout_that_only_the_key_would_stop_is_a_warning(other, unavailable,
     found = preflight([*objects, web, makers_of(pod, claim)[1]], TIER)
     said = [(one.verdict, one.found.partition(",")[0]) for one in found if one.verdict != "ok"]
     assert said == [("warning", "Deployment default/web: its next rollout would stop")] * stops
+
+
+def test_the_advice_names_what_would_keep_replaced_pods_together():
+    def remedy(objects, **spec):
+        return next(one.remedy for one in preflight(objects, PREFERRED, **spec) if one.check == "mixed")
+
+    objects = busy("ab", "")
+    assert remedy(objects) == SEPARATE
+    assert remedy(objects, shareWithin="Namespace").endswith("--clean-reserve=0")
+    pod = next(raw for raw in objects if (raw["kind"], raw["metadata"]["name"]) == ("Pod", "b01"))
+    pod["spec"]["resourceClaims"][0]["resourceClaimName"] = "a00"
+    assert remedy(objects).startswith("give each value its own claim in place of default/a00")
+
+
+def test_pods_with_an_unconverted_extended_resource_need_devices_too():
+    objects = [*busy("ab", ""), o.device_class(extendedResourceName="example.com/gpu")]
+    for pod in (raw for raw in objects if raw["kind"] == "Pod"):
+        pod["spec"]["resourceClaims"] = []
+        pod["spec"]["containers"][0]["resources"] = {"limits": {"example.com/gpu": "1"}}
+        pod["status"]["extendedResourceClaimStatus"] = {"resourceClaimName": pod["metadata"]["name"]}
+    assert of_mixing(preflight(objects, PREFERRED))[1][1].endswith("they need 2 of 2 devices")
 
 
 def test_a_pod_that_kube_scheduler_could_not_replace_is_not_listed():

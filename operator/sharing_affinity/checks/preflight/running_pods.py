@@ -46,7 +46,8 @@ def mixed(engine: Engine, known: WorkloadObjects, today: AffinityDriver) -> Iter
         mixing.CHECK,
         WRONG if is_stricter and any(several(device.keys) for device in devices) else WARNING,
         f"driver {name}: the pods do not fit when kept apart: no room is left for {some(waiting)}",
-        "add devices, or use fewer values. A key with preferred: true lets no pod wait",
+        "remove cordons and lock limits that are in the way, add devices, or use fewer values. "
+        "A key with preferred: true lets no pod wait",
     )
 
 

@@ -14,6 +14,7 @@ from sharing_affinity.api import AffinityDriver, Claim, Pod, names
 from sharing_affinity.api.controllers import Controller, Ref, workload_of
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.marks import without_guard
+from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.engine.adoption import effects
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle
 from sharing_affinity.engine.adoption.replay import Replay
@@ -155,12 +156,18 @@ class _Replacements(Replay):
         ending = [pod for pod in state.pods.values() if pod.meta.deleting or pod.finished]
         for pod in (*order, *ending):
             self._leave(world, pod, self._old(pod))
-        for pod in order:
+        for pod in (one if one.claims else self._as_converted(one) for one in order):
             if isinstance(
                 self._trial.decide_copy(pod, [*self._renamed(pod)], keep=True, whole=True), Unplaced
             ):
                 waiting.append("/".join(pod.key))
         return Apart(sum(device[0] in self._drivers for device in state.ledger.devices()), waiting)
+
+    def _as_converted(self, pod: Pod) -> Pod:
+        """Give a successor kube-scheduler's claim in place of its extended resources."""
+        claims = (PodClaim(one.meta.name, one.meta.name, True) for one in self._old(pod))
+        requests = {name: amount for name, amount in pod.requests.items() if name not in self._state.extended}
+        return replace(pod, claims=tuple(claims), requests=requests)
 
     def _renamed(self, pod: Pod) -> Iterator[Entry]:
         """Yield new claims for a pod. Pods that name one claim share its copy if their labels are equal."""

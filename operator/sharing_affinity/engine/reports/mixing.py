@@ -24,13 +24,13 @@ def mixed_values(state: ClusterState, device: DeviceId) -> tuple[MixedValue, ...
     pool, occupancy = state.pools.get(device[:2]), state.ledger.occupancy(device)
     if pool is None or not (pool.label_keys or pool.preferred or occupancy.doubt or occupancy.several):
         return ()
-    found: dict[str, dict[str, set[str]]] = defaultdict(lambda: defaultdict(set))
+    found: dict[str, dict[str, dict[str, str]]] = defaultdict(lambda: defaultdict(dict))
     for hold in occupancy.holds:
         for name, values in _users(state, pool, hold):
             for key, value in values.items():
-                found[key][value].add(f"{hold.namespace}/{name}")
+                found[key][value][f"{hold.namespace}/{name}"] = f"{hold.namespace}/{hold.claim}"
     return tuple(
-        MixedValue(key, value, tuple(sorted(users)))
+        MixedValue(key, value, tuple(sorted(users)), frozenset(users.values()))
         for key, values in sorted(found.items())
         if len(values) > 1
         for value, users in sorted(values.items())

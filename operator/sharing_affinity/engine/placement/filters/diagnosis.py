@@ -175,6 +175,8 @@ def _affinity_reason(
             differing = NAMESPACE_KEY if foreign else ", ".join(sorted(keys))
             if not (joins or foreign) and (of_labels := sorted(keys & label_keys.keys())):
                 values = f"the pod gets {render(extraction.keys)}"
+                if keys == set(occupancy.several):
+                    return Variant.LOCKED_TO_SEVERAL(keys=differing, values=values)
                 if absent := [label_keys[key] for key in of_labels if not of_pod.get(label_keys[key])]:
                     return Variant.LOCKED_WITHOUT_LABEL(
                         keys=differing, labels=", ".join(absent), values=values
