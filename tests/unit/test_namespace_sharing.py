@@ -284,7 +284,8 @@ def test_preflight_lists_shared_devices_and_the_pods_without_a_successor(
     w.show({**blue, "metadata": {**blue["metadata"], "creationTimestamp": "2026-06-01T00:00:00Z"}})
     found = list(findings(w.objects.values(), Proposal((o.DRIVER,), (ON,)), Options(), "default"))
     assert any(f.verdict == "warning" and "mixed in key @namespace: node-a/eth1" in f.found for f in found)
-    wrong = [f.found.partition(": ") for f in found if f.verdict != "ok" and f.check != "mixed"]
+    wrong = [f.found.partition(": ") for f in found if f.verdict == "wrong" and f.check != "mixed"]
+    assert sum(f.verdict == "warning" and f.check == "workloads" for f in found) == 2 - len(waiting)
     assert [subject for subject, _, _ in wrong] == waiting
     assert all("several values of key @namespace" in problem for _, _, problem in wrong)
 

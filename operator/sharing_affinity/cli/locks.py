@@ -168,6 +168,8 @@ def show(
         print(time.strftime("%H:%M:%S"))
     wide = args.output == "wide"
     settings = {"LOCK": "lock"}
+    if any(device.preferred for locks in wanted for device in locks.devices):
+        settings["PREFERRED"] = "preferred"
     if any(device.last_setting for locks in wanted for device in locks.devices):
         settings["LAST SETTING"] = "lastSetting"
     columns = ("POOL", "DEVICE", "STATE", *settings, "FREE", "HOLDERS", "CLAIMS")
@@ -301,6 +303,7 @@ def as_json(
                 "state": device.state.value,
                 "lock": dict(device.keys) if device.state.value == "Locked" else None,
                 **({"lastSetting": dict(device.last_setting)} if device.last_setting else {}),
+                **({"preferred": dict(device.preferred)} if device.preferred else {}),
                 "reason": device.reason,
                 **({"withdrawn": True} if device.reason == WITHDRAWN else {}),
                 **({"nodeDown": True} if device.node_down else {}),

@@ -577,6 +577,8 @@ class DeviceLock:
     """Only for a clean device of a driver that keeps its setting."""
     retention: float = 0.0
     mixed: tuple[MixedValue, ...] = ()
+    preferred: KeyMap = ()
+    """The preferred keys on which the holders agree."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -88,7 +88,7 @@ def test_pods_that_do_not_fit_apart(key, verdict, policy):
 
 def test_what_the_stored_object_causes_already_is_only_a_warning():
     found = preflight([*busy("aab", "b"), o.affinity_driver([TIER])], TIER, allocationPolicy="Spread")
-    assert (waiting(found), waiting(found, "warning")) == ([], ["a00", "a01"])
+    assert (waiting(found), waiting(found, "warning")) == ([], ["a00", "a01", "b02"])
     assert not any("no workload would wait" in one.found for one in found)
 
 
@@ -128,6 +128,20 @@ def test_pods_with_an_unconverted_extended_resource_need_devices_too():
         pod["spec"]["containers"][0]["resources"] = {"limits": {"example.com/gpu": "1"}}
         pod["status"]["extendedResourceClaimStatus"] = {"resourceClaimName": pod["metadata"]["name"]}
     assert of_mixing(preflight(objects, PREFERRED))[1][1].endswith("they need 2 of 2 devices")
+
+
+def test_pods_that_all_count_on_one_clean_device_are_named():
+    found = preflight(busy("aabb", ""), TIER)
+    assert waiting(found, "warning") == ["a00", "a01", "b02", "b03"]
+    assert not any("no workload would wait" in one.found for one in found)
+
+
+def test_locks_shows_where_a_preferred_value_is_alone(tmp_path, capsys):
+    cli = Cli(tmp_path, capsys)
+    file = cli.file(*busy("aa", "ab"), o.affinity_driver([PREFERRED]))
+    pools = cli.answer("locks", "-f", file)["pools"]
+    assert [pool["devices"][0].get("preferred") for pool in pools] == [{"tier": "a"}, None]
+    assert "n0 gpu Locked tier=a " in " ".join(cli.run("locks", "-f", file)[1].split())
 
 
 def test_a_pod_that_kube_scheduler_could_not_replace_is_not_listed():

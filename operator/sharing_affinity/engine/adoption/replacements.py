@@ -25,6 +25,7 @@ from sharing_affinity.engine.types import Unplaced
 from sharing_affinity.engine.workloads.objects import WorkloadObjects
 
 _OF_LOCKS: Final = (Cause.LOCKED, Cause.UNKNOWN_LOCK)
+_COMPETES: Final = "its device would take no new pod, so a replacement waits once the other devices are taken"
 _NO_SURGE: Final = Obstacle(
     "its next rollout would stop, because a further pod would find no device, and no old one may go first",
     "set maxUnavailable to 1, or add a clean device",
@@ -43,7 +44,8 @@ def unreplaceable(
 ) -> tuple[list[Effect], list[Effect]]:
     """Find the pods whose replacement would wait only after the change.
 
-    The second list has lesser effects: a lock refuses it already ``today``, or only a surge pod would wait.
+    The second list has lesser effects: a lock refuses it already ``today``, only a surge pod would wait, or
+    it competes with other replacements for the room outside of mixed devices.
     """
     drivers = {driver.meta.name for driver in today}
     after = _Replacements(inventory, known, drivers)
@@ -52,10 +54,16 @@ def unreplaceable(
     stopped = [
         (ref, pod) for ref, pod in after.surging() if ref not in named and after.refusal(pod, surges=True)
     ]
+    waiting = {pod.key for pod, _ in refused}
+    lesser = [
+        Effect("pod", "/".join(pod.key), Obstacle(_COMPETES, effects.way_apart(keys)))
+        for pod in after.running
+        if pod.key not in waiting and (keys := after.several(pod))
+    ]
     if not (refused or stopped):
-        return [], []
+        return [], lesser
     before = _Replacements(_with(inventory, today), known, drivers)
-    new, lesser = [], []
+    new = []
     for pod, refusal in refused:
         obstacle = after.obstacle(pod, refusal)
         if (earlier := before.refusal(pod)) is None:
@@ -130,13 +138,16 @@ class _Replacements(Replay):
             decision = self._trial.decide_copy(pod, entries, whole=True)
         return decision if isinstance(decision, Unplaced) else None
 
+    def several(self, pod: Pod) -> set[str]:
+        """Name the keys that have several values in the locks of a pod's devices."""
+        devices = self._state.devices_of(self._state.pods[pod.key])
+        return {key for device in devices for key in self._state.ledger.occupancy(device).several}
+
     def obstacle(self, pod: Pod, refusal: Unplaced) -> Obstacle:
         """Say why a replacement does not get the place of its pod."""
         state, problem = self._state, "a new pod in its place would wait"
         old = state.pods[pod.key]
-        if keys := {
-            key for device in state.devices_of(old) for key in state.ledger.occupancy(device).several
-        }:
+        if keys := self.several(pod):
             problem += f", because its device has several values of key {', '.join(sorted(keys))}"
             return Obstacle(problem, effects.way_apart(keys))
         for label in state.pool_cache.key_labels:

@@ -134,6 +134,7 @@ def _device(
         last_setting=() if occupancy.holds else last.shown,
         retention=last.retention,
         mixed=mixed_values(cluster, device),
+        preferred=tuple(sorted(occupancy.unmixed())),
     )
 
 
