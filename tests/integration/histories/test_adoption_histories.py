@@ -1,0 +1,38 @@
+"""An administrator keeps the tiers of a busy cluster apart, and loses no replica.
+
+`adoption/judge.py` has the promises. `ADOPTION_SEEDS=7,20-29` plays these seeds in the short test.
+"""
+
+import os
+
+import pytest
+from harness.priorities import cluster_with_priorities
+from harness.real_controllers.adoption.batch import play
+from harness.real_controllers.steps import seeds_in
+
+pytestmark = pytest.mark.integration
+
+
+def test_some_adoptions():
+    if chosen := os.environ.get("ADOPTION_SEEDS"):
+        judged(seeds_in(chosen))
+    else:
+        counts = judged([0, 1])
+        assert counts["fit"] == 2
+
+
+@pytest.mark.long
+def test_50_adoptions():
+    counts = judged(range(50))
+    assert counts["fit"] >= 40
+    assert min(counts["failovers"], counts["renamed"]) >= 10
+
+
+def judged(seeds):
+    with cluster_with_priorities("job") as (cluster, kubeconfig):
+        outcome = play(cluster, kubeconfig, seeds, at_once=10)
+        print(dict(outcome.counts))
+        if outcome.faults:
+            hint = "To play a seed again, set ADOPTION_SEEDS."
+            pytest.fail("\n".join([*outcome.faults, hint]), pytrace=False)
+    return outcome.counts
