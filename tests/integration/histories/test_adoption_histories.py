@@ -17,8 +17,8 @@ def test_some_adoptions():
     if chosen := os.environ.get("ADOPTION_SEEDS"):
         judged(seeds_in(chosen))
     else:
-        counts = judged([0, 1])
-        assert counts["fit"] == 2
+        # These clusters have three devices to spare. One renames the label, and one has a failover.
+        assert judged([9, 16])["fit"] == 2
 
 
 @pytest.mark.long

@@ -73,6 +73,7 @@ class Administrator(Workloads):
             if (advice := await self._preflight(_REQUIRED)).mixed:
                 await self._do(Step("separate", advice.mixed[0]))
                 continue
+            await self._allow_an_unavailable_replica()
             await self._apply(advice)
             if not judge.mixed(self._record):
                 return True
@@ -82,7 +83,13 @@ class Administrator(Workloads):
     async def _apply(self, advice: Advice) -> None:
         if advice.wrong:
             raise judge.BrokenPromiseError(f"preflight refuses a step of the page: {advice.wrong}")
+        self._may_grow = "preferred" in advice.key
         await self.amid_churn(self._do(Step("apply", value=advice.key)))
+
+    async def _allow_an_unavailable_replica(self) -> None:
+        """With a required key, the surge pod of a rollout finds no room if its tier is full."""
+        for name in (name for name, app in self._apps.items() if app.kind == "Deployment"):
+            await self._change(name, "strategy", lambda _: {"rollingUpdate": {"maxUnavailable": 1}})
 
     async def _replace_pods_that_have_room(self) -> None:
         for _ in range(self._history.pods):

@@ -17,7 +17,7 @@ class Workloads(Player):
     def __init__(self, *arguments: object) -> None:
         super().__init__(*arguments)
         self._labels, self._leaving, self._churn = [LABEL], set(), iter(self._history.churn)
-        self._pick = random.Random(f"pods {self._history.seed}")
+        self._pick, self._may_grow = random.Random(f"pods {self._history.seed}"), True
 
     async def amid_churn(self, work: Awaitable) -> None:
         await asyncio.gather(work, *map(self._do, next(self._churn, ())))
@@ -65,8 +65,8 @@ class Workloads(Player):
         return await (self._kubelets.finish if self._apps[name].kind == "Job" else self.delete_pod)(pod)
 
     async def rescale(self, name: str) -> str | None:
-        """Remove a replica, or bring it back. No workload outgrows the size that `preflight` has seen."""
-        if self._apps[name].kind == "Job" or self._apps[name].replicas == 1:
+        """Remove a replica, or bring it back. A required key promises no room for a further replica."""
+        if not self._may_grow or self._apps[name].kind == "Job" or self._apps[name].replicas == 1:
             return SKIPPED
         return await self.scale_up(name, 1 if self._size(name) < self._apps[name].replicas else -1)
 
