@@ -114,8 +114,11 @@ class Administrator(Workloads):
         await self.delete_pod(pod)
 
     async def _replace_a_pod_of_each_workload(self) -> None:
-        await asyncio.gather(*(self._do(Step("finish", name)) for name in self._apps))
-        await self.until_at_rest()
+        """Each Job goes alone. It keeps no device for its next pod, so another tier could take that."""
+        jobs = [name for name, app in self._apps.items() if app.kind == "Job"]
+        for names in ([name for name in self._apps if name not in jobs], *([job] for job in jobs)):
+            await asyncio.gather(*(self._do(Step("finish", name)) for name in names))
+            await self.until_at_rest()
 
     # --- steps ---
 
