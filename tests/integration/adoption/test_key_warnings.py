@@ -70,7 +70,7 @@ def test_a_key_that_reads_nothing_is_said_until_it_is_corrected(operator, site, 
     assert keys(site, "doctor") == (["of 2 claim(s), 2 give a value, 0 take the default"], [])
 
 
-def test_pods_that_ran_before_the_adoption_take_the_default_of_a_label_key(operator, site):
+def test_pods_that_ran_before_the_adoption_give_a_label_key_their_values(operator, site):
     site.publish(site.node("n1"), extractors=None, fenced=False)
     for tier in "online", "offline":
         site.run(tier, labels={TIER["podLabel"]: tier})
@@ -79,7 +79,7 @@ def test_pods_that_ran_before_the_adoption_take_the_default_of_a_label_key(opera
     eventually("the adoption", lambda: is_ready(site), process=operator)
     site.run("later", labels={TIER["podLabel"]: "online"})
     site.until_bound("later")
-    assert keys(site, "doctor") == (["of 3 claim(s), 1 give a value, 2 take the default"], [])
+    assert keys(site, "doctor") == (["of 3 claim(s), 3 give a value, 0 take the default"], [])
 
 
 def test_a_removed_key_is_said_before_and_after_until_that_is_accepted(operator, site, tmp_path):
