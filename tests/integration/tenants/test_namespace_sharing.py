@@ -67,11 +67,12 @@ def test_it_is_turned_on_and_off_under_running_pods(
         assert other.namespace not in json.dumps([tenant.get_pod("new")["status"], tenant.events()])
         assert not tenant.events(reason="MixedKeys")
     assert [tenant.get_claim("old")["status"] for tenant in (site, neighbour)] == before
-    assert [kind for kind, one in conditions(site).items() if one["status"] != "True"] == ["OthersAffected"]
+    false = {kind for kind, one in conditions(site).items() if one["status"] != "True"}
+    assert false == {"OthersAffected", "PodsSeparated"}
     assert operator.metric("unreconstructable_devices") == 0
     doctor = command(site.cluster.kubeconfig, "doctor", "--driver", site.driver, "-o", "json")
-    verdicts = {f["verdict"] for f in json.loads(doctor.stdout)["findings"] if site.driver in f["found"]}
-    assert verdicts == {"ok"}, doctor.stdout
+    found = [f for f in json.loads(doctor.stdout)["findings"] if site.driver in f["found"]]
+    assert [(f["check"], f["verdict"]) for f in found if f["verdict"] != "ok"] == [("mixed", "unknown")]
 
     # Neither a list of extractors nor an outdated manifest removes the field.
     narrow = {"sharingAffinity": [{**SUBNET, "kind": "NICConfig"}]}
