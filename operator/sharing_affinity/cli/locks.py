@@ -112,6 +112,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
 
     def show_changes() -> None:
         nonlocal shown
+        snapshot.settle(engine)  # pods can be read just after a claim has come, before its keys are extracted
         table = pods.mark(engine.lock_table())
         wanted = (pool for pool in table if _wanted(pool, args.pool))
         if (
