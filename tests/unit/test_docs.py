@@ -230,10 +230,12 @@ def test_pages_for_newcomers_do_not_use_the_words_of_the_design(page: Path) -> N
 def test_only_pages_about_versions_name_old_releases() -> None:
     table = (ROOT / "CONTRIBUTING.md").read_text()
     versions = set(re.findall(r"^\| (\d+\.\d+\.\d+)", table, re.MULTILINE)) - {__version__}
+    foreign = re.compile(r"NVIDIA(?:'s(?: DRA)? driver)? v?[\d.]+|https://github.com/kubernetes-sigs/\S+")
+    texts = {page: foreign.sub("", FENCED.sub("", page.read_text())) for page in ALL_PAGES}
     found = {
         str(page.relative_to(ROOT))
-        for page in ALL_PAGES
-        if versions.intersection(re.findall(r"\d+(?:\.\d+)+", FENCED.sub("", page.read_text())))
+        for page, text in texts.items()
+        if versions.intersection(re.findall(r"\d+(?:\.\d+)+", text))
     }
     assert found == {
         "CHANGELOG.md",
