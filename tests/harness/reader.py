@@ -69,23 +69,23 @@ class Reader:
             command, cwd=self.folder, env=self.environment, capture_output=True, text=True, timeout=360
         )
 
-    def problem(self, script, expected):
+    def problem(self, script, expected, interchangeable):
         command = ["bash", "-euo", "pipefail", "-c", f"{script} 2>&1" if script.startswith(WARNS) else script]
         run = self.execute(command)
         code = int(any(FAILURE.match(line) for line in expected))
         shown = f"$ {script}\n{run.stdout}{run.stderr}\n"
         if run.returncode != code:
             return f"{shown}has the exit code {run.returncode} instead of {code}"
-        missing = difference(expected, run.stdout)
+        missing = difference(expected, run.stdout, interchangeable)
         return missing and f"{shown}does not have the line\n{missing}"
 
-    def check(self, script, expected=()):
+    def check(self, script, expected=(), interchangeable=()):
         """Run a change once. Repeat a question until the cluster has settled."""
         if script.startswith("sharing-affinity") or (expected and not changes(script)):
             with suppress(ClusterError):
-                wait_for("the output", lambda: not self.problem(script, expected), pause=1)
+                wait_for("the output", lambda: not self.problem(script, expected, interchangeable), pause=1)
                 return
-        if problem := self.problem(script, expected):
+        if problem := self.problem(script, expected, interchangeable):
             pytest.fail(problem, pytrace=False)
 
     def follow(self, page, driver=None):
@@ -110,9 +110,10 @@ class Reader:
                 self.environment["NODE"] = run.stdout
             case Script(text):
                 self.check(text)
-            case Command(argv, expected):
+            case Command(argv, expected, interchangeable):
                 node = self.environment.get("NODE", "$NODE")
-                self.check(shlex.join(word.replace("$NODE", node) for word in argv), expected)
+                script = shlex.join(word.replace("$NODE", node) for word in argv)
+                self.check(script, expected, interchangeable)
 
 
 def changes(script):

@@ -88,8 +88,14 @@ def test_every_page_is_in_the_site(page: Path) -> None:
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda path: path.name)
 def test_code_fits_the_page(page: Path) -> None:
-    blocks = FENCED.findall(page.read_text())
-    assert [line for block in blocks for line in block.splitlines() if len(line) > 90] == []
+    """Output is as wide as the command prints it."""
+    lines = [
+        line
+        for block in FENCED.findall(page.read_text())
+        for line in block.splitlines()
+        if line.startswith("$") or not block.startswith("```console")
+    ]
+    assert [line for line in lines if len(line) > 90] == []
 
 
 @pytest.mark.parametrize("name", ["README.md", "docs/concepts.md"])
