@@ -106,12 +106,12 @@ markdown_extensions:
 nav:
   - Overview: index.md
   - quick-start.md
+  - tasks/your-cluster.md
   - Concepts:
       - concepts.md
       - limitations.md
   - Tasks:
       - Set up:
-          - tasks/locks.md
           - tasks/install.md
           - tasks/configure.md
           - tasks/pod-webhook.md

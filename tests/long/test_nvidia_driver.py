@@ -18,13 +18,10 @@ from e2e.product import ROOT
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
-IDLE, SETTINGS, SIMILAR = (
-    (ROOT / f"docs/tasks/{name}.md").read_text() for name in ("idle-gpus", "nvidia", "similar-pods")
+START, IDLE, SETTINGS, SIMILAR = (
+    (ROOT / f"docs/tasks/{name}.md").read_text()
+    for name in ("your-cluster", "idle-gpus", "nvidia", "similar-pods")
 )
-# tests/e2e/test_driver_pages.py runs the section with the example driver.
-SIMILAR = SIMILAR.replace(sections(SIMILAR)["Try it without GPUs"], "")
-# tests/integration/adoption/test_running_pods.py runs this one.
-SIMILAR = SIMILAR.replace(sections(SIMILAR)["Separate running pods"], "")
 SHORT, LONG, PLAIN = recipes.objects("nvidia-time-slicing", "ResourceClaimTemplate")
 TIER = "example.com/tier"
 
@@ -71,7 +68,7 @@ def node(cluster):
 
 @pytest.fixture
 def node_without_settings(cluster):
-    yield from node_for(cluster, SIMILAR)
+    yield from node_for(cluster, START)
 
 
 # -- Share NVIDIA GPUs
@@ -166,9 +163,7 @@ def follow_sections(node, reader, *, adopt):
                     found[heading] = neighbours(node)
                 case Script(script) if "-driver.yaml" in script and not adopt:
                     continue
-                case Command(("sharing-affinity", "locks"), (header, *rows)):
-                    for row in rows if adopt else ():  # the driver publishes its GPUs in any order
-                        reader.check("sharing-affinity locks", (header, "...", re.sub(r"gpu-\d", "...", row)))
+                case Command() if not adopt:
                     continue
             reader.take(step, None)
     return found
@@ -196,22 +191,15 @@ def test_verify_with_a_label(node_without_settings, tmp_path):
 # -- Use idle GPUs first
 
 
-@pytest.fixture
-def node_of_idle_page(cluster):
-    yield from node_for(cluster, IDLE)
-
-
 @pytest.mark.parametrize(("adopt", "pods_on_each"), [(False, [2]), (True, [1, 1])], ids=["alone", "Spread"])
-def test_two_pods_get_a_gpu_each_only_with_the_operator(node_of_idle_page, reader, adopt, pods_on_each):
-    found = None
-    for step in steps(IDLE):
-        match step:
-            case Script(script) if script.startswith("kubectl delete -f render.yaml"):
-                found = neighbours(node_of_idle_page)
-            case Script(script) if "-driver.yaml" in script and not adopt:
-                continue
-        reader.take(step, None)
-    assert list(map(len, found)) == pods_on_each
+def test_two_pods_get_a_gpu_each_only_with_the_operator(node_without_settings, reader, adopt, pods_on_each):
+    if adopt:
+        node_without_settings.adopt(first(IDLE, "SharingAffinityDriver"))
+    job = recipes.objects("idle-gpus", "ResourceClaimTemplate", "Job")
+    reader.write("render.yaml", yaml.safe_dump_all(job, sort_keys=False))
+    reader.check("kubectl apply -f render.yaml")
+    reader.check("kubectl wait --for=jsonpath={.status.ready}=2 job/render --timeout=2m")
+    assert list(map(len, neighbours(node_without_settings))) == pods_on_each
 
 
 def test_pods_with_the_extended_resource_spread_and_a_change_of_the_policy_moves_none(cluster, node, reader):

@@ -870,7 +870,7 @@ class Variant(Enum):
     LOCKED_TO_SEVERAL = (
         Cause.LOCKED,
         "device has pods with several values of sharing affinity key {keys}, and takes no new pod",
-        "make the key preferred, and separate the pods (docs/tasks/similar-pods.md#separate-running-pods)",
+        "make the key preferred, and separate the pods (docs/tasks/your-cluster.md#separate-running-pods)",
         Actor.ADMINISTRATOR,
     )
     LOCKED_WITHOUT_LABEL = (

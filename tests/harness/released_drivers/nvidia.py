@@ -1,11 +1,11 @@
-"""NVIDIA's DRA driver, with stand-ins for two GPUs.
+"""NVIDIA's DRA driver, with stand-ins for GPUs.
 
 The driver finds its library and programs below a folder that the test fills. So it reaches no real GPU.
 Its default folder for CDI files is the host's /etc/cdi. It opens no port unless a flag names one.
 
 In place of each of these, the tests have:
 
-* the GPUs and their library `libnvidia-ml.so.1`: a small C library that reports two GPUs without MIG.
+* the GPUs and their library `libnvidia-ml.so.1`: a small C library that reports GPUs without MIG.
 * `/dev/nvidia*`: device files that act like `/dev/zero`. The tests check which one a container has.
 * `nvidia-smi`: a script that writes down its arguments. The tests check which time slice the driver sets on
   which GPU.
@@ -25,26 +25,25 @@ from e2e import build, helm, versions
 from e2e.product import WORKLOADS
 from harness.released_drivers.node import NODE, Driver
 
-GPUS = 2
 NAMESPACE = "nvidia"
 KERNEL_DRIVER = "570.0.0"
 #: The arguments of `nvidia-smi --set-timeslice`.
 INTERVALS = ("Default", "Short", "Medium", "Long")
 
 
-def write_stand_ins(root):
+def write_stand_ins(root, gpus):
     libraries, programs, devices = root / "usr/lib64", root / "usr/bin", root / "dev"
     for folder in (libraries, programs, devices):
         folder.mkdir(parents=True)
     library = libraries / f"libnvidia-ml.so.{KERNEL_DRIVER}"
-    macros = (f"-DGPUS={GPUS}", f'-DVERSION="{KERNEL_DRIVER}"')
+    macros = (f"-DGPUS={gpus}", f'-DVERSION="{KERNEL_DRIVER}"')
     source = Path(__file__).with_name("nvml.c")
     subprocess.run(["cc", "-shared", "-fPIC", *macros, "-o", library, source], check=True, timeout=120)
     (libraries / "libnvidia-ml.so.1").symlink_to(library.name)
     for name, script in {"nvidia-smi": f'echo "$@" >> "{root}/calls"', "nvidia-cdi-hook": "exit 0"}.items():
         (programs / name).write_text(f"#!/bin/sh\n{script}\n")
         (programs / name).chmod(0o755)
-    for suffix in ("ctl", *range(GPUS)):
+    for suffix in ("ctl", *range(gpus)):
         os.mknod(devices / f"nvidia{suffix}", stat.S_IFCHR | 0o666, Path("/dev/zero").stat().st_rdev)
 
 
@@ -62,7 +61,8 @@ class Nvidia(Driver):
 
     name = "gpu.nvidia.com"
 
-    def __init__(self, cluster, values):
+    def __init__(self, cluster, values, gpus=2):
+        self.gpus = gpus
         objects = rendered_chart(values)
         namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
         cluster.apply(namespace, *(one for one in objects if one["kind"] not in WORKLOADS))
@@ -71,7 +71,7 @@ class Nvidia(Driver):
         self.settings = {one["name"]: one.get("value") for one in container["env"]}
         self.root = cluster.folder / "nvidia"
         if not self.root.exists():
-            write_stand_ins(self.root)
+            write_stand_ins(self.root, gpus)
         super().__init__(cluster, NAMESPACE, pod["serviceAccountName"])
 
     def command_line(self):
@@ -100,6 +100,10 @@ class Nvidia(Driver):
 def gpu(node, name):
     """The GPU whose device file a pod's container has, once it runs. It is that of the pod's claim."""
     inside = ("exec", name, "-n", node.running(name)["metadata"]["namespace"], "--", "/test", "open")
-    seen = [f"gpu-{n}" for n in range(GPUS) if node.cluster.kubectl(*inside, f"/dev/nvidia{n}", check=False)]
+    seen = [
+        f"gpu-{n}"
+        for n in range(node.driver.gpus)
+        if node.cluster.kubectl(*inside, f"/dev/nvidia{n}", check=False)
+    ]
     assert seen == [node.device(name)]
     return seen[0]

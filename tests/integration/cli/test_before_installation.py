@@ -49,10 +49,10 @@ def stage():
 
 def test_commands_answer_before_and_after_the_installation(stage, tmp_path):
     reader = Reader(stage.cluster, stage.namespace, tmp_path)
-    reader.follow((ROOT / "docs/tasks/locks.md").read_text())
     reader.take(next(steps(sections((ROOT / "docs/tasks/files.md").read_text())["Make a dump"])), None)
     table = command(stage.cluster.kubeconfig, *LOCKS, "-f", tmp_path / "dump.yaml").stdout
     assert ROW in table
+    assert "2 devices: 1 idle, 1 shared, 1 mixed. Pods share while a device is idle." in table
 
     # Without a right for our API group, the server answers 403 instead of 404.
     groups = "", "apps", "policy", "resource.k8s.io", "storage.k8s.io", "scheduling.k8s.io", "node.k8s.io"

@@ -1,6 +1,6 @@
 """The example of "Use idle GPUs first".
 
-tests/long/test_nvidia_driver.py runs the page with the real driver.
+tests/long/test_nvidia_driver.py runs the example with the real driver.
 """
 
 import pytest
@@ -11,9 +11,9 @@ from harness.transcripts import File, steps
 STEPS = list(steps((recipes.EXAMPLES.parent / "docs/tasks/idle-gpus.md").read_text()))
 
 
-def test_the_example_has_the_files_of_the_page():
+def test_the_example_has_the_object_of_the_page():
     shown = [one for step in STEPS if isinstance(step, File) for one in yaml.safe_load_all(step.text)]
-    assert shown == recipes.objects("idle-gpus", "SharingAffinityDriver", "ResourceClaimTemplate", "Job")
+    assert shown == recipes.objects("idle-gpus", "SharingAffinityDriver")
 
 
 @pytest.mark.parametrize(("command", "exit_code"), [("lint", 1), ("simulate", 0)])

@@ -49,12 +49,3 @@ def test_the_pods_on_each_gpu(cli, driver, workloads, expected):
 def test_the_example_has_the_files_of_the_page():
     example = recipes.objects("gpu-tiers", "SharingAffinityDriver", "ResourceClaimTemplate", "Deployment")
     assert example[:4] == [FILES[name] for name in ("tier-driver", "gpu", "chat", "reports")]
-
-
-def test_the_nics_of_the_example_driver_stand_in_for_gpus(cli):
-    cluster = recipes.objects("cluster", "DeviceClass", "Node", "ResourceSlice")
-    file = cli.file(FILES["nic-driver"], *cluster)
-
-    devices = cli.answer("simulate", "-f", file, recipes.path("nic-tiers"))["devices"]
-
-    assert sorted(device["lock"]["tier"] for device in devices) == ["offline", "online"]

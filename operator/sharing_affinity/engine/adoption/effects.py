@@ -39,7 +39,7 @@ OTHER_DEVICES: Final = Obstacle(
     "create a SharingAffinityDriver with an empty list for the other driver, or ask for one driver only",
 )
 TOLERANT: Final = Obstacle("new claims that tolerate every taint would be refused", "name the taints")
-_STEPS: Final = "docs/tasks/similar-pods.md#separate-running-pods"
+_STEPS: Final = "docs/tasks/your-cluster.md#separate-running-pods"
 SEPARATE: Final = f"replace the pods of mixed devices one at a time ({_STEPS})"
 OWN_RESOURCE: Final = (
     "for the DRA driver's nodes, use a DeviceClass with a resource name of its own (docs/tasks/pilot.md)"

@@ -1,0 +1,66 @@
+"""The page "Start on your cluster", with NVIDIA's driver and the unchanged manifests of the operator."""
+
+import re
+
+import pytest
+import yaml
+from harness import recipes
+from harness.history import History
+from harness.own_nodes import own_nodes
+from harness.reader import Reader
+from harness.real_controllers.progress import is_available
+from harness.released_drivers.node import Node
+from harness.released_drivers.nvidia import Nvidia, gpu
+
+from e2e.images import archives
+from e2e.product import ROOT
+
+pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
+
+PAGE = (ROOT / "docs/tasks/your-cluster.md").read_text()
+VALUES = yaml.safe_load(re.search(r"```yaml\n(.*?)```", PAGE, re.DOTALL)[1])
+
+
+@pytest.fixture
+def node():
+    with own_nodes("local", "start") as cluster:
+        cluster.load(archives.application_archive(archives.OPERATOR, architecture=cluster.architecture()))
+        node = Node(Nvidia(cluster, VALUES, gpus=4))
+        node.driver.start()
+        yield node
+        node.driver.kill()
+
+
+def fewest_replicas(history, workload, listed):
+    """The lowest number of available pods, from the first `listed` events on."""
+    pods, counts = {}, []
+    for _, kind, pod in history.events:
+        name = pod["metadata"]["name"]
+        pods[name] = name.startswith(workload) and kind != "DELETED" and is_available(pod)
+        counts.append(sum(map(bool, pods.values())))
+    return min(counts[listed - 1 :])
+
+
+def test_tiers_are_separated_and_everything_is_removed_without_losing_a_replica(node, tmp_path):
+    cluster, reader = node.cluster, Reader(node.cluster, "default", tmp_path)
+    workloads = recipes.objects("gpu-tiers", "ResourceClaimTemplate", "Deployment")[:3]
+    reader.write("busy.yaml", yaml.safe_dump_all(workloads, sort_keys=False))
+    reader.check("kubectl apply -f busy.yaml; kubectl rollout status deployments --timeout=2m")
+    reader.check("mkdir -p dist/release")
+    reader.check("kubectl kustomize manifests/overlays/default -o dist/release/install.yaml")
+    kinds = ",".join(
+        cluster.kubectl("api-resources", "--namespaced=false", "--verbs=watch", "-oname").split()
+    )
+    before = cluster.kubectl("get", kinds, "-o", "name")
+
+    with History(cluster.kubeconfig, "default", pods=True) as history:
+        reader.follow(PAGE)
+
+    assert not history.problem
+    assert [fewest_replicas(history, name, 3) for name in ("chat", "reports")] == [2, 1]
+    neighbours = {}
+    for name in node.pods():
+        neighbours.setdefault(gpu(node, name), []).append(name.split("-")[0])
+    assert sorted(neighbours.values()) == [["chat"], ["chat", "chat"], ["reports"]]
+    assert cluster.kubectl("get", kinds, "-o", "name") == before
+    reader.check("kubectl rollout restart deployments; kubectl rollout status deployments --timeout=2m")
