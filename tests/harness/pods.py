@@ -23,8 +23,9 @@ class Pods:
         found = self.cluster.request("GET", f"/api/v1/namespaces/{self.namespace}/pods")["items"]
         return [pod["metadata"]["name"] for pod in found]
 
-    def start(self, name: str, subnet: str, **spec: Any) -> None:
+    def start(self, name: str, subnet: str, labels: dict[str, str] | None = None, **spec: Any) -> None:
         pod = demo.pod(name, f"nic-{subnet}", images.TEST)
+        pod["metadata"].setdefault("labels", {}).update(labels or {})
         pod["spec"] |= spec
         pod["metadata"]["namespace"] = self.namespace
         self.cluster.request("POST", f"/api/v1/namespaces/{self.namespace}/pods", pod)

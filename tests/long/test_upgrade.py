@@ -1,8 +1,10 @@
 """Upgrade each release and roll it back by the steps of docs/tasks/upgrade.md, while pods use the devices."""
 
 import functools
+import json
 
 import pytest
+import yaml
 from compatibility import manual
 from harness.own_nodes import own_nodes
 from harness.pods import Pods
@@ -16,6 +18,7 @@ INSTALL = """
 helm install sharing-affinity charts/sharing-affinity --namespace sharing-affinity-system --create-namespace \
   --set image.repository=$REGISTRY/operator --set-string image.tag=$TAG --set webhook.replicas=1 --wait
 """
+IS_SERVED = "sharing-affinity doctor --wait | grep '^ok  *pod webhook'"
 
 
 @pytest.fixture
@@ -102,19 +105,79 @@ def test_upgrade_and_roll_back_with_the_pod_webhook(cluster, tool, tmp_path):
         pods.running(f"keep-{subnet}")
     before = allocations(pods)
 
-    is_served = "sharing-affinity doctor --wait | grep '^ok  *pod webhook'"
     kinds = "validatingwebhookconfigurations,flowschemas,prioritylevelconfigurations,services"
     is_gone = f"! kubectl get {kinds} -A | grep pod-webhook"
     for name, scripts, operator in (
-        ("with-webhook", [upgrade, turn_on, is_served], "new"),
+        ("with-webhook", [upgrade, turn_on, IS_SERVED], "new"),
         ("rolled-back", [roll_back], release),
         ("without-webhook", [turn_off, is_gone], release),
-        ("with-webhook-again", [upgrade, turn_on, is_served], "new"),
+        ("with-webhook-again", [upgrade, turn_on, IS_SERVED], "new"),
     ):
         run(*scripts)
         until_versions_are(cluster, operator, release)
         pods.start(name, "b")
         assert_joins(pods, name, before)
+    pods.end(*pods.names())
+
+
+@pytest.mark.parametrize("tool", ["kubectl", "helm"])
+def test_upgrade_and_roll_back_with_a_label_spread_and_the_pod_webhook(cluster, tool, tmp_path):
+    release, label = "2f432aa1", "example.com/tier"
+    old, run = prepare(cluster, release, tmp_path)
+    preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
+    level = "prioritylevelconfiguration sharing-affinity-pod-webhook"
+    if tool == "helm":
+        install, upgrade = INSTALL.rstrip() + " --set podWebhook.enabled=true", with_helm
+        roll_back = manual.steps("Undo")[1]
+    else:
+        (turn_on,) = manual.steps("Turn the webhook on", product.ROOT / "docs/tasks/pod-webhook.md")
+        install = upgrade = with_kubectl + turn_on
+        roll_back = f"cd {old}\nTAG={release}\n{install}kubectl delete {level}"
+    daemonset = old / "manifests/driver-nic/daemonset.yaml"
+    driver = yaml.safe_load(daemonset.read_text())
+    driver["spec"]["template"]["spec"]["containers"][0]["args"] += ["--no-affinity", "--devices=5"]
+    daemonset.write_text(yaml.safe_dump(driver))
+    run(install, manual.steps("Upgrade a driver")[0], checkout=old, TAG=release)
+    pods = Pods(cluster, "default")
+
+    def adopt(**fields):
+        adopted = {
+            "apiVersion": "sharingaffinity.dev/v1alpha1",
+            "kind": "SharingAffinityDriver",
+            "metadata": {"name": product.NIC_DRIVER},
+            "spec": {"sharingAffinity": [{"name": "tier", "podLabel": label, "default": "none"}], **fields},
+        }
+        cluster.kubectl("apply", "-f", "-", stdin=json.dumps(adopted))
+
+    def start(name, tier, operator):
+        """All pods have one subnet, so only the label keeps them apart."""
+        until_versions_are(cluster, operator, release)
+        run("kubectl wait --for=condition=Ready sad --all --timeout=2m")
+        run(IS_SERVED, PYTHONPATH=str((old if operator == release else product.ROOT) / "operator"))
+        pods.start(name, "a", {label: tier})
+        pods.running(name)
+        return pods.device(name)
+
+    adopt()
+    online, offline = start("keep-a", "online", release), start("keep-b", "offline", release)
+    before = allocations(pods)
+    assert online != offline
+
+    run(preflight, upgrade, f"kubectl get {level}")
+    assert start("upgraded", "offline", "new") == offline
+    adopt(allocationPolicy="Spread")
+    idle = start("spread", "offline", "new")
+    assert idle not in (online, offline)
+
+    run(*manual.steps("Roll back with allocationPolicy"), roll_back, f"! kubectl get {level}")
+    assert start("rolled-back", "online", release) == online
+    assert start("packed", "offline", release) == offline
+
+    run(preflight, upgrade)
+    adopt(allocationPolicy="Spread")
+    assert start("spread-again", "online", "new") not in (online, offline, idle)
+    pods.undisturbed(*pods.names())
+    assert allocations(pods) == before
     pods.end(*pods.names())
 
 
