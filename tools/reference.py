@@ -68,15 +68,29 @@ FLAG_SETS = {
     ),
 }
 #: Commands and groups of flags that the manifests set up. Their flags have only their default here.
-SELDOM_SET = frozenset({"sharing-affinity webhook", "leader election", "API server"})
-#: The commands whose summaries say when to use which. Other summaries only repeat the description.
-CHECKS = "checks for administrators and authors of drivers"
+SELDOM_SET = frozenset({"sharing-affinity webhook", "leader election", "API server", "node groups"})
+#: Fields and commands that another page explains: how many sentences stand here, and that page.
+EXPLAINED = {
+    "spec.acceptedValues": (1, "tasks/lock-limits.md#accept-only-some-values"),
+    "spec.allocationPolicy": (2, "tasks/idle-gpus.md"),
+    "spec.configPrecedence": (1, "tasks/cel.md#defaults-and-several-configurations"),
+    "spec.keepsSetting": (1, "tasks/warm-devices.md"),
+    "spec.lockLimits": (1, "tasks/lock-limits.md"),
+    "spec.shareWithin": (1, "tasks/similar-pods.md#keep-namespaces-apart"),
+    "spec.sharingAffinity[].expression": (2, "tasks/cel.md#try-an-expression"),
+    "spec.sharingAffinity[].field": (1, "tasks/cel.md#fields"),
+    "spec.sharingAffinity[].podLabel": (1, "tasks/similar-pods.md#pod-labels"),
+    "spec.sharingAffinity[].preferred": (1, "tasks/cel.md#preferred-keys"),
+    "sharing-affinity cleanup": (3, "tasks/uninstall.md"),
+    "sharing-affinity explain": (2, "troubleshooting.md#a-pod-stays-pending"),
+    "sharing-affinity verify": (2, "tasks/drivers.md#test-it-with-pods"),
+}
 #: Parts of help texts that the top of the page says once for all commands.
 SAID_ONCE = re.compile(
     r" Durations are written like [^;]*; a plain number is in seconds\."
     r"| (?:In a cluster|With --cluster), the flags that imitate the operator default to its settings\."
     r"|^Exit code: 0 if nothing is wrong, 1 if something is\.$"
-    r"|, 2 for bad input, 3 without access to the cluster"
+    r"|[,;] 2 for bad input(?:, 3 without access to the cluster)?"
     r"| \(YAML or JSON files, or directories; - for standard input; repeatable\)"
 )
 #: Flags with nearly the same meaning in each command. `--help` has the differences.
@@ -142,9 +156,18 @@ def custom_resources() -> Iterator[str]:
             elif field != "status":
                 # The descriptions of one field in two kinds differ in what they call their object.
                 owner = first.setdefault((field, description.replace("this slice", "this object")), kind)
-                rows.append((f"`{field}`", form, description if owner == kind else f"As in {owner}."))
+                text = _summary(field, description) if owner == kind else f"As in {owner}."
+                rows.append((f"`{field}`", form, text))
         yield from _table(("field", "type", "description"), rows)
         yield from ("", f"`status` also has {', '.join(named)}.")
+
+
+def _summary(name: str, description: str) -> str:
+    """Shorten a description to its beginning and a link, if another page has the rest."""
+    if name not in EXPLAINED:
+        return description
+    count, page = EXPLAINED[name]
+    return " ".join((*re.split(r"(?<=\.)\s+", description)[:count], f"[Details](../{page})."))
 
 
 def _fields(schema: dict[str, Any], path: str) -> Iterator[tuple[str, str, str]]:
@@ -183,9 +206,6 @@ def commands() -> Iterator[str]:
     yield from _shared_tables(shared)
     for title, names in GROUPS.items():
         yield from ("", f"## {title.capitalize()}")
-        if title == CHECKS:
-            yield ""
-            yield from (f"* [`{name}`](#{program.prog}-{name}) - {program.summaries[name]}" for name in names)
         for name in names:
             yield from _command(_commands_of(program)[name], f"{program.prog} {name}", 3, shared)
     driver = driver_cli.parser()
@@ -234,7 +254,7 @@ def _command(
 ) -> Iterator[str]:
     """The parts of a command in the order of its help, without the examples."""
     yield from ("", f"{'#' * level} {name}")
-    for text in (parser.description or "", *(parser.epilog or "").split("\n\n")):
+    for text in (_summary(name, parser.description or ""), *(parser.epilog or "").split("\n\n")):
         if (text := SAID_ONCE.sub("", _line(text))) and not text.startswith("examples:"):
             yield from ("", text)
     arguments, options, *groups = parser._action_groups
@@ -243,12 +263,14 @@ def _command(
         yield from ("", f"Usage: `{name} {DEVICE}`.")
         operands = []
     tables = {"option": [*operands, *options._group_actions]}
-    tables |= {str(group.title): group._group_actions for group in groups}
+    for group in groups:
+        title = str(group.title) if group.title in SELDOM_SET else "option"
+        tables.setdefault(title, []).extend(group._group_actions)
     for title, actions in tables.items():
         own = {a: row for a in actions for row in _options([a], name) if row not in shared}
         if own and SELDOM_SET.intersection((name, title)):
             listed = ", ".join(_long_flags(a, _default(meaning)) for a, (_, meaning) in own.items())
-            subject = "these flags" if title == "option" else f"the {title} flags"
+            subject = "these flags" if title == "option" else f"the {title.removesuffix('s')} flags"
             yield from ("", f"`--help` explains {subject}. Defaults are in brackets: {listed}.")
         elif own:
             yield from ("", *_table((title, "meaning"), own.values()))
@@ -298,7 +320,7 @@ def _placeholder(action: argparse.Action) -> str:
 
 
 def helm_values(text: str) -> Iterator[str]:
-    """Each value with the comment above it; a comment above a group stands above its table."""
+    """Each value with the comment above it. The first value of a group also gets the group's comment."""
     yield from ("# Helm values", "", "Names that do not exist are refused.", "")
     rows, comment = [], list[str]()
     parents: list[str] = []
@@ -308,11 +330,9 @@ def helm_values(text: str) -> Iterator[str]:
             comment.append(line.strip("# "))
         elif found:
             parents[len(found[1]) // 2 :] = [found[2]]
-            if found[3] or comment:
-                rows.append(
-                    (f"`{'.'.join(parents)}`", f"`{found[3]}`" if found[3] else "", " ".join(comment))
-                )
-            comment = []
+            if found[3]:
+                rows.append((f"`{'.'.join(parents)}`", f"`{found[3]}`", " ".join(comment)))
+                comment = []
         else:
             comment = []
     as_operator = {
