@@ -124,7 +124,17 @@ def test_preflight_tries_the_pods(
 
 @pytest.mark.long
 def test_the_page_finds_the_missing_quota(cluster: Cluster, tmp_path: Path) -> None:
-    Reader(cluster, "default", tmp_path).follow(REFERENCE["Platforms"])
+    trial, undo = REFERENCE["Platforms"].split("If you do not install")
+    reader = Reader(cluster, "default", tmp_path)
+    reader.follow(trial)
+    reader.check(
+        "helm template charts/sharing-affinity -n devices --kube-version 1.36.0"
+        " --set resourceQuota.enabled=false > install.yaml"
+    )
+    refused = "wrong pods namespace devices refuses pods of sharing-affinity-{}: insufficient quota ..."
+    expected = ["...", refused.format("operator"), "...", refused.format("webhook")]
+    reader.check("sharing-affinity preflight --manifests install.yaml", expected)
+    reader.follow(undo)
 
 
 def test_both_drivers_get_pods_and_removing_one_keeps_the_other(installed: Cluster) -> None:
