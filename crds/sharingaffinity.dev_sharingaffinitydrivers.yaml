@@ -281,7 +281,8 @@ spec:
                   description: |-
                     Accepted: every extractor compiles and the cost budget holds. OthersAffected: workloads that exist
                     rely on kube-scheduler for these devices. Fenced: kube-scheduler does not allocate the devices.
-                    Ready: the fence holds, also without pools. ExtractorsHealthy: no extractor fails on a claim.
+                    Ready: the operator has taken over from kube-scheduler, also without pools.
+                    ExtractorsHealthy: no extractor fails on a claim.
                     KeysConsistent: no device has claims whose configs differ in a required key.
                     PodsSeparated: no device has pods that differ in any key; False is no fault.
                     KeysEffective: no key is known to miss the setting that it should read.
