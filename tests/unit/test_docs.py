@@ -45,7 +45,8 @@ def explained() -> set[str]:
     """The reasons that have an entry: in brackets after its first sentence, or in the last table."""
     problems, harmless = TROUBLESHOOTING.read_text().split("\n## Reasons that need no action\n")
     entries = re.findall(r" \(((?:`[A-Z]\w+`(?:, )?)+)\)[.:]", problems)
-    return {*re.findall(r"\w+", " ".join(entries)), *re.findall(r"(?m)^\| `(\w+)`", harmless)}
+    entries += re.findall(r"(?m)^\| (`[^|]+)", harmless)
+    return set(re.findall(r"\w+", " ".join(entries)))
 
 
 def event_reasons() -> set[str]:
