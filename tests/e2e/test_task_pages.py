@@ -158,7 +158,9 @@ def test_three_bitstreams_take_turns_on_four_fpgas_and_each_is_loaded_once(
 def test_a_setting_changes_and_returns_while_another_team_waits(
     two_nodes, installed, reader, namespace, other
 ):
-    *story, removal = steps((ROOT / "docs/tasks/change-a-setting.md").read_text())
+    text = (ROOT / "docs/tasks/change-a-setting.md").read_text()
+    # The other team's pod would take the first new device.
+    *story, removal = steps(text.replace("add 1 clean device", "add 2 clean device"))
     full = next(
         number for number, step in enumerate(story) if isinstance(step, Command) and "locks" in step.argv
     )

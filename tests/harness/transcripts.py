@@ -23,12 +23,15 @@ BLOCK = re.compile(
     r"|^<!-- driver: (?P<driver>[^>]*) -->$",
     re.MULTILINE | re.DOTALL,
 )
+#: Three dots. More are real output, as in a bar of `capacity`.
+GAP = re.compile(r"(?<!\.)\.{3}(?!\.)")
 #: The characters of the suffixes and hashes that Kubernetes generates.
 RANDOM = "[bcdfghjklmnpqrstvwxz24-9]"
 AGE = r"(?<!\S)(?:\d+[smhd])+(?!\S)"
 #: What differs from run to run, and its replacement.
 BY_CHANCE = {
     r"\bt-x[0-9a-f]{7}\b": "default",
+    r"(?<=in namespace ).* and \d+ more(?=, dry runs)": "*",  # those of other tests too
     r"_\d+_[0-9a-f]{12}\b": "",  # the process in the identity of an operator
     # The value of a key stays, even if it looks generated.
     rf"(=\S+)|(?<=\w)(?:-{RANDOM}{{6,10}})?-{RANDOM}{{5}}\b": lambda found: found[1] or "-*",
@@ -136,7 +139,7 @@ def _missing(expected: Sequence[str], lines: Sequence[str]) -> str:
         if wanted == "...":
             pattern += r"(?:[^\n]*\n)*?"
             continue
-        pattern += re.escape(wanted).replace(r"\.\.\.", r"[^\n]*") + r"\n"
+        pattern += r"[^\n]*".join(map(re.escape, GAP.split(wanted))) + r"\n"
         if not re.match(pattern, text):
             return wanted
     return ""

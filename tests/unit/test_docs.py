@@ -253,11 +253,11 @@ def test_only_pages_about_versions_name_old_releases() -> None:
 
 
 def test_only_the_table_of_releases_names_commits() -> None:
-    """Addresses may pin the source of another project."""
+    """Addresses may pin the source of another project, and the names of pods have hashes."""
+    others = re.compile(r"https://\S+|-\w+-[a-z0-9]{5}(?![a-z0-9])")
     commit = re.compile(r"\b(?=[a-f]*\d)(?=\d*[a-f])[0-9a-f]{7,40}\b")
     found = {
-        str(page.relative_to(ROOT)): commit.findall(re.sub(r"https://\S+", "", page.read_text()))
-        for page in ALL_PAGES
+        str(page.relative_to(ROOT)): commit.findall(others.sub("", page.read_text())) for page in ALL_PAGES
     }
     assert {page: commits for page, commits in found.items() if commits} == {
         "CONTRIBUTING.md": list(RELEASES)

@@ -48,6 +48,12 @@ def test_differences() -> None:
         ("web-1-nic-x2x7k,", "web-1-nic-bcdfg,", "web-2-nic-x2x7k,"),
         ("a-x2x7k net=n-24567", "a-24567 net=n-24567", "a-x2x7k net=n-24568"),
         ("NAME READY AGE\na 1/1 5s", "NAME READY AGE\na 1/1 2m3s", "NAME READY AGE\na 0/1 5s"),
+        (
+            "ok in namespace a and 4 more, dry runs agree",
+            "ok in namespace b and 5 more, dry runs agree",
+            "wrong in namespace a and 4 more, dry runs agree",
+        ),
+        ("[##......]", "[##......]", "[####....]"),
         ("cpu 100m 5s ago", "cpu 100m 1m ago", "cpu 200m 5s ago"),
         ("6 passed in 0.52s", "6 passed in 61.00s (0:01:01)", "5 passed in 0.52s"),
         ("True 2026-01-01T10:00:00Z", "True 2027-02-03T11:12:13Z", "False 2026-01-01T10:00:00Z"),
