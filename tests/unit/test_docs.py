@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from harness.transcripts import GAP
 
 from affinity_driver.claims.status import REFUSALS
 from e2e.revisions import RELEASES
@@ -97,6 +98,13 @@ def test_code_fits_the_page(page: Path) -> None:
         if line.startswith("$") or not block.startswith("```console")
     ]
     assert [line for line in lines if len(line) > 90] == []
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda path: path.name)
+def test_output_leaves_out_only_whole_lines(page: Path) -> None:
+    blocks = [block for block in FENCED.findall(page.read_text()) if block.lstrip().startswith("```console")]
+    lines = [line.strip() for block in blocks for line in block.splitlines()]
+    assert [line for line in lines if line != "..." and GAP.search(line)] == []
 
 
 @pytest.mark.parametrize("name", ["README.md", "docs/concepts.md"])
