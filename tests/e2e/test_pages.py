@@ -16,7 +16,7 @@ from e2e.product import MANIFESTS, ROOT
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
 QUICK_START = "docs/quick-start.md"
-#: The way on a cluster of your own. tests/long/test_laptop.py runs the quick start, and the adoption.
+#: The way on a cluster of your own. test_laptop.py and test_demo_pages.py in tests/long run the adoption.
 SECTIONS = ("Install from a clone", "Share a device", "Remove everything")
 #: The quick start shows the single node of kind.
 OWN_CLUSTER = {"sharing-affinity-control-plane": "node-a", " of 1 nodes": " of 2 nodes"}

@@ -93,7 +93,9 @@ def test_quick_start_with_make(user):
     assert sorted(re.findall(r"Locked +subnet=(\S+)", locks)) == ["subnet-a", "subnet-b"]
     assert "no value for sharing affinity key subnet" in user.output(explain, code=1)
     user.output(block("Share a device", "kubectl delete"))
+    user.read("Make the example driver ordinary")
     user.read("Adopt a driver")
+    user.output(block("Undo the adoption", "kubectl delete").splitlines()[0])  # only the pods
 
     # Again: nothing changes, although the adoption has changed the driver.
     before = set(user.output(PODS).split())
@@ -125,14 +127,10 @@ def test_quick_start_by_hand(user):
     user.output(block("Start a cluster", "pipx install"))
     user.read("Share a device")
     print(f"from the clone to two settings on shared devices: {time.monotonic() - start:.0f} s")
+    user.read("Make the example driver ordinary")
     user.read("Adopt a driver")
-    # The page shows one pod, because either VLAN can get the first NIC.
-    user.output("kubectl apply -f examples/two-vlans.yaml")
-    user.output("kubectl wait --for=condition=Ready pods --all --timeout=3m")
-    held = re.findall(r"(vlan=\d+) +[█░]+ (\d+)/", user.output("sharing-affinity locks"))
-    assert sorted(held) == [("vlan=10", "2"), ("vlan=20", "1")]
-    user.output(block("Adopt a driver", "kubectl delete"))
     user.read("Undo the adoption")
+    user.read("Restore the example driver")
     # Task pages apply overlays, so the patch of the driver must leave no conflict.
     user.output("kubectl apply --server-side -k manifests/overlays/quick-start")
     user.read("Add simulated FPGAs")
