@@ -44,11 +44,11 @@ def down(backend: str, name: str) -> None:
 
 def choose() -> tuple[str, int, list[str]]:
     """What shows most in the least time, as (backend, nodes, reasons): `kind` where it can run, else
-    `local` with two nodes, else a control plane alone, with the reasons for having no nodes."""
+    `local` with a node, else a control plane alone, with the reasons for having no nodes."""
     if (without_kind := kind.missing()) is None:
-        return "kind", 2, []
+        return "kind", 1, []
     lacking = [str(reason) for reason in probe.missing()]
-    return "local", 0 if lacking else 2, [without_kind, *lacking] if lacking else []
+    return "local", 0 if lacking else 1, [without_kind, *lacking] if lacking else []
 
 
 def of_tests() -> str:

@@ -85,7 +85,7 @@ class Cluster:
         self.api = ApiClient(kubeconfig)
         self.url = self.api.url
         self.request = self.api.request
-        self._kubectl = kubectl
+        self.kubectl_program = kubectl
 
     # -- the API ------------------------------------------------------------------------------------
 
@@ -94,7 +94,7 @@ class Cluster:
         stderr, without `check` only if kubectl does not end."""
         # Its cache would otherwise be made below the user's home.
         command = [
-            str(self._kubectl),
+            str(self.kubectl_program),
             f"--kubeconfig={self.kubeconfig}",
             f"--cache-dir={self.folder / 'kubectl'}",
         ]

@@ -1,9 +1,8 @@
 """`make demo`: the product's main job on a real cluster, as a story for a terminal.
 
-Two acts. First the problem, on stock Kubernetes: the scheduler counts free slots and ignores the subnet of a
-NIC, so a pod cannot start. Then the same NICs with sharing affinity, and at last FPGAs that keep their
-bitstream. Every step says what should happen and checks the result; a wrong result ends the demo with exit
-code 1.
+Three acts. On stock Kubernetes, tiers share a NIC, and a pod of another subnet cannot start. Then the
+operator adopts the driver under the running pods. At last the driver publishes its own extractor. Every step
+says what should happen and checks the result; a wrong result ends the demo with exit code 1.
 
 Where this host can run nodes, real kubelets start real containers. Elsewhere the cluster is a control plane
 with a hand-made node, and the demo plays the kubelet: it calls the driver over its socket, and says so.
@@ -25,14 +24,18 @@ import yaml
 from e2e import progress, run
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ClusterError
-from e2e.installation import Installation, install
+from e2e.installation import LEASE_SECONDS, AsPods, Installation, install
 from e2e.kubelets import Kubelet, kubelet_of
-from e2e.product import FPGA_DRIVER, METADATA, NIC_DRIVER, command
+from e2e.product import METADATA, NIC_DRIVER, ROOT, command
 
 CLAIMS = "/apis/resource.k8s.io/v1/namespaces/default"
 POOLS = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitypools"
 CLASS = f"shared-{NIC_DRIVER}"
 SHOWN = ("NIC_DEVICE", "NIC_SUBNET")
+TIER = "example.com/tier"
+ADOPTION = f"sharingaffinitydriver/{NIC_DRIVER}"
+SETTLE_SECONDS = 3
+SETTLE = f"--fence-settle={SETTLE_SECONDS}"
 WIDTH = 88
 """Columns that the story uses: terminals and pictures of it have room for them."""
 NEXT = """
@@ -112,11 +115,11 @@ class Stage:
     kubelet: Kubelet
     story: Story
 
-    def pod(self, name: str, subnet: str | None, **spec: str) -> None:
+    def pod(self, name: str, subnet: str | None, tier: str = "") -> None:
         """Create a pod that asks for one slot of a shared NIC, in a subnet."""
         template = f"nic-{subnet or 'without-subnet'}"
         body = pod(name, template, self.kubelet.image, SLEEP)
-        body["spec"] |= spec
+        body["metadata"]["labels"] |= {TIER: tier} if tier else {}
         self.cluster.apply(claim_template(template, subnet), body)
         self.story.show(f"kubectl apply -f {name}.yaml", f"pod/{name} created")
 
@@ -169,11 +172,19 @@ class Stage:
         self.story.show("sharing-affinity locks", command(self.cluster, "locks"))
         return held
 
-    def viewed(self, state: str = "Locked", field: str = "lock") -> dict[str, Mapping[str, str]]:
-        """The lock of each locked device as the operator shows it, or another field in another state."""
+    def adopt(self, file: str) -> None:
+        """Apply a SharingAffinityDriver of the examples, and wait until it is in force."""
+        adoption = yaml.safe_load((ROOT / file).read_text())
+        adoption["metadata"]["labels"] = {"app": "demo"}
+        applied = self.cluster.kubectl("apply", "-f", "-", stdin=json.dumps(adoption))
+        self.story.show(f"kubectl apply -f {file}", applied)
+        self.cluster.kubectl("wait", "--for=condition=Ready", ADOPTION, "--timeout=2m", timeout=130)
+
+    def viewed(self) -> dict[str, Mapping[str, str]]:
+        """The lock of each locked device as the operator shows it."""
         pools = self.cluster.request("GET", POOLS)["items"]
         devices = [device for pool in pools for device in (pool.get("status") or {}).get("devices") or []]
-        return {d["name"]: d.get(field) or {} for d in devices if d["state"] == state}
+        return {d["name"]: d.get("lock") or {} for d in devices if d["state"] == "Locked"}
 
 
 def claim_template(name: str, subnet: str | None) -> dict[str, Any]:
@@ -181,16 +192,11 @@ def claim_template(name: str, subnet: str | None) -> dict[str, Any]:
     parameters = {"apiVersion": f"{NIC_DRIVER}/v1", "kind": "NICConfig"}
     if subnet:
         parameters["subnet"] = subnet
-    return _template(name, "nic", NIC_DRIVER, parameters)
+    return slot_template(name, "nic", NIC_DRIVER, parameters)
 
 
-def fpga_template(bitstream: str) -> dict[str, Any]:
-    """A ResourceClaimTemplate for one slot of a shared FPGA, named after its bitstream."""
-    parameters = {"apiVersion": f"{FPGA_DRIVER}/v1", "kind": "FPGAConfig", "bitstream": bitstream}
-    return _template(bitstream, "fpga", FPGA_DRIVER, parameters)
-
-
-def _template(name: str, request_name: str, driver: str, parameters: Mapping[str, str]) -> dict[str, Any]:
+def slot_template(name: str, request_name: str, driver: str, parameters: Mapping[str, str]) -> dict[str, Any]:
+    """A ResourceClaimTemplate for one slot of a shared device of a mock driver."""
     config = {"requests": [request_name], "opaque": {"driver": driver, "parameters": parameters}}
     request = {"name": request_name, "exactly": {"deviceClassName": f"shared-{driver}"}}
     return {
@@ -200,13 +206,6 @@ def _template(name: str, request_name: str, driver: str, parameters: Mapping[str
         "spec": {"spec": {"devices": {"requests": [request], "config": [config]}}},
     }
 
-
-URGENT = {
-    "apiVersion": "scheduling.k8s.io/v1",
-    "kind": "PriorityClass",
-    "metadata": {"name": "demo-urgent", "labels": {"app": "demo"}},
-    "value": 1000,
-}
 
 #: Ends at SIGTERM at once, which `sleep` alone ignores as the first process of a container.
 SLEEP = ("timeout", "1d", "sleep", "1d")
@@ -254,9 +253,13 @@ def the_problem(stage: Stage) -> None:
     )
     with story.doing("starting the driver"):
         stage.product.driver("--no-affinity")
-    story.step("Create a pod for subnet-a. It gets eth1.")
-    stage.pod("first-a", "subnet-a")
-    stage.lands_on("first-a", "eth1", "subnet-a")
+    story.step("Create an online and an offline pod for subnet-a. Both tiers get eth1.")
+    for name, tier in (("shop", "online"), ("billing-1", "offline")):
+        stage.pod(name, "subnet-a", tier)
+        stage.lands_on(name, "eth1", "subnet-a")
+    locks = ("locks", "--driver", NIC_DRIVER, "-L", TIER)
+    shown = story.show(f"sharing-affinity {' '.join(locks)}", command(stage.cluster, *locks))
+    expect("locks shows the mixed NIC", "offline,online" in shown, True)
     story.step("Create a pod for subnet-b. It also gets eth1, and the driver refuses it.")
     stage.pod("stuck-b", "subnet-b")
     message = stage.kubelet.rejection("stuck-b")
@@ -264,27 +267,49 @@ def the_problem(stage: Stage) -> None:
     story.show("kubectl events --for pod/stuck-b", message)
     if "another subnet" not in message or "eth1" not in message:
         raise ClusterError(f"the rejection should name the device and the key: {message}")
-    story.bad("stuck-b cannot start while first-a runs, although eth2 is free")
-    stage.gone("stuck-b", "first-a")
+    story.bad("stuck-b cannot start, although eth2 is free")
+    stage.gone("stuck-b")
+
+
+def adoption(stage: Stage) -> None:
+    story = stage.story
+    story.act("Adopt the driver under running pods")
+    story.say(
+        f"The demo shortens timers. New pods wait {SETTLE_SECONDS} s instead of 30 s when the operator takes"
+        f" devices over (--fence-settle, --cool-down). The leader's Lease lasts {LEASE_SECONDS} s instead of"
+        " 15 s (--lease-duration), and is renewed more often."
+    )
+    allocation = (stage.claim("shop") or {})["status"]["allocation"]
+    story.step("Install the operator, and adopt the driver. New pods prefer their own tier.")
+    with story.doing("starting two replicas of the operator"):
+        stage.product.operators(SETTLE, f"--cool-down={SETTLE_SECONDS}")
+    stage.adopt("examples/prefer-nic-tiers.yaml")
+    story.step("Replace the offline pod, as a rollout does. The new pod gets eth2.")
+    stage.pod("billing-2", "subnet-a", "offline")
+    stage.lands_on("billing-2", "eth2", "subnet-a")
+    stage.gone("billing-1")
+    story.step("No NIC is mixed now, so require an equal tier.")
+    stage.adopt("examples/require-nic-tiers.yaml")
+    expect("the locks", stage.locks(), {"eth1": {"tier": "online"}, "eth2": {"tier": "offline"}})
+    expect("shop keeps its claim", (stage.claim("shop") or {})["status"]["allocation"], allocation)
+    story.good("the tiers are apart, and shop has kept its NIC")
+    story.step("Delete the pods, and undo the adoption.")
+    stage.gone("shop", "billing-2")
+    story.kubectl("delete", ADOPTION)
 
 
 def sharing(stage: Stage) -> None:
     story = stage.story
-    story.act("Kubernetes with sharing affinity")
-    story.step("Install the operator. The driver now says that the subnet has to be equal.")
-    # The devices were open until now: the driver taints them, waits until every scheduler has seen the taint,
-    # and then publishes the extractors. The default is 30 s; no other pod runs here, so 3 s are enough.
+    story.act("A driver with sharing affinity built in")
+    story.step("Restart the driver. It now says by itself that the subnet has to be equal.")
     with story.doing("restarting the driver with sharing affinity"):
-        stage.product.driver("--fence-settle=3")
+        stage.product.driver(SETTLE)
+        wait_for("the operator has joined the pool", lambda: joined(stage))
     show_extractors(stage)
     story.say(
         "The expression reads the subnet from a claim's NICConfig, in both of its versions. Only claims with"
         " equal values share a NIC."
     )
-    with story.doing("starting two replicas of the operator"):
-        stage.product.operators()
-        wait_for("the operator has joined the pool", lambda: joined(stage))
-    story.good(f"{stage.product.leader()} is the leader")
     story.step("Create two pods for subnet-a. They share eth1.")
     stage.pod("a-1", "subnet-a")
     stage.lands_on("a-1", "eth1", "subnet-a")
@@ -348,59 +373,11 @@ def failover(stage: Stage) -> None:
     before = stage.viewed()
     killed = stage.product.leader()
     story.show(stage.product.kill_leader(), f"{killed} is gone")
-    start = time.monotonic()
     wait_for("another operator leads", lambda: stage.product.leader() != killed)
-    story.good(f"{stage.product.leader()} is the leader after {time.monotonic() - start:.1f} s")
+    story.good(f"{stage.product.leader()} is the leader")
     expect("the locks after the takeover", stage.locks(), before)
     stage.pod("b-2", "subnet-b")
     stage.lands_on("b-2", "eth2", "subnet-b")
-
-
-def preemption(stage: Stage) -> None:
-    story = stage.story
-    story.step("Turn on preemption, and create an urgent pod for subnet-d. c-1 is evicted.")
-    with story.doing("restarting the operator"):
-        stage.product.operators(evict=True)
-    story.say(
-        "The operator now runs with --lock-preemption=evict. Both NICs are locked by pods of lower priority,"
-        " and eth1 has fewer holders."
-    )
-    stage.cluster.apply(URGENT)
-    stage.pod("urgent-d", "subnet-d", priorityClassName="demo-urgent")
-    message = wait_for("c-1 is evicted", lambda: operator_event(stage, "c-1", "EvictedFromDevice"))
-    story.show("kubectl events --for pod/c-1", message)
-    stage.kubelet.delete("c-1")
-    stage.lands_on("urgent-d", "eth1", "subnet-d")
-    expect("the locks", stage.locks(), {"eth1": {"subnet": "subnet-d"}, "eth2": {"subnet": "subnet-b"}})
-
-
-def warm_device(stage: Stage) -> None:
-    story = stage.story
-
-    def run(name: str, bitstream: str, device: str) -> None:
-        body = pod(name, bitstream, stage.kubelet.image, SLEEP, claim="fpga")
-        stage.cluster.apply(fpga_template(bitstream), body)
-        story.show(f"kubectl apply -f {name}.yaml", f"pod/{name} created")
-        seen = stage.kubelet.environment(name)
-        expect(f"{name} sees its FPGA", (seen["FPGA_DEVICE"], seen["FPGA_BITSTREAM"]), (device, bitstream))
-        story.good(f"{name} runs on {device} with the bitstream {bitstream}")
-
-    story.step("Add two FPGAs. A pod returns to the one that still has its bitstream.")
-    story.say(
-        "An FPGA takes 3 s to load a bitstream, and keeps it after its last pod. The driver says so with"
-        " keepsSetting."
-    )
-    with story.doing("starting the FPGA driver"):
-        stage.product.driver(profile="fpga")
-    run("search-1", "search", "fpga0")
-    run("speech-1", "speech", "fpga1")
-    stage.gone("search-1", "speech-1")
-    kept = {"fpga0": {"bitstream": "search"}, "fpga1": {"bitstream": "speech"}}
-    wait_for(f"kubectl get sap shows {kept}", lambda: stage.viewed("Clean", "lastSetting") == kept)
-    pool = f"{FPGA_DRIVER}/{stage.kubelet.node.name}"
-    story.show(f"sharing-affinity locks --pool {pool}", command(stage.cluster, "locks", "--pool", pool))
-    run("speech-2", "speech", "fpga1")
-    story.good("speech-2 needed no load, and fpga0 stays warm for search")
 
 
 def joined(stage: Stage) -> bool:
@@ -409,9 +386,9 @@ def joined(stage: Stage) -> bool:
     return any(c["type"] == "Joined" and c["status"] == "True" for c in conditions)
 
 
-def operator_event(stage: Stage, name: str, reason: str = "") -> str | None:
-    """The text of the newest Event that the operator wrote on a pod, with any reason or with this one."""
-    query = f"involvedObject.name={name},involvedObject.kind=Pod" + (f",reason={reason}" if reason else "")
+def operator_event(stage: Stage, name: str) -> str | None:
+    """The text of the newest Event that the operator wrote on a pod."""
+    query = f"involvedObject.name={name},involvedObject.kind=Pod"
     events = stage.cluster.request("GET", f"/api/v1/namespaces/default/events?fieldSelector={query}")["items"]
     ours = [e for e in events if e.get("reportingComponent") == "sharingaffinity.dev/operator"]
     return f"{ours[-1]['reason']}: {ours[-1]['message']}" if ours else None
@@ -420,25 +397,29 @@ def operator_event(stage: Stage, name: str, reason: str = "") -> str | None:
 # -- running it -------------------------------------------------------------------------------------------
 
 
-def play(cluster: Cluster) -> None:
+def play(cluster: Cluster, *, keep: bool) -> None:
     """The whole story on a running cluster; raises `ClusterError` at the first step that fails."""
     kubelet = kubelet_of(cluster)
     installation = install(cluster, kubelet.node, kubelet.driver_flags)
     with progress.during("the demo is running") as heartbeat, closing(installation):
         stage = Stage(cluster, installation, kubelet, Story(cluster, heartbeat))
         the_problem(stage)
+        adoption(stage)
         sharing(stage)
         pending(stage)
         release(stage)
         failover(stage)
-        preemption(stage)
-        warm_device(stage)
         stage.story.act("Done")
         for line in kubelet.not_shown:
             stage.story.say(f"Not shown here: {line}")
         stage.story.good(f"every step succeeded in {stage.story.seconds():.0f} s")
         with stage.story.doing("removing the demo's pods"):
-            stage.remove("no-subnet", "b-1", "b-2", "urgent-d", "speech-2")
+            stage.remove("no-subnet", "b-1", "b-2", "c-1")
+            # The examples have templates with these names, and a template cannot be changed.
+            cluster.kubectl("delete", "resourceclaimtemplates", "--selector=app=demo")
+        if keep and cluster.ours and isinstance(installation, AsPods):
+            with stage.story.doing("installing as in the quick start, with the default timers"):
+                installation.quick_start()
         heartbeat.begin("cleaning up")
 
 
@@ -447,7 +428,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     parser.add_argument("--cluster", default=os.environ.get("CLUSTER") or "auto", choices=run.CHOICES)
     parser.add_argument("--keep", action="store_true", help="leave the cluster running (KEEP=1)")
     args = parser.parse_args(argv)
-    code = run.run(args.cluster, "demo", play, keep=args.keep or os.environ.get("KEEP") == "1")
+    keep = args.keep or os.environ.get("KEEP") == "1"
+    code = run.run(args.cluster, "demo", lambda cluster: play(cluster, keep=keep), keep=keep)
     if code == 0:
         print(NEXT)
     return code

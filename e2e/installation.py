@@ -19,7 +19,8 @@ from e2e.images import archives
 from e2e.manifests import load_all
 from e2e.product import DRIVER_NAMESPACES, NAMESPACE, Process, Product
 
-LEASE = ("--lease-duration=3", "--renew-deadline=2", "--retry-period=0.5")
+LEASE_SECONDS = 3
+LEASE = (f"--lease-duration={LEASE_SECONDS}", "--renew-deadline=2", "--retry-period=0.5")
 """A takeover within seconds instead of the default's quarter of a minute."""
 OPERATOR = "sharing-affinity-operator"
 NAME_LABEL = "app.kubernetes.io/name"
@@ -28,14 +29,13 @@ NAME_LABEL = "app.kubernetes.io/name"
 class Installation(Protocol):
     """The operations of the demo on the product."""
 
-    def driver(self, *flags: str, profile: str = "nic") -> None:
-        """Run a mock driver with these flags on the story's node, in place of one that runs there; returns
+    def driver(self, *flags: str) -> None:
+        """Run the NIC driver with these flags on the story's node, in place of one that runs there; returns
         when its devices (and its metadata, unless `--no-affinity`) are published."""
         ...
 
-    def operators(self, *, evict: bool = False) -> None:
-        """Install the operator in two replicas, in place of those that run; returns when one leads and the
-        other stands by. ``evict``: with ``--lock-preemption=evict`` and its right."""
+    def operators(self, *flags: str) -> None:
+        """Install the operator with these flags; returns when one replica leads and the other stands by."""
         ...
 
     def leader(self) -> str:
@@ -54,7 +54,7 @@ class Installation(Protocol):
 def install(cluster: Cluster, node: NodePaths, driver_flags: tuple[str, ...]) -> Installation:
     """Install the custom resources and the driver's rights. The demo installs the rest later."""
     if cluster.nodes():
-        return AsPods(cluster, node)
+        return AsPods(cluster, node, with_kubectl=True)
     return AsProcesses(cluster, node, driver_flags)
 
 
@@ -97,10 +97,16 @@ class AsPods:
         self._rollout("daemonset", f"affinity-driver-{profile}", DRIVER_NAMESPACES[profile])
         product.wait_published(self._cluster, self._node.name, profile, "--no-affinity" not in flags)
 
-    def operators(self, *flags: str, evict: bool = False, overlay: str = "default") -> None:
-        self._apply(f"overlays/{'evict' if evict else overlay}", *LEASE, *flags)
+    def operators(self, *flags: str, overlay: str = "default") -> None:
+        self._apply(f"overlays/{overlay}", *LEASE, *flags)
         self._rollout("deployment", OPERATOR, NAMESPACE)
         wait_for("one of the operators leads", self._leader_or_none)
+
+    def quick_start(self) -> None:
+        """Install what `make kind-up` does, without added flags."""
+        self._apply("overlays/quick-start")
+        self._rollout("deployment", OPERATOR, NAMESPACE)
+        self._rollout("daemonset", "affinity-driver-nic", DRIVER_NAMESPACES["nic"])
 
     def leader(self) -> str:
         return wait_for("an operator leads", self._leader_or_none)
@@ -128,7 +134,7 @@ class AsPods:
         if self._cluster.ours:
             return
         # Pods first, while the driver can still unprepare their claims.
-        kinds = "pods,resourceclaimtemplates,priorityclasses"
+        kinds = "pods,resourceclaimtemplates,sharingaffinitydrivers"
         self._cluster.kubectl("delete", kinds, "--selector=app=demo", timeout=180)
         self._delete(self._applied)
 
@@ -181,24 +187,18 @@ class AsProcesses:
         self._product = Product(cluster)
         self._node = node
         self._driver_flags = driver_flags
-        self._drivers: dict[str, Process] = {}
+        self._driver: Process | None = None
         self._operators: list[Process] = []
-        self._product.install("../crds", "driver-nic", "driver-fpga")
+        self._product.install("../crds", "driver-nic")
 
-    def driver(self, *flags: str, profile: str = "nic") -> None:
-        if profile in self._drivers:
-            self._drivers[profile].stop()
-        self._drivers[profile] = self._product.driver(
-            self._node, *self._driver_flags, *flags, profile=profile
-        )
+    def driver(self, *flags: str) -> None:
+        if self._driver:
+            self._driver.stop()
+        self._driver = self._product.driver(self._node, *self._driver_flags, *flags)
 
-    def operators(self, *, evict: bool = False) -> None:
-        for process in self._operators:
-            process.stop()
+    def operators(self, *flags: str) -> None:
         self._product.install("overlays/local")
-        if evict:
-            product.allow_evictions(self._product.cluster)
-        flags = (*LEASE, f"--lock-preemption={'evict' if evict else 'off'}")
+        flags = (*LEASE, *flags)
         self._operators = [self._product.operator("operator-1", *flags)]
         wait_for("operator-1 leads", functools.partial(self._leads, "operator-1"))
         self._operators.append(self._product.operator("operator-2", *flags))

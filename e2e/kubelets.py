@@ -54,7 +54,7 @@ class Kubelet(Protocol):
         ...
 
     def delete(self, pod: str) -> None:
-        """Delete the pod, or let an evicted pod end, and wait until it is gone."""
+        """Delete the pod, and wait until it is gone."""
         ...
 
 

@@ -1,12 +1,15 @@
 """One run on a cluster of its own: bring it up, play, take it down, whatever way the run ends."""
 
+import shlex
 import sys
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 from e2e import backends, build, diagnosis, interrupts, progress, versions
 from e2e.cluster import Cluster
 from e2e.errors import FAILURES
+from e2e.images import archives
 from e2e.options import Options
 
 CHOICES = ("auto", *backends.NAMES, "control-plane")
@@ -30,6 +33,8 @@ def run(choice: str, name: str, play: Callable[[Cluster], None], *, keep: bool) 
         print(f"up after {time.monotonic() - start:.0f} s: {_shape(cluster)}", flush=True)
         try:
             play(cluster)
+            if keep and backend == "local" and nodes:
+                cluster.load(archives.examples_archive(cluster.folder))
         except FAILURES as error:
             code = 1
             print(f"\nFAILED: {error}\n{diagnosis.pods_not_ready(cluster)}", file=sys.stderr)
@@ -37,6 +42,8 @@ def run(choice: str, name: str, play: Callable[[Cluster], None], *, keep: bool) 
         finally:
             if keep:
                 print(f"\nkept: export KUBECONFIG={cluster.kubeconfig}")
+                programs = f"{Path(sys.executable).parent}:{cluster.kubectl_program.parent}"
+                print(f'      export PATH={shlex.quote(programs)}:"$PATH"')
                 print(f"      python -m e2e down --backend {backend} --name {name}", flush=True)
             else:
                 _take_down(cluster)
@@ -71,7 +78,7 @@ def _chosen(choice: str) -> tuple[str, int]:
     if choice == "control-plane":
         return "local", 0
     if choice != "auto":
-        return choice, 2
+        return choice, 1
     backend, nodes, reasons = backends.choose()
     for reason in reasons:
         print(f"no nodes, a control plane alone: {reason}", flush=True)
@@ -80,5 +87,5 @@ def _chosen(choice: str) -> tuple[str, int]:
 
 def _shape(cluster: Cluster) -> str:
     nodes = len(cluster.nodes())
-    kind = f"{nodes} nodes" if nodes else "a control plane without kubelets"
+    kind = f"{nodes} node{'s' * (nodes > 1)}" if nodes else "a control plane without kubelets"
     return f"Kubernetes {cluster.kubernetes}, {kind}"

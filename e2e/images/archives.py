@@ -115,6 +115,15 @@ def test_archive(architecture: str = "") -> Path:  # noqa: PT028 - no test
     return archive
 
 
+def examples_archive(folder: Path) -> Path:
+    """Write a stand-in for the image of the examples, which the nodes of a local cluster cannot pull."""
+    archive, layer = folder / "examples.tar", Layer()
+    layer.file("test", test_program().read_bytes(), 0o755)
+    config = ImageConfig(versions.go_architecture(), ["/test"], ["pause"])
+    write_archive(archive, ["registry.k8s.io/pause:3.10"], [layer.content()], config)
+    return archive
+
+
 def _test_program_for(architecture: str) -> bytes:
     """Compile the test program for Linux on an architecture."""
     module = versions.TEST_PROGRAM.module

@@ -22,7 +22,10 @@ def steps(heading, *pages):
 
 def run(cluster, *scripts, checkout=ROOT, programs=(), **variables):
     """Run scripts in a checkout, with kubectl, the command line and ``programs`` on the PATH."""
-    folders = [*(Path(one).parent for one in (cluster._kubectl, sys.executable, *programs)), os.defpath]
+    folders = [
+        *(Path(one).parent for one in (cluster.kubectl_program, sys.executable, *programs)),
+        os.defpath,
+    ]
     env = {
         "PATH": os.pathsep.join(map(str, folders)),
         "HOME": str(cluster.folder),

@@ -4,6 +4,7 @@ import json
 
 import pytest
 from harness.operator import STEADY_LEASE, answer
+from harness.pods import URGENT_CLASS
 from harness.scene import SETTLE, Scene, start_driver
 
 from e2e import demo, images, product
@@ -12,7 +13,7 @@ from e2e.installation import AsPods
 
 pytestmark = pytest.mark.e2e
 
-URGENT = {"priorityClassName": demo.URGENT["metadata"]["name"]}
+URGENT = {"priorityClassName": URGENT_CLASS["metadata"]["name"]}
 REPLICAS = 2
 
 
@@ -20,7 +21,7 @@ REPLICAS = 2
 def scene(two_nodes, namespace, request):
     scene = Scene(two_nodes, AsPods(two_nodes, two_nodes.nodes()[0]), namespace)
     try:
-        two_nodes.apply(demo.URGENT)
+        two_nodes.apply(URGENT_CLASS)
         scene.product.operators(*STEADY_LEASE, SETTLE, overlay=getattr(request, "param", "evict"))
         start_driver(scene)
         yield scene

@@ -8,7 +8,7 @@ import pytest
 import yaml
 from harness.history import History
 from harness.operator import STEADY_LEASE
-from harness.pods import Pods
+from harness.pods import Pods, fpga_template
 from harness.reader import Reader
 from harness.real_controllers.progress import is_available, refusal_of
 from harness.real_controllers.record import condition, node_of, revision_of
@@ -123,7 +123,7 @@ def test_three_bitstreams_take_turns_on_four_fpgas_and_each_is_loaded_once(
 
     def take_turns(*bitstreams):
         for bitstream in bitstreams:
-            objects = demo.fpga_template(bitstream), demo.pod(bitstream, bitstream, images.TEST, claim="fpga")
+            objects = fpga_template(bitstream), demo.pod(bitstream, bitstream, images.TEST, claim="fpga")
             for one in objects:
                 one["metadata"]["namespace"] = namespace
             two_nodes.apply(*objects)
@@ -210,7 +210,12 @@ def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
 @pytest.mark.long
 def test_the_page_installs_and_removes_the_example_driver(two_nodes, reader):
     text = sections((ROOT / "docs/quick-start.md").read_text())["Add simulated FPGAs"]
-    reader.follow(text.replace("sharing-affinity-control-plane", "node-a"))
+    add, remove = steps(text)
+    reader.take(add, None)
+    reader.check(
+        "sharing-affinity locks", ("...", "node-a fpga0 Clean ░░░░ 0/4", "node-a fpga1 Clean ░░░░ 0/4")
+    )
+    reader.take(remove, None)
     assert two_nodes.kubectl("get", SLICES) == ""
 
 

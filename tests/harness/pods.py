@@ -7,6 +7,20 @@ from typing import Any
 
 from e2e import demo, images
 from e2e.cluster import Cluster, wait_for
+from e2e.product import FPGA_DRIVER
+
+URGENT_CLASS = {
+    "apiVersion": "scheduling.k8s.io/v1",
+    "kind": "PriorityClass",
+    "metadata": {"name": "demo-urgent", "labels": {"app": "demo"}},
+    "value": 1000,
+}
+
+
+def fpga_template(bitstream: str) -> dict[str, Any]:
+    """A ResourceClaimTemplate for one slot of a shared FPGA, named after its bitstream."""
+    parameters = {"apiVersion": f"{FPGA_DRIVER}/v1", "kind": "FPGAConfig", "bitstream": bitstream}
+    return demo.slot_template(bitstream, "fpga", FPGA_DRIVER, parameters)
 
 
 class Pods:

@@ -9,6 +9,7 @@ from harness.kueue import QUEUE, Batch, Kueue, manual
 from harness.kueue_objects import API, topology
 from harness.operator import MERGE, STEADY_LEASE, command
 from harness.own_nodes import own_nodes
+from harness.pods import URGENT_CLASS
 from harness.reader import Reader
 
 from e2e import demo, local, product
@@ -251,7 +252,7 @@ def test_a_topology_that_ends_above_the_host_leaves_the_choice(batch):
 @pytest.mark.parametrize("operator", [["--lock-preemption=evict"]], indirect=True, ids=["evict"])
 def test_only_the_priority_of_pods_frees_a_device(batch):
     high = {"apiVersion": API, "kind": "WorkloadPriorityClass", "metadata": {"name": "high"}, "value": 1000}
-    batch.apply(high, demo.URGENT)
+    batch.apply(high, URGENT_CLASS)
     urgent = {"labels": {"kueue.x-k8s.io/priority-class": "high"}, **ON_A}
     hold(batch)
 
@@ -263,7 +264,7 @@ def test_only_the_priority_of_pods_frees_a_device(batch):
     assert "jobs of WorkloadPriorityClass high wait for shared devices" in warnings(batch.cluster)
     batch.delete("job/in-kueue", "--cascade=foreground")
 
-    batch.job("in-both", "b", priorityClassName=demo.URGENT["metadata"]["name"], **urgent)
+    batch.job("in-both", "b", priorityClassName=URGENT_CLASS["metadata"]["name"], **urgent)
     assert batch.finished("in-both") == {("node-a", "eth1", "b")}
 
 

@@ -497,8 +497,8 @@ def test_missing_things_are_named_before_anything_is_built(monkeypatch: pytest.M
 @pytest.mark.parametrize(
     ("lacking", "kind_lacks", "choice"),
     [
-        ([], None, ("kind", 2)),
-        ([], "no docker", ("local", 2)),
+        ([], None, ("kind", 1)),
+        ([], "no docker", ("local", 1)),
         ([probe.Missing("memory", "none")], "no docker", ("local", 0)),
     ],
 )

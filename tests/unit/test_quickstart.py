@@ -76,13 +76,13 @@ def test_the_check_needs_no_packages_and_refuses_only_cgroup_v1(docker, info, co
 def test_on_cgroup_v1_the_demo_uses_kind_only_with_another_node_image(docker, monkeypatch):
     docker(CGROUP_V1)
     monkeypatch.setattr(probe, "missing", list)
-    assert backends.choose() == ("local", 2, [])
+    assert backends.choose() == ("local", 1, [])
     cause, build = forecast.forecast("auto", 2, root=True).split("\n", 1)
     assert "cgroup v1" in cause
     assert build == forecast.forecast("local", 2, root=True)
 
     monkeypatch.setenv(dockerhost.NODE_IMAGE, "example.com/node:for-v1")
-    assert backends.choose() == ("kind", 2, [])
+    assert backends.choose() == ("kind", 1, [])
     assert "uses kind" in forecast.forecast("auto", 2, root=True)
 
 

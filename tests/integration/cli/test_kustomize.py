@@ -22,7 +22,7 @@ HARDWARE = [o.node(), o.device_class(), o.metadata_slice(), o.device_slice()]
 @pytest.fixture
 def cli(control_plane, tmp_path, capsys, monkeypatch):
     """Runs in a folder with hardware.yaml, a base, and an overlay with three replicas."""
-    monkeypatch.setenv("PATH", str(Path(control_plane._kubectl).parent))
+    monkeypatch.setenv("PATH", str(Path(control_plane.kubectl_program).parent))
     monkeypatch.setenv("KUBECONFIG", str(control_plane.kubeconfig))
     monkeypatch.chdir(tmp_path)
     made = Cli(tmp_path, capsys)
