@@ -8,6 +8,7 @@ import pytest
 import yaml
 from harness.history import History
 from harness.operator import STEADY_LEASE
+from harness.ordinary_driver import MAKE_ORDINARY, RESTORE
 from harness.pods import Pods, fpga_template
 from harness.reader import Reader
 from harness.real_controllers.progress import is_available, refusal_of
@@ -275,10 +276,10 @@ def test_explain_shows_why_the_driver_refuses_a_holder(installed, reader):
 @pytest.mark.long
 def test_a_new_user_goes_from_page_to_page_with_an_adopted_driver(two_nodes, installed, reader, namespace):
     adoption, undo = (ROOT / "docs/tasks/drivers.md").read_text().split("\n## Undo\n")
-    for step in steps(adoption):
+    for step in (Driver(("nic",)), *steps(MAKE_ORDINARY + adoption)):
         follow(step, reader, installed)
     names = ("shared-devices", "change-a-setting", "lock-limits", "../troubleshooting")
-    for page in (*((ROOT / f"docs/tasks/{name}.md").read_text() for name in names), undo):
+    for page in (*((ROOT / f"docs/tasks/{name}.md").read_text() for name in names), undo + RESTORE):
         assert two_nodes.kubectl("get", "sharingaffinityslices") == ""
         assert two_nodes.kubectl("-n", namespace, "get", "deployments,pods,resourceclaimtemplates") == ""
         for step in steps(page):

@@ -3,6 +3,7 @@
 import re
 
 import pytest
+from harness.ordinary_driver import MAKE_ORDINARY
 from harness.own_nodes import own_nodes
 from harness.reader import Reader
 from harness.transcripts import File, steps
@@ -98,7 +99,7 @@ def test_a_driver_and_then_the_operator_are_removed(cluster, reader, driver, ado
     of_operator, of_driver = page("uninstall").split("## Remove a driver")
     reader.follow(of_driver, driver)
     reader.check("sharing-affinity doctor")
-    reader.follow(without(of_operator, "If the driver has sharing", "If you installed with kubectl"), driver)
+    reader.follow(without(of_operator, "If you installed with kubectl"), driver)
     assert_only_the_driver_is_left(cluster)
 
 
@@ -108,9 +109,9 @@ def test_an_installation_by_kubectl_is_removed_beside_a_driver_with_built_in_aff
         reader.check(f"kubectl apply --server-side --force-conflicts -k manifests/{folder}")
     AsPods(cluster, cluster.node("node-a")).driver(SETTLE)
     reader.check(f"kubectl -n {NAMESPACE} rollout status deployment --timeout=2m")
-    text = without(page("uninstall"), "If you have adopted", "If you installed with Helm")
-    _, close, turn_off, remove, _cleanup, _definitions, reopen = text.split("\n## ")[2].split("\n### ")
-    reader.follow(close + turn_off)
+    text = without(page("uninstall"), "If you installed with Helm")
+    _, close, _turn_off, remove, _cleanup, _definitions, reopen = text.split("\n## ")[2].split("\n### ")
+    reader.follow(close + MAKE_ORDINARY)
     wait_for("the extractors are gone", lambda: not cluster.kubectl("get", "sas", "-o", "name"))
     wait_for(
         "the fence is gone", lambda: "/managed" not in cluster.kubectl("get", "resourceslices", "-oyaml")
@@ -123,11 +124,10 @@ def test_an_installation_by_kubectl_is_removed_beside_a_driver_with_built_in_aff
     assert [name for name in policies.split() if "driver-nic" not in name] == []
 
 
-def without(text, *cases):
-    """Leave out the first block after each of these bold beginnings."""
-    for case in cases:
-        text, found = re.subn(rf"\*\*{case}.*?\n```\n", "", text, flags=re.DOTALL)
-        assert found == 1, case
+def without(text, case):
+    """Leave out the first block after this bold beginning."""
+    text, found = re.subn(rf"\*\*{case}.*?\n```\n", "", text, flags=re.DOTALL)
+    assert found == 1, case
     return text
 
 

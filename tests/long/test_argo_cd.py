@@ -132,7 +132,7 @@ def remove(admin):
 
     admin.check(f"git rm shop/group.yaml\n{out_of_git.text}")
     assert f"SharingAffinityDriver/{NIC_DRIVER}" in argo_cd.differences(admin.cluster, "shop")
-    admin.follow(close + give_back.partition("**If the driver has")[0])
+    admin.follow(close + give_back)
     admin.until_deployed("shop")
     admin.check(delete_operator.text)
     admin.follow(cleanup + definitions + reopen)

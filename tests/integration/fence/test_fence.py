@@ -168,7 +168,7 @@ def test_the_manuals_order_of_uninstalling_mixes_nothing(own_control_plane, tmp_
     site = Site(own_control_plane, "default")
     page = (ROOT / "docs/tasks/uninstall.md").read_text().replace(NIC_DRIVER, site.driver)
     _, close, turn_off, _remove, _cleanup, definitions, reopen = page.split("\n## ")[2].split("\n### ")
-    (turn_off, _built_in), (definitions,) = steps(turn_off), steps(definitions)
+    (turn_off,), (definitions,) = steps(turn_off), steps(definitions)
     reader = Reader(site.cluster, "default", tmp_path)
     removals = (
         "kubectl delete deployment -n sharing-affinity-system sharing-affinity-operator",
