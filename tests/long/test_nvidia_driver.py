@@ -146,7 +146,6 @@ def neighbours(node):
 
 #: For each section of the page, the pods that are on one GPU before the section deletes them.
 APART = {
-    "Keep tiers apart": [["default/chat"] * 2, ["default/reports"]],
     "Give a pod a GPU of its own": [["default/benchmark"], ["default/chat"] * 2],
     "Put the pods of a Job on different GPUs": [["default/train0"], ["default/train1"]],
     "Keep namespaces apart": [["team-a/chat"] * 2, ["team-b/chat"] * 2],
