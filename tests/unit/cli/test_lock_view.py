@@ -66,6 +66,12 @@ def test_a_label_mixes_a_device_once(cli, adoption, key):
     assert [device.get("mixed") for device in pool["devices"]] == [{key: ["offline", "online"]}, None]
 
 
+def test_the_table_is_sorted_whatever_order_the_driver_publishes(cli):
+    devices = [o.device(f"gpu-{n}", "4", fence=False) for n in (2, 10, 0)]
+    _, *rows, _ = shown(cli, [o.node("node-a"), o.device_slice(devices, pool="node-a")], DRIVER)
+    assert [row.split()[1] for row in rows] == ["gpu-0", "gpu-2", "gpu-10"]
+
+
 def test_a_lock_is_left_out_only_if_it_repeats_the_label(cli):
     lines = shown(cli, [*BUSY, KEY], "-L", TIER)
     assert "LOCK" not in lines[0]

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from sharing_affinity.api.findings import CORRECTABLE, Actor, Cause
 from sharing_affinity.api.keys import NAMESPACE_KEY, key_map, render, some
+from sharing_affinity.api.name_order import natural_order
 from sharing_affinity.cli._printing import claim_keys, formats, plans, rankings
 from sharing_affinity.inspection.explanation import OUTAGE, is_fine
 
@@ -252,9 +253,7 @@ def _folded(nodes: Iterable[Mapping[str, Any]]) -> Iterable[tuple[str, str, str]
 def ranges(names: Iterable[str]) -> str:
     """``eth1-eth8, gpu-0 to gpu-3, ib0``: names that count up are folded."""
     runs: list[tuple[str, int, int]] = []
-    for name in sorted(
-        set(names), key=lambda n: [int(p) if p.isdigit() else p for p in re.split(r"(\d+)", n)]
-    ):
+    for name in sorted(set(names), key=natural_order):
         found = re.fullmatch(r"(.*?)(0|[1-9]\d*)", name)
         stem, number = (found[1], int(found[2])) if found else (name, -1)
         if runs and number >= 0 and runs[-1][0] == stem and runs[-1][2] == number - 1:

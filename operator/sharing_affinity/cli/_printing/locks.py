@@ -9,6 +9,7 @@ from typing import Final
 
 from sharing_affinity.api import Quantity, keys
 from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.name_order import natural_order
 from sharing_affinity.cli._printing import fitted_table, formats, lock_notes, plans
 from sharing_affinity.cli._printing.fitted_table import Column
 from sharing_affinity.engine.reports.capacity import DeviceUse
@@ -26,7 +27,11 @@ def show(view: LockView, labels: Sequence[str], *, wide: bool) -> None:
             print()
         if len(drivers) > 1 and not wide:
             print(formats.wrap(f"Driver {driver}"))
-        rows = [row for pool in pools for row in view.rows(pool)]
+        rows = [
+            row
+            for pool in pools
+            for row in sorted(view.rows(pool), key=lambda row: natural_order(row.lock.device))
+        ]
         if rows and wide:
             columns = [*_wide_columns(rows, labels)]
             formats.table("", [c.title for c in columns], zip(*(c.cells for c in columns), strict=True))

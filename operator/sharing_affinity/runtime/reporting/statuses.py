@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from sharing_affinity.api import quantity, reasons
 from sharing_affinity.api.keys import KeyMap, cut
 from sharing_affinity.api.last_settings import VALUE
+from sharing_affinity.api.name_order import natural_order
 from sharing_affinity.api.reasons import ExtractorReason
 from sharing_affinity.engine import DeviceLock, DeviceState, PoolLocks, SliceStatus
 from sharing_affinity.engine.types import NODE_DOWN, WITHDRAWN
@@ -25,7 +25,7 @@ fields."""
 def pool_status(locks: PoolLocks) -> dict[str, Any]:
     """The ``status`` of a pool's view, without times."""
     # Held devices come first, because people look for these.
-    devices = sorted(locks.devices, key=lambda device: (not device.holders, _natural(device.device)))
+    devices = sorted(locks.devices, key=lambda device: (not device.holders, natural_order(device.device)))
     # A device without holders on a down node is not clean for any pod.
     states = [DeviceState.UNKNOWN if one.node_down and not one.holders else one.state for one in devices]
     status: dict[str, Any] = {
@@ -187,10 +187,6 @@ def _free(consumed: str, total: str) -> str:
     left = quantity.parse(total) - quantity.parse(consumed)
     zero = quantity.from_int(0)
     return str(left if left > zero else zero)
-
-
-def _natural(text: str) -> list[tuple[int, int | str]]:
-    return [(0, int(part)) if part.isdecimal() else (1, part) for part in re.split(r"(\d+)", text) if part]
 
 
 def untimed(condition: Mapping[str, Any]) -> dict[str, Any]:
