@@ -50,7 +50,7 @@ def reader(cluster, driver, tmp_path):
 @pytest.fixture
 def adopted(cluster, reader, driver):
     driver("nic", "--no-affinity")
-    (file,) = (step for step in steps(page("backup")) if isinstance(step, File))
+    file = next(step for step in steps(page("drivers")) if isinstance(step, File))
     cluster.kubectl("apply", "-f", "-", stdin=file.text)
     cluster.kubectl("wait", "--for=condition=Ready", "--timeout=2m", "sad", "--all", timeout=130)
     yield
