@@ -10,7 +10,7 @@ from harness import apps, recipes
 from harness.operator import eventually, running
 from harness.priorities import cluster_with_priorities, contest
 from harness.reader import Reader
-from harness.transcripts import sections
+from harness.transcripts import sections, steps
 
 from e2e.product import ROOT
 
@@ -41,3 +41,16 @@ def test_the_steps_separate_the_tiers(tmp_path):
             assert "1 of 4 devices are mixed" in reader.execute(["sharing-affinity", "doctor"]).stdout
             reader.follow(PAGE["Separate running pods"] + PAGE["Watch"])
             eventually("the metric", lambda: operator.metric("devices_with_mixed_pods") == 0)
+        assert_recreate_is_not_restarted(reader)
+
+
+def assert_recreate_is_not_restarted(reader):
+    """A restart would stop all its replicas."""
+    strategy = json.dumps({"spec": {"strategy": {"type": "Recreate", "rollingUpdate": None}}})
+    reader.check(f"kubectl patch deployment/reports -p '{strategy}'")
+    generation = ["kubectl", "get", "deployment/reports", "-o=jsonpath={.metadata.generation}"]
+    before = int(reader.execute(generation).stdout)
+    assert (
+        "Recreate" in reader.execute(["bash", "-c", next(steps(PAGE["Separate running pods"])).text]).stderr
+    )
+    assert int(reader.execute(generation).stdout) == before
