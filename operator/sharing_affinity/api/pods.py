@@ -269,9 +269,10 @@ def _common_part(metadata: Reader, spec: Reader, status: Reader, resizes: list[o
         reported.pop(field, None)
     if _EXTENDED in reported:
         reported[_EXTENDED] = {}
-    if "initContainerStatuses" in reported:  # their times differ between replicas
-        statuses = status.each("initContainerStatuses")
-        reported["initContainerStatuses"] = [{**one.data, "state": None} for one in statuses]
+    if isinstance(statuses := reported.get("initContainerStatuses"), list):  # replicas differ in their times
+        reported["initContainerStatuses"] = [
+            {**one, "state": None} if isinstance(one, dict) else one for one in statuses
+        ]
     owned = {
         "namespace": metadata.data.get("namespace"),
         "ownerReferences": metadata.data.get("ownerReferences"),

@@ -284,9 +284,11 @@ def test_valid_pods_are_read_alike() -> None:
         assert_equal(line(pod))
 
 
-def test_no_cache_hides_an_invalid_field() -> None:
+@pytest.mark.parametrize("runs", [False, True])
+def test_no_cache_hides_an_invalid_field(runs) -> None:
     """No field accepts this value. So a cache must tell it apart in each field that is read."""
-    pod = with_everything(real_pods.started(real_pods.bound(real_pods.created(2, 0, claim=True), "a")))
+    pod = real_pods.created(2, 0, claim=True)
+    pod = with_everything(real_pods.started(real_pods.bound(pod, "a")) if runs else pod)
     pod = json.loads(json.dumps(pod))
     del pod["metadata"]["managedFields"]
     for holder, key in list(places(pod)):
