@@ -16,6 +16,8 @@ from e2e.errors import ClusterError
 from e2e.installation import AsPods
 from e2e.product import MANIFESTS, NIC_DRIVER
 
+pytestmark = pytest.mark.e2e
+
 FLAGS = (*STEADY_LEASE, "--fence-settle=1")
 
 

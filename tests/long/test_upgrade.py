@@ -13,6 +13,8 @@ from e2e import backends, helm, product, revisions
 from e2e.cluster import wait_for
 from e2e.images import archives
 
+pytestmark = pytest.mark.e2e
+
 REGISTRY = "localhost/upgraded"
 INSTALL = """
 helm install sharing-affinity charts/sharing-affinity --namespace sharing-affinity-system --create-namespace \
