@@ -27,6 +27,7 @@ from aiohttp import web
 
 from sharing_affinity.api import names
 from sharing_affinity.listening import listen
+from sharing_affinity.runtime import delayed_pods
 from sharing_affinity.runtime.kube.client import MERGE_PATCH
 from sharing_affinity.runtime.kube.kinds import POD_WEBHOOK, PODS
 from sharing_affinity.runtime.replica import Replica
@@ -78,7 +79,8 @@ class PodWebhook:
         app = web.Application(client_max_size=LARGEST)
         app.router.add_post("/pods", self._delay)
         app.router.add_post("/doctor", _refuse_probe)
-        runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.1)
+        # Outlast each delay: aiohttp logs an exception if a request ends just as this time is up.
+        runner = web.AppRunner(app, access_log=None, shutdown_timeout=2 * delayed_pods.TOTAL)
         await runner.setup()
         due, problem = 0.0, ""
         try:

@@ -1,8 +1,13 @@
 """The operator starts when a claim exists, and the pod webhook lets it finish before kube-scheduler tries."""
 
+import json
 import re
 import signal
-from contextlib import contextmanager
+import ssl
+import threading
+import time
+from contextlib import closing, contextmanager
+from http.client import HTTPSConnection
 
 import pytest
 from harness import apps, pod_webhook, volumes
@@ -11,6 +16,7 @@ from harness.health import doctor
 from harness.history import History
 from harness.operator import MERGE, SYSTEM, eventually, running
 
+from e2e.local import free_ports
 from sharing_affinity.runtime.delayed_pods import MAX_DELAYED
 
 pytestmark = pytest.mark.integration
@@ -156,6 +162,28 @@ def test_the_member_that_completes_a_gang_waits_for_all_allocations(kubeconfig, 
             start(site, "last", schedulingGroup={"podGroupName": "gang"})
         site.until_bound("first", "last")
     assert late.hits
+
+
+def test_a_delayed_request_is_answered_after_the_webhook_is_removed(kubeconfig, site, tmp_path):
+    """The test sends the request itself, because the API server hides a failed call."""
+    (port,) = free_ports(1)
+    with (
+        FaultProxy(site.cluster.kubeconfig) as proxy,
+        running(
+            proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig"), *FLAGS, module="harness.patient_webhook"
+        ) as operator,
+        closing(HTTPSConnection("localhost", port, context=ssl._create_unverified_context())) as connection,
+    ):
+        with pod_webhook.serving(site.cluster, port=port):
+            write = proxy.add(Rule("PATCH", "/resourceclaims/web-", held=threading.Event()))
+            pod = start(site, "web")
+            eventually("the write", lambda: write.hits)
+            connection.request("POST", "/pods", json.dumps({"request": {"uid": "1", "object": pod}}))
+        eventually("the end", lambda: operator.said("no longer serving the pod webhook"))
+        time.sleep(1)  # a slow write
+        write.held.set()
+        assert json.load(connection.getresponse())["response"] == {"uid": "1", "allowed": True}
+        site.until_bound("web")
 
 
 def test_the_webhook_follows_the_leader_and_fails_open(kubeconfig, site, node, request):
