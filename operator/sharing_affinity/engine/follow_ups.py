@@ -13,7 +13,7 @@ A guard that outlasts several attempts is reported.
 
 In a cluster with PriorityClasses, and while kube-scheduler is behind, every pod outside a PodGroup gets a
 guard. So its allocation can give way (:mod:`giving_way`). That guard stays until kube-scheduler has
-failed to use the allocation.
+failed to use the allocation. A pod whose allocation the operator freed on another node gets none.
 
 **Early move.** The cool-down of a claim ends when kube-scheduler has certainly seen it unallocated
 (`_may_move`), and the API server confirms that the pod has neither a node nor a nomination.
@@ -191,6 +191,8 @@ def needs_guard(state: ClusterState, pod: Pod, placed: Placed, now: float) -> bo
             return False  # a late bind to the old node would add the pod a second time, which is invalid
     was_cleared = pod.refusal is not None and pod.refusal.deallocated
     may_give_way = state.guards_all(now) and not (pod.node_name or pod.group)
+    if any(one.released and one.node != placed.node for one in state.node_backoff.of(pod).values()):
+        may_give_way = False  # so that a late bind fails, as above
     return bool(placed.victims or pod.nominated_node or was_cleared or may_give_way)
 
 

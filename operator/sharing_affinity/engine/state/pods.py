@@ -311,7 +311,7 @@ class PodTracker:
             # If only the gang cannot start, nothing speaks against the node.
             misfit = pod.refusal is not None and pod.refusal.no_node and not pod.refusal.unallocated
             if pod.nominated_node != name and (misfit or not self.groups.is_stuck(pod)):
-                self.node_backoff.exclude(pod, name, now, briefly=briefly)
+                self.node_backoff.exclude(pod, name, now, briefly=briefly, released=not before.reserved_for)
 
     def note_given_way(self, claim: Claim, node: str, now: float) -> None:
         """A claim lost its allocation to a pod of higher priority. Nothing speaks against the node."""
