@@ -90,6 +90,15 @@ async def test_another_thread_rests_and_is_charged_too(behind, share):
     assert rested == pytest.approx(sum(rests), rel=0.01)
 
 
+@pytest.mark.parametrize(("wanted_for", "rested"), [(0, 0), (2.5, 3), (1000, 90)])
+async def test_a_long_rest_ends_when_the_work_is_no_longer_wanted(wanted_for, rested):
+    spare_time, end = SpareTime(now), now() + 10 + wanted_for
+    spare_time.behind = True
+    take_break = spare_time.breaks(spend, lambda: now() < end - STEP)
+    spend(10)
+    assert take_break() == pytest.approx(rested, abs=STEP)
+
+
 def metric(metrics, name):
     return metrics.registry.get_sample_value(f"sharing_affinity_{name}_seconds")
 

@@ -41,16 +41,24 @@ class SpareTime:
             self._owed = max(0.0, self._owed - paid) + self._clock() - began
             self._since = max(began, self._since)
 
-    def breaks(self, sleep: Callable[[float], None] = time.sleep) -> Callable[[], float]:
+    def breaks(
+        self, sleep: Callable[[float], None] = time.sleep, is_wanted: Callable[[], bool] = lambda: True
+    ) -> Callable[[], float]:
         """Return a function for a thread to call often. It rests after each slice, and returns the sum of
-        all rests."""
+        all rests.
+
+        A rest ends within a second if the work is no longer wanted, because Python's exit awaits the thread.
+        """
         began, rested = self._clock(), 0.0
 
         def take_break() -> float:
             nonlocal began, rested
             if (now := self._clock()) >= began + SLICE:
                 self.charge(began)
-                sleep(self.rest())
+                left = self.rest()
+                while left > 0 and is_wanted():
+                    sleep(min(left, 1.0))
+                    left -= 1.0
                 began = self._clock()
                 rested += began - now
             return rested

@@ -181,7 +181,7 @@ class OthersAffected:
             if last is not None and last.versions == versions and not self._has_changed(last.seen):
                 return last.outlook, last.checked, last.seconds
             if spare_time is not None:
-                take_break = spare_time.breaks()
+                take_break = spare_time.breaks(is_wanted=self._leading)
             claims = parse_templates(templates)
             outlook = await asyncio.to_thread(
                 replay, inventory, claims, {name}, more, controllers=controllers
