@@ -154,10 +154,17 @@ def test_a_move_for_a_rollout(story, unavailable, subnet, verdict):
     assert story.verdict() == verdict
 
 
-def test_a_move_while_another_device_is_being_freed(story):
+@pytest.mark.parametrize(
+    ("replicas", "priority", "verdict"),
+    [(0, 0, {COMING: None}), (1, -1, {COMING: None}), (1, 0, {})],
+    ids=["scaled down", "restarts with a lower priority", "restarts"],
+)
+def test_a_move_while_another_device_is_being_freed(story, replicas, priority, verdict):
+    story.workload("db", replicas)
+    story.pods["db-1"]["spec"]["priority"] = priority
     story.end("db-1", reason="")
     story.move()
-    assert story.verdict() == {COMING: None}
+    assert story.verdict() == verdict
 
 
 def test_exceptions_in_the_log():

@@ -18,6 +18,7 @@ from harness.real_controllers.record import (
     node_of,
     overlap,
     owner_of,
+    priority_of,
     revision_of,
     runs,
     subnet_of,
@@ -248,4 +249,9 @@ def _has_ending_node(record, waiter, version):
         return False
     ending = {node_of(pod) for pod in pods if ends(pod) and runs(pod)}
     kept = {node_of(pod) for pod in pods if not ends(pod) or is_evicted(pod)}
+    for workload in (one for kind in ("Deployment", "StatefulSet") for one in record.before(kind, version)):
+        own = [pod for pod in pods if app_of(pod) == name_of(workload) != app_of(waiter)]
+        if sum(not ends(pod) for pod in own) < workload["spec"]["replicas"]:
+            # It restarts, and its next pods do not exist yet. Only a higher priority may take their room.
+            kept |= {node_of(pod) for pod in own if priority_of(pod) >= priority_of(waiter)}
     return bool((ending - kept) & record.open_nodes(version))
