@@ -348,6 +348,7 @@ def test_an_allocation_with_a_guard_is_freed_if_its_node_is_gone():
     world.gone("Node", "n1")
     world.wait(40)
     assert world.node_of("low0") == "n2"
+    assert consumers(world, "low0") == ["pods"], "a late bind to n1 must fail"
 
 
 # With other features.
