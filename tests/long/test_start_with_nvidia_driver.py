@@ -8,7 +8,7 @@ from harness import recipes
 from harness.history import History
 from harness.own_nodes import own_nodes
 from harness.reader import Reader
-from harness.real_controllers.progress import is_available
+from harness.real_controllers.progress import fewest_replicas
 from harness.released_drivers.node import Node
 from harness.released_drivers.nvidia import Nvidia, gpu
 
@@ -29,16 +29,6 @@ def node():
         node.driver.start()
         yield node
         node.driver.kill()
-
-
-def fewest_replicas(history, workload, listed):
-    """The lowest number of available pods, from the first `listed` events on."""
-    pods, counts = {}, []
-    for _, kind, pod in history.events:
-        name = pod["metadata"]["name"]
-        pods[name] = name.startswith(workload) and kind != "DELETED" and is_available(pod)
-        counts.append(sum(map(bool, pods.values())))
-    return min(counts[listed - 1 :])
 
 
 def test_tiers_are_separated_and_everything_is_removed_without_losing_a_replica(node, tmp_path):

@@ -65,6 +65,16 @@ def is_available(pod):
     return bool(condition(pod, "Ready")) and not ends(pod)
 
 
+def fewest_replicas(history, workload, listed):
+    """The lowest number of available pods, from the first `listed` events on."""
+    pods, counts = {}, []
+    for _, kind, pod in history.events:
+        name = pod["metadata"]["name"]
+        pods[name] = name.startswith(workload) and kind != "DELETED" and is_available(pod)
+        counts.append(sum(map(bool, pods.values())))
+    return min(counts[listed - 1 :])
+
+
 def is_complete(record, app, version=inf):
     """Tell whether all replicas are new and ready, and no other pod is left."""
     workload, pods = record.workload(app, version), record.pods(app, version)

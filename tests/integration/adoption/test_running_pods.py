@@ -7,32 +7,39 @@ import json
 
 import pytest
 from harness import apps, recipes
+from harness.history import History
 from harness.operator import eventually, running
 from harness.priorities import cluster_with_priorities, contest
 from harness.reader import Reader
-from harness.transcripts import sections, steps
+from harness.real_controllers.progress import fewest_replicas
+from harness.transcripts import File, sections, steps
 
 from e2e.product import ROOT
 
 pytestmark = pytest.mark.integration
 
 PAGE = sections((ROOT / "docs/tasks/your-cluster.md").read_text())
+TIERS = {"chat": "online", "reports": "offline"}
+
+
+def fill(reader, cluster, gpus, *sizes):
+    """Let kube-scheduler fill a node's GPUs. Each size is a Deployment's name and replicas."""
+    objects = recipes.objects("gpu-tiers", "DeviceClass", "ResourceSlice", "ResourceClaimTemplate")
+    devices = objects[1]["spec"]["devices"]
+    devices[:] = [devices[0] | {"name": f"gpu-{number}"} for number in range(gpus)]
+    cluster.add_node("node-a")
+    for name, replicas in sizes:
+        workload = apps.workload("Deployment", name, "gpu", replicas=replicas)
+        workload["spec"]["template"]["metadata"]["labels"]["example.com/tier"] = TIERS[name]
+        text = "\n".join(map(json.dumps, (*objects, workload)))
+        reader.write("busy.json", text.replace("node-g", "node-a"))
+        reader.check(f"kubectl apply -f busy.json; kubectl rollout status deploy/{name} --timeout=2m")
 
 
 def test_the_steps_separate_the_tiers(tmp_path):
     with cluster_with_priorities() as (cluster, kubeconfig), contest(cluster) as stage:
         reader = Reader(cluster, stage.namespace, tmp_path)
-        objects = recipes.objects("gpu-tiers", "DeviceClass", "ResourceSlice", "ResourceClaimTemplate")
-        gpus = objects[1]["spec"]["devices"]
-        gpus += [gpus[0] | {"name": name} for name in ("gpu-2", "gpu-3")]
-        cluster.add_node("node-a")
-        for name, tier, replicas in ("chat", "online", 2), ("reports", "offline", 1):
-            workload = apps.workload("Deployment", name, "gpu", replicas=replicas)
-            workload["spec"]["template"]["metadata"]["labels"]["example.com/tier"] = tier
-            reader.write(
-                "busy.json", "\n".join(map(json.dumps, (*objects, workload))).replace("node-g", "node-a")
-            )
-            reader.check(f"kubectl apply -f busy.json; kubectl rollout status deploy/{name} --timeout=2m")
+        fill(reader, cluster, 4, ("chat", 2), ("reports", 1))
         reader.follow(PAGE["Look at the cluster"] + PAGE["Try the object"])
         with running(kubeconfig, "--fence-settle=1") as operator:
             reader.follow(PAGE["Adopt the driver"])
@@ -54,3 +61,42 @@ def assert_recreate_is_not_restarted(reader):
         "Recreate" in reader.execute(["bash", "-c", next(steps(PAGE["Separate running pods"])).text]).stderr
     )
     assert int(reader.execute(generation).stdout) == before
+
+
+def test_a_crowded_cluster_keeps_all_replicas(tmp_path):
+    with cluster_with_priorities() as (cluster, kubeconfig), contest(cluster) as stage:
+        reader = Reader(cluster, stage.namespace, tmp_path)
+        # gpu-0 gets three pods of chat and one of reports, and gpu-1 three of reports.
+        fill(reader, cluster, 2, ("chat", 3), ("reports", 1))
+        (on_mixed,) = pods_of(reader, "reports")
+        reader.check("kubectl scale deploy/reports --replicas=4; kubectl rollout status deploy/reports")
+        others = pods_of(reader, "reports") - {on_mixed}
+        reader.take(next(one for one in steps(PAGE["Try the object"]) if isinstance(one, File)), None)
+        _, _, function, require = steps(PAGE["Separate running pods"])
+
+        with (
+            running(kubeconfig, "--fence-settle=1"),
+            History(cluster.kubeconfig, stage.namespace, pods=True) as history,
+        ):
+            reader.follow(PAGE["Adopt the driver"])
+            replace = f"{function.text}replace_pod {stage.namespace}/"
+            reader.check(replace + on_mixed)
+            replaced = pods_of(reader, "reports")
+            assert others < replaced
+            assert on_mixed not in replaced
+            reader.take(require, None)
+
+            # The tier has no room now, so the function has to give up.
+            impatient = replace.replace("--timeout=2m", "--timeout=1s")
+            assert reader.execute(["bash", "-c", impatient + min(others)]).returncode == 1
+            eventually("the extra pod to go", lambda: pods_of(reader, "reports") == replaced)
+            mistyped = reader.execute(["bash", "-c", f"{replace}{min(others)}x"])
+            assert (mistyped.returncode, mistyped.stdout) == (1, "")
+
+        assert not history.problem
+        assert [fewest_replicas(history, name, 7) for name in TIERS] == [3, 4]
+
+
+def pods_of(reader, app):
+    command = ["kubectl", "get", "pods", f"--selector=app={app}", "-o=jsonpath={.items[*].metadata.name}"]
+    return set(reader.execute(command).stdout.split())
