@@ -247,7 +247,14 @@ def count(code: Path, name: str, folder: Path, python: str, setup: Setup) -> Cou
     """Play the script with the code of one checkout."""
     (folder / "script.json").write_text(json.dumps(script(setup)))
     tool = ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no"]
-    player = [python, "-P", "-B", str(ROOT / "bench/_player.py"), str(folder)]
+    player = [
+        python,
+        "-P",
+        "-B",
+        str(ROOT / "bench/_any_release.py"),
+        str(ROOT / "bench/_player.py"),
+        str(folder),
+    ]
     done = subprocess.run(
         [*tool, f"--callgrind-out-file={folder / name}", *player],
         env={**os.environ, "PYTHONPATH": str(code / "operator"), "PYTHONHASHSEED": "0"},

@@ -87,7 +87,14 @@ def measure(code: Path, folder: str, share: float, python: str) -> dict[str, flo
     """Play the cluster to the code of one checkout."""
     figures: dict[str, float] = {}
     with subprocess.Popen(
-        [python, "-P", "-B", str(ROOT / "bench/_scale_player.py"), folder],
+        [
+            python,
+            "-P",
+            "-B",
+            str(ROOT / "bench/_any_release.py"),
+            str(ROOT / "bench/_scale_player.py"),
+            folder,
+        ],
         env={**os.environ, "PYTHONPATH": str(code / "operator"), "PYTHONHASHSEED": "0"},
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from sharing_affinity.deprecated.modules import MOVED
+from sharing_affinity.deprecated.paths import MOVED
 
 pytestmark = pytest.mark.usefixtures("old_program")
 
