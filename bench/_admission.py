@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable
 from itertools import pairwise
 
-from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.kube.client import Client
 
 _SUMS = re.compile(
     rb"^apiserver_admission_controller_admission_duration_seconds_sum"

@@ -1,6 +1,6 @@
 """Runs a player with the checkout in PYTHONPATH: `python -P bench/_any_release.py PLAYER ARGUMENTS`.
 
-Players import today's paths. In an older checkout, such a path leads to the module that has moved there since.
+Players import today's paths. In an older checkout, such a path leads to the module that moved there.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ from harness.node_groups import node_group
 from bench._population import SIZES, _give_claim
 from bench.engine import DEVICES, VALUES, ZONE, claim, device_slice, node_name
 from sharing_affinity.api import fence_of, names
-from sharing_affinity.api.placeholders import GROUP_LABEL, KEEP, ROLE_LABEL, Placeholders
+from sharing_affinity.api.sharing.placeholders import GROUP_LABEL, KEEP, ROLE_LABEL, Placeholders
 
 Json = dict[str, Any]
 PODS, REPLICAS, TENANTS, PAGE = 30, 15, 10, 500

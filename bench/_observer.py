@@ -20,9 +20,9 @@ from collections.abc import Callable
 from contextlib import aclosing
 from typing import Any
 
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import NoAnswerError
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import NoAnswerError
+from sharing_affinity.kube.login import Login
 
 PARENT = os.getppid()
 

@@ -15,12 +15,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from sharing_affinity.api.marks import guard_for
 from sharing_affinity.api.names import DELETE_PROTECTION_FINALIZER, RECORD_ANNOTATION
-from sharing_affinity.api.reader import format_time
-from sharing_affinity.api.record import encode
+from sharing_affinity.api.parsing.reader import format_time
+from sharing_affinity.api.stored.marks import guard_for
+from sharing_affinity.api.stored.record import encode
+from sharing_affinity.kube import client, kinds, reflector
 from sharing_affinity.runtime.controller import Applied, Engine, Gone, Placed
-from sharing_affinity.runtime.kube import client, kinds, reflector
 
 Json = dict[str, Any]
 NOW = 1_800_000_000.0

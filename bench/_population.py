@@ -17,8 +17,9 @@ from harness import objects
 from harness.operator import FINALIZER
 
 from bench.engine import DEVICES, VALUES, claim, cluster, node_name
-from sharing_affinity.api import Record, RecordedResult, names, record
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api import Record, RecordedResult, names
+from sharing_affinity.api.parsing.reader import format_time
+from sharing_affinity.api.stored import record
 
 Json = dict[str, Any]
 KINDS = ("ReplicaSet",) * 15 + ("StatefulSet",) * 2 + ("Job",) * 3

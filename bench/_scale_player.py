@@ -22,10 +22,10 @@ from unittest.mock import patch
 import structlog
 import uvloop
 
-import sharing_affinity.kopf_app  # noqa: F401 - for its memory
+import sharing_affinity.runtime.app.kopf_app  # noqa: F401 - for its memory
+from sharing_affinity.kube import client, kinds
+from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.runtime import audit, controller, replica, settings
-from sharing_affinity.runtime.kube import client, kinds
-from sharing_affinity.runtime.kube.errors import ApiError
 from sharing_affinity.runtime.reporting.others_affected import OthersAffected
 
 Json = dict[str, Any]

@@ -28,11 +28,11 @@ from harness import objects
 from harness.apps import template, workload
 
 from sharing_affinity.api import parse_pod
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import Applied, Options, Placed, PodKey
-from sharing_affinity.inspection import controller_manager, offline, repacking
-from sharing_affinity.manifests.documents import Document
 from sharing_affinity.nodes.domains import ZONE
+from sharing_affinity.simulator import controller_manager, offline, repacking
+from sharing_affinity.simulator.files.documents import Document
 
 SLOTS, NAMESPACES, STEPS = (4, 8, 16), 5, 60
 PACKING = "--clean-reserve=1"

@@ -33,7 +33,7 @@ from typing import Any
 from harness import objects, oracle
 
 from e2e import recipe
-from sharing_affinity.api import record as records
+from sharing_affinity.api.stored import record as records
 from sharing_affinity.engine import Applied, Engine, Options, Placed
 
 JSON = dict[str, Any]

@@ -25,7 +25,7 @@ from bench._population import population
 from bench.operator import checkout, code_of, cpu_seconds, mebibytes, show
 from e2e import local, state
 from e2e.cluster import Cluster
-from sharing_affinity.runtime.kube.kinds import CLAIMS
+from sharing_affinity.kube.kinds import CLAIMS
 
 TARGET = 400
 PATIENCE = 1800

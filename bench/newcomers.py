@@ -36,8 +36,8 @@ from bench._observer import Seen
 from bench.operator import DEVICES, SUBNETS, Bench, Json, cpu_seconds, mebibytes, running, show, until
 from e2e import local
 from e2e.product import allow_evictions
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.login import Login
 
 PATIENCE = 60.0
 """Seconds after the last newcomer; who has no allocation then counts as having waited until then."""

@@ -43,11 +43,11 @@ from bench._real_pods import template
 from e2e import local, paths, processes
 from e2e.cluster import Cluster
 from e2e.controlplane import FEW_CONTROLLERS
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, METADATA, POOL_VIEWS
-from sharing_affinity.runtime.kube.login import Login
-from sharing_affinity.runtime.kube.snapshot import pages
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.kinds import CLAIMS, METADATA, POOL_VIEWS
+from sharing_affinity.kube.login import Login
+from sharing_affinity.kube.snapshot import pages
 
 ROOT = Path(__file__).parent.parent
 SUBNETS = 40

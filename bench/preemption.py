@@ -31,8 +31,8 @@ from bench import newcomers
 from bench.operator import DEVICES, Bench, running, show, until
 from e2e import local
 from e2e.product import allow_evictions
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.login import Login
 
 SLOTS, BACKLOG = 4, 8
 SHORTEST, LONGEST = 4.0, 8.0

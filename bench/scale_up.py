@@ -32,11 +32,11 @@ from bench.engine import running as plain_pods
 from bench.newcomers import LOCKED, Newcomers
 from bench.operator import Json, running, show
 from e2e import local
-from sharing_affinity.api.placeholders import ASK, KEEP, NAMESPACE, ROLE_LABEL
+from sharing_affinity.api.sharing.placeholders import ASK, KEEP, NAMESPACE, ROLE_LABEL
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.kinds import NODE_GROUPS
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import NODE_GROUPS
+from sharing_affinity.kube.login import Login
 from sharing_affinity.runtime.replica import tune_collector
 
 CPU, ASKED, P99 = 2.0, 5.0, 1.0

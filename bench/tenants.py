@@ -42,8 +42,8 @@ from bench.operator import Bench, Json, running, show, until
 from e2e import local
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Placed
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.login import Login
 
 NEWCOMERS, PATIENCE = 10, 30.0
 RESOURCES = "/apis/resource.k8s.io/v1"

@@ -54,7 +54,7 @@ from bench._trace.judge import ReplayError, Result, judge, replay
 from bench._trace.workload import Case, DataError, Workload, draw, read_nodes, read_pods
 from bench.operator import checkout
 from e2e.errors import ClusterError
-from sharing_affinity.manifests.documents import InputError
+from sharing_affinity.simulator.files.documents import InputError
 
 CASES: Final = {
     "cases": {

@@ -34,8 +34,8 @@ from bench.newcomers import Newcomers
 from bench.operator import Json, running, show, until
 from e2e import local
 from sharing_affinity.engine import Applied, Engine, Gone, Options, Placed
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.login import Login
 
 DECISION_MS, NEWCOMER_S = 50.0, 1.0
 CHIP, GPU, NIC = "chip.example.com", "gpu.example.com", objects.DRIVER

@@ -26,7 +26,7 @@ from e2e.errors import FAILURES, ClusterError
 from e2e.images import archives
 from e2e.locking import exclusive
 from e2e.options import Options
-from sharing_affinity.checks.doctor.pods import OURS, not_started
+from sharing_affinity.commands.doctor.pods import OURS, not_started
 
 NAME = kind.QUICK_START
 OVERLAY = archives.ROOT / "manifests/overlays/quick-start"

@@ -34,7 +34,7 @@ from e2e.manifests import load_all
 
 ROOT = Path(__file__).resolve().parent.parent
 CHART = Path("charts/sharing-affinity")
-PREFLIGHT = Path("operator/sharing_affinity/checks/preflight/default_install.yaml")
+PREFLIGHT = Path("operator/sharing_affinity/commands/preflight/default_install.yaml")
 EVICTION = Path("manifests/components/lock-eviction/right.yaml")
 NAMESPACE = "sharing-affinity-system"
 #: Folder to the value that switches it off, if any.

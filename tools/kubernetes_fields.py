@@ -11,7 +11,7 @@ from typing import Any
 
 import kubernetes
 
-TARGET = Path(__file__).parents[1] / "operator/sharing_affinity/manifests/fields.json"
+TARGET = Path(__file__).parents[1] / "operator/sharing_affinity/simulator/api_server/fields.json"
 KINDS = (
     "Pod", "Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job", "CronJob", "ReplicationController",
     "ResourceClaim", "ResourceClaimTemplate", "DeviceClass",

@@ -23,12 +23,12 @@ from prometheus_client.metrics import MetricWrapperBase
 
 from affinity_driver import cli as driver_cli
 from affinity_driver.metrics import Metrics as DriverMetrics
-from sharing_affinity.analysis import catalog
-from sharing_affinity.analysis.snapshot import LIVE, OPERATOR_LACKS
+from sharing_affinity.checks import catalog
+from sharing_affinity.checks.snapshot import LIVE, OPERATOR_LACKS
 from sharing_affinity.cli import make_parser
-from sharing_affinity.cli._help import GROUPS
+from sharing_affinity.cli._flags._help import GROUPS
+from sharing_affinity.runtime.app.webhook.metrics import Metrics as WebhookMetrics
 from sharing_affinity.runtime.reporting.metrics import Metrics
-from sharing_affinity.webhook.metrics import Metrics as WebhookMetrics
 
 ROOT = Path(__file__).resolve().parent.parent
 FOLDER = ROOT / "docs/reference"

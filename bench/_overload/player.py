@@ -20,8 +20,8 @@ from bench._overload.scenarios import TENANTS, Job, Scenario, jobs
 from bench.operator import SELF_TAINTING, failed_attempts, serve_webhook
 from e2e import local
 from e2e.cluster import Cluster
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.login import Login
 
 PATIENCE: Final = 180
 """Seconds after which an unbound pod counts with its wait so far."""

@@ -22,8 +22,8 @@ from sharing_affinity.api import parse_pod
 from sharing_affinity.api.reasons import Reason
 from sharing_affinity.cli import simulate as simulate_command
 from sharing_affinity.engine import Applied, Options, Placed
-from sharing_affinity.inspection import controller_manager, offline
-from sharing_affinity.manifests.documents import Document
+from sharing_affinity.simulator import controller_manager, offline
+from sharing_affinity.simulator.files.documents import Document
 
 ROOT: Final = Path(__file__).parents[2]
 NAMESPACE: Final = "default"

@@ -20,7 +20,7 @@ from pathlib import Path
 import structlog
 
 from sharing_affinity import __version__
-from sharing_affinity._boolean_flags import BooleanParser
+from sharing_affinity.process._boolean_flags import BooleanParser
 
 from . import _command, node_status
 from .deprecated import commands as deprecated

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 import structlog
 
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 
 from .json_types import JsonObject
 from .kube import ApiError, KubeClient

@@ -14,7 +14,7 @@ from urllib.parse import urlencode
 import urllib3
 from urllib3.exceptions import HTTPError
 
-from sharing_affinity.api.decoding import decode
+from sharing_affinity.api.parsing.decoding import decode
 from sharing_affinity.kubeconfig import AccessError as AccessError
 from sharing_affinity.kubeconfig.blocking import Login as Login
 from sharing_affinity.kubeconfig.blocking import Session

@@ -10,7 +10,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, generate_latest
 
-from sharing_affinity.listening import listen
+from sharing_affinity.process.listening import listen
 
 from .kubeletplugin.server import call
 from .kubeletplugin.sockets import LiveInstance

@@ -32,7 +32,7 @@ from dataclasses import dataclass
 from itertools import product
 from pathlib import Path
 
-from sharing_affinity.api.classes import FROM_CLAIM, FROM_CLASS
+from sharing_affinity.api.dra.classes import FROM_CLAIM, FROM_CLASS
 
 from .cdi import CdiDirectory
 from .claims.resolve import Resolver

@@ -2,7 +2,7 @@
 # device from everybody but the operator. Admin access, reservations, device status and deallocation pass.
 #
 # The operator names the drivers in the DeviceClass sharing-affinity-fence. Without it, nothing is refused.
-# operator/sharing_affinity/api/policy_parameter.py has the format.
+# operator/sharing_affinity/api/sharing/policy_parameter.py has the format.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -15,7 +15,7 @@ import sys
 packages = "allocator", "api", "engine", "nodes"
 print([name for name in packages if f"sharing_affinity.deprecated.{name}" in sys.modules])
 """
-OPERATOR = "import sharing_affinity.kopf_app, sharing_affinity.runtime.replica, sharing_affinity.webhook.app"
+OPERATOR = "import sharing_affinity.runtime.app.webhook.app, sharing_affinity.runtime.replica"
 WHOLE_DRIVER = """
 import importlib, pkgutil, affinity_driver
 for module in pkgutil.walk_packages(affinity_driver.__path__, "affinity_driver."):

@@ -9,9 +9,10 @@ from harness import objects
 import kubernetes_cel
 from affinity_driver import kube
 from kubernetes_cel import types
-from sharing_affinity import allocator, api, engine, nodes, pools
-from sharing_affinity.extraction import Extracted
-from sharing_affinity.locks import Hold, Ledger
+from sharing_affinity import allocator, api, engine, nodes
+from sharing_affinity.affinity import pools
+from sharing_affinity.affinity.extraction import Extracted
+from sharing_affinity.affinity.locks import Hold, Ledger
 
 pytestmark = [
     pytest.mark.usefixtures("old_program"),

@@ -15,7 +15,7 @@ from affinity_driver.deprecated.sidecar import fence
 from affinity_driver.deprecated.sidecar import slices as desired
 from affinity_driver.deprecated.sidecar.command import Source
 from affinity_driver.publish.plan import Verb, Write
-from sharing_affinity import pools
+from sharing_affinity.affinity import pools
 from sharing_affinity.api import Extractor, parse_metadata_slice, parse_slice, parse_taint_rule
 
 DRIVER = objects.DRIVER

@@ -15,18 +15,12 @@ from affinity_driver.prepare import DeviceState
 from affinity_driver.profiles import ProfileOptions, fpga
 from affinity_driver.state import checkpoint
 from affinity_driver.testing import Node
-from sharing_affinity.api import (
-    Record,
-    RecordedResult,
-    parse_affinity_driver,
-    parse_claim,
-    parse_pod,
-    record,
-    rollout,
-)
-from sharing_affinity.api.node_groups import parse_node_group
-from sharing_affinity.api.nodes import PodToleration
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api import Record, RecordedResult, parse_affinity_driver, parse_claim, parse_pod
+from sharing_affinity.api.core.nodes import PodToleration
+from sharing_affinity.api.parsing.reader import format_time
+from sharing_affinity.api.sharing import rollout
+from sharing_affinity.api.sharing.node_groups import parse_node_group
+from sharing_affinity.api.stored import record
 
 STORED = Path(__file__).parent / "stored"
 DRIVER = "nic.sharingaffinity.dev"

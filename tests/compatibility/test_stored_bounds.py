@@ -11,7 +11,7 @@ import pytest
 from harness import objects as o
 from harness.preempting import Preempting
 
-from sharing_affinity.api.reader import format_time, parse_time
+from sharing_affinity.api.parsing.reader import format_time, parse_time
 
 OBJECTS = json.loads((Path(__file__).parent / "stored/3222afc2/cluster.json").read_text())["items"]
 NAMESPACE, DRIVER = "contest-bf504709", "nic-bf504709.sharingaffinity.dev"

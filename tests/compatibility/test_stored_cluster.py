@@ -9,7 +9,9 @@ from pathlib import Path
 
 from harness.commands import Cli
 
-from sharing_affinity.api import extended_resources, marks, parse_claim, parse_class, policy_parameter
+from sharing_affinity.api import parse_claim, parse_class
+from sharing_affinity.api.sharing import extended_resources, policy_parameter
+from sharing_affinity.api.stored import marks
 from sharing_affinity.engine import Applied, Engine
 from sharing_affinity.engine.reports import fenced_drivers
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses

@@ -9,8 +9,8 @@ from pathlib import Path
 from harness import objects as o
 from harness.node_groups import Scaling, machine
 
-from sharing_affinity.api.placeholders import NAMESPACE
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.api.sharing.placeholders import NAMESPACE
 
 STORED = Path(__file__).parent / "stored"
 

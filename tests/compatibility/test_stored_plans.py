@@ -6,7 +6,7 @@ from pathlib import Path
 from harness import objects as o
 from harness.preempting import Preempting
 
-from sharing_affinity.api.reader import format_time, parse_time
+from sharing_affinity.api.parsing.reader import format_time, parse_time
 
 EVICTING, CLOSING, EVICTED = json.loads(
     (Path(__file__).parent / "stored/39e537f/conditions.json").read_text()

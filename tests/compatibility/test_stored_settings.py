@@ -13,7 +13,9 @@ import pytest
 from harness import objects as o
 from harness.commands import Cli
 
-from sharing_affinity.api import names, parse_affinity_driver, parse_claim, pod_labels, record
+from sharing_affinity.api import names, parse_affinity_driver, parse_claim
+from sharing_affinity.api.dra import pod_labels
+from sharing_affinity.api.stored import record
 
 STORED, LABEL = Path(__file__).parent / "stored", "example.com/tier"
 RELEASE, WITH_LABELS, WITH_SPREAD = "9d85951a", "685595ed", "2948ed99"

@@ -16,7 +16,7 @@ from harness.operator import MERGE
 
 from e2e import build, versions
 from e2e.cluster import wait_for
-from sharing_affinity.runtime.kube.kinds import FEEDS, PODS, Kind
+from sharing_affinity.kube.kinds import FEEDS, PODS, Kind
 
 KINDS = {
     kind.kind: kind

@@ -20,8 +20,9 @@ from harness import oracle
 
 from sharing_affinity.allocator import NodeError, Search, Selectors
 from sharing_affinity.allocator.result import allocation
-from sharing_affinity.api import parse_claim, parse_kubernetes_version, quantity
+from sharing_affinity.api import parse_claim, parse_kubernetes_version
 from sharing_affinity.api.kubernetes_version import V1_38
+from sharing_affinity.api.parsing import quantity
 from sharing_affinity.engine import Applied, Options
 from sharing_affinity.engine.adoption.trial import ANY_POD
 from sharing_affinity.engine.placement.candidates.devices import affinity_problem
@@ -29,7 +30,7 @@ from sharing_affinity.engine.placement.claims.pod_claims import PodClaims
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.devices.device_index import NotReady
 
 pytestmark = pytest.mark.differential
 JSON = dict[str, Any]

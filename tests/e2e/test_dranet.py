@@ -15,8 +15,8 @@ from harness.scene import SETTLE
 
 from e2e.cluster import wait_for
 from e2e.product import NIC_DRIVER, Product
-from sharing_affinity.api.marks import GUARD
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
+from sharing_affinity.api.stored.marks import GUARD
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 

@@ -10,7 +10,7 @@ from e2e.cluster import wait_for
 from e2e.images import archives
 from e2e.installation import AsPods
 from e2e.oci import ImageConfig, Layer, write_archive
-from sharing_affinity.api import placeholders
+from sharing_affinity.api.sharing import placeholders
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 

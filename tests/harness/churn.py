@@ -17,7 +17,7 @@ from unittest.mock import patch
 
 from harness.virtual_time import spend
 from harness.worlds import START, World
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine.workloads.objects import Answers
 
 DAY = 86400.0

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from sharing_affinity.engine import Engine, Options
+from sharing_affinity.process.clock import epoch_clock
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.process.clock import epoch_clock
 from sharing_affinity.runtime.reporting.metrics import Metrics
 
 

@@ -7,9 +7,9 @@ from harness import extended as x
 from harness.extended import Resource, dry_run
 from harness.operator import eventually
 from sharing_affinity.api import parse_class
-from sharing_affinity.api.extended_resources import implicit_name, template_named
-from sharing_affinity.api.reader import Reader
-from sharing_affinity.manifests.extended_resources import converted
+from sharing_affinity.api.parsing.reader import Reader
+from sharing_affinity.api.sharing.extended_resources import implicit_name, template_named
+from sharing_affinity.simulator.api_server.extended_resources import converted
 
 
 def containers(spec):

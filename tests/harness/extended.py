@@ -17,8 +17,8 @@ from e2e.names import fresh_namespace
 from e2e.product import MANIFESTS
 from harness.login import certificates
 from harness.operator import MERGE, Site, eventually
-from sharing_affinity.api.extended_resources import implicit_name
 from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL as LABEL
+from sharing_affinity.api.sharing.extended_resources import implicit_name
 
 COMPONENT = MANIFESTS / "components/extended-resources"
 CLASSES = "/apis/resource.k8s.io/v1/deviceclasses"

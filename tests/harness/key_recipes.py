@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sharing_affinity.api.config_fields import fields_of
-from sharing_affinity.inspection.unread_configs import configs_of
+from sharing_affinity.api.sharing.config_fields import fields_of
+from sharing_affinity.commands.explain.unread_configs import configs_of
 
 ROOT = Path(__file__).parents[2]
 

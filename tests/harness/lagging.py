@@ -5,7 +5,8 @@ from dataclasses import replace
 from harness import objects as o
 from harness.rollouts import Rolling
 from harness.worlds import announced
-from sharing_affinity.api import marks, names, record
+from sharing_affinity.api import names
+from sharing_affinity.api.stored import marks, record
 from sharing_affinity.engine import Placed
 from sharing_affinity.engine.types import Step
 

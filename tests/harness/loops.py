@@ -11,15 +11,15 @@ from random import Random
 from harness.controllers import Lead, controller
 from harness.virtual_time import now
 from harness.worlds import START
-from sharing_affinity.api.placeholders import Placeholders
+from sharing_affinity.api.sharing.placeholders import Placeholders
 from sharing_affinity.engine import Engine
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.kinds import FEEDS, NODE_GROUPS
+from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.reflector import Removal, Upsert
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime import deletion_costs, mixed_keys, workload_reads
 from sharing_affinity.runtime.extended_templates import ExtendedTemplates
-from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import FEEDS, NODE_GROUPS
-from sharing_affinity.runtime.kube.outcome import Outcome
-from sharing_affinity.runtime.kube.reflector import Removal, Upsert
-from sharing_affinity.runtime.process.pacing import Pacer
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 from sharing_affinity.runtime.reporting.driver_conditions import DriverConditions
 from sharing_affinity.runtime.reporting.events import Recorder

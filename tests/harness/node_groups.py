@@ -7,8 +7,8 @@ import itertools
 from harness import objects as o
 from harness import placeholders
 from harness.preempting import Preempting
-from sharing_affinity.api.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL, Placeholders
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
+from sharing_affinity.api.sharing.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL, Placeholders
 from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.node_groups.steering import Steering
 from sharing_affinity.runtime.scaling.group_status import group_status

@@ -2,8 +2,8 @@
 
 import json
 
+from sharing_affinity.kube import wire
 from sharing_affinity.kubeconfig.blocking import Login, Session
-from sharing_affinity.runtime.kube import wire
 
 #: Stands for the odd text in the body of a request.
 HERE = "the odd text"

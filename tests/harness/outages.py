@@ -1,6 +1,6 @@
 """Nodes that are down, and pods that do not end."""
 
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 
 TOLERANT = {"tolerations": [{"operator": "Exists"}]}
 

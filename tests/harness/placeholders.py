@@ -7,8 +7,8 @@ from e2e.cluster import wait_for
 from e2e.errors import ApiError
 from e2e.product import MANIFESTS
 from sharing_affinity.api import names
-from sharing_affinity.api.node_groups import parse_node_group
-from sharing_affinity.api.placeholders import NAMESPACE, Placeholders, Wish
+from sharing_affinity.api.sharing.node_groups import parse_node_group
+from sharing_affinity.api.sharing.placeholders import NAMESPACE, Placeholders, Wish
 
 COMPONENT = MANIFESTS / "components/autoscaling"
 GROUPS = f"/apis/{names.API_VERSION}/{names.NODE_GROUP_PLURAL}"

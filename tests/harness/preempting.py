@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from harness import objects as o
 from harness.worlds import World
-from sharing_affinity.api.plans import storing
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.reasons import PREEMPTION
+from sharing_affinity.api.stored.plans import storing
 from sharing_affinity.engine import Placed
 from sharing_affinity.engine.types import LockPreemption, StorePlan
 

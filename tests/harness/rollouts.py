@@ -5,7 +5,7 @@ from harness.apps import workload
 from harness.preempting import Preempting
 from harness.rollout_dumps import rolling
 from sharing_affinity.api.names import DELETE_BY_DEVICE_ANNOTATION
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine.features.rollouts.stalls import Stalls
 
 BY_DEVICE = {DELETE_BY_DEVICE_ANNOTATION: "true"}

@@ -1,7 +1,7 @@
 """Snapshots of a cluster's objects, for the catalog of checks."""
 
-from sharing_affinity.analysis.catalog import CHECKS
-from sharing_affinity.analysis.snapshot import Snapshot, load
+from sharing_affinity.checks.catalog import CHECKS
+from sharing_affinity.checks.snapshot import Snapshot, load
 from sharing_affinity.engine import Options
 
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from harness import objects as o
-from sharing_affinity.api import record as records
+from sharing_affinity.api.stored import record as records
 from sharing_affinity.engine import (
     Applied,
     Changes,

@@ -13,7 +13,7 @@ from harness.scaling.machines import Machine, Machines
 
 from e2e import revisions
 from e2e.demo import POOLS
-from sharing_affinity.api.placeholders import BLOCK
+from sharing_affinity.api.sharing.placeholders import BLOCK
 
 
 @pytest.fixture(scope="module")

@@ -15,7 +15,7 @@ from harness.scaling.karpenter import karpenter
 from harness.scaling.machines import INSTANCE_TYPE, NOT_READY, ZONE
 from harness.scaling.scenarios import Scenarios, side_by_side
 
-from sharing_affinity.api.placeholders import ASK, ROLE_LABEL
+from sharing_affinity.api.sharing.placeholders import ASK, ROLE_LABEL
 
 scenarios = Scenarios()
 

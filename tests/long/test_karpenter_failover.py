@@ -10,7 +10,7 @@ from harness.scaling.fleet import allow_placeholders
 from harness.scaling.karpenter import KarpenterFleet, karpenter
 from harness.scaling.machines import Machine
 
-from sharing_affinity.api.placeholders import ASK
+from sharing_affinity.api.sharing.placeholders import ASK
 
 
 @pytest.fixture

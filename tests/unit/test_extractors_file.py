@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from sharing_affinity import extractors_file
+from sharing_affinity.affinity import extractors_file
 from sharing_affinity.api import Extractor
 
 GOOD = """\

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from sharing_affinity.api import policy_parameter
-from sharing_affinity.manifests import admission
+from sharing_affinity.api.sharing import policy_parameter
+from sharing_affinity.simulator.api_server import admission
 
 Json = dict[str, Any]
 

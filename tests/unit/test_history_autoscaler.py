@@ -7,7 +7,7 @@ from harness.real_controllers.record import PLACEHOLDER
 from harness.real_controllers.stories import Story
 from harness.real_controllers.together.autoscaler import add_nodes
 
-from sharing_affinity.api.placeholders import ASK, KEEP, ROLE_LABEL
+from sharing_affinity.api.sharing.placeholders import ASK, KEEP, ROLE_LABEL
 
 
 class Group(Story):

@@ -18,9 +18,9 @@ from affinity_driver import probes as driver_probes
 from e2e.local import free_ports
 from e2e.product import MANIFESTS
 from sharing_affinity.cli import make_parser
-from sharing_affinity.listening import listen
-from sharing_affinity.runtime.process.probes import Probes
-from sharing_affinity.webhook.server import Server
+from sharing_affinity.process.listening import listen
+from sharing_affinity.process.probes import Probes
+from sharing_affinity.runtime.app.webhook.server import Server
 
 
 def flags(parser: argparse.ArgumentParser, manifest: str) -> argparse.Namespace:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sharing_affinity.api import quantity
-from sharing_affinity.locks import FREE, Hold, Ledger, LockState, derive
+from sharing_affinity.affinity.locks import FREE, Hold, Ledger, LockState, derive
+from sharing_affinity.api.parsing import quantity
 
 A = (("subnet", "A"),)
 B = (("subnet", "B"),)

@@ -25,13 +25,13 @@ from harness.login.endpoints import Endpoints
 from affinity_driver import kube
 from e2e.api import ApiClient
 from sharing_affinity import kubeconfig
-from sharing_affinity.command_errors import CommandError
-from sharing_affinity.kopf_app import Sessions
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.command_client import CommandClient
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.login import Login
 from sharing_affinity.kubeconfig import addresses, blocking
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.command_client import CommandClient
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.process.command_errors import CommandError
+from sharing_affinity.runtime.app.kopf_app import Sessions
 
 
 @pytest.fixture
@@ -72,10 +72,7 @@ def tokens(endpoints: Endpoints) -> list[str]:
 
 
 def test_only_a_login_imports_the_official_package() -> None:
-    program = (
-        "import sys, affinity_driver.cli, e2e.api, sharing_affinity.runtime.kube.snapshot; "
-        "print(*sys.modules)"
-    )
+    program = "import sys, affinity_driver.cli, e2e.api, sharing_affinity.kube.snapshot; print(*sys.modules)"
     modules = subprocess.check_output(
         [sys.executable, "-c", program], text=True, cwd=Path(__file__).parents[2]
     )
@@ -254,7 +251,7 @@ async def test_a_failed_login_that_no_request_awaits_logs_nothing(tmp_path: Path
 
 
 @pytest.mark.parametrize(
-    ("package", "form"), [("sharing_affinity.runtime.process", "text"), ("affinity_driver", "console")]
+    ("package", "form"), [("sharing_affinity.process", "text"), ("affinity_driver", "console")]
 )
 def test_logged_tracebacks_show_no_variables(package: str, form: str) -> None:
     program = f"""

@@ -13,18 +13,18 @@ from harness.node_groups import Scaling, node_group
 from harness.preempting import Preempting, budget
 from harness.worlds import announced
 
+from sharing_affinity.affinity.extraction import CelEvaluator, environment
 from sharing_affinity.api import Extractor, parse_claim
 from sharing_affinity.api.extractors import extractor_problems
 from sharing_affinity.api.keys import NAMESPACE_KEY
-from sharing_affinity.checks.preflight.adoption import Proposal, findings
 from sharing_affinity.cli.extractors import printing
+from sharing_affinity.commands.extractors.impact import impact
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options, Placed
 from sharing_affinity.engine.adoption.replay import replay
-from sharing_affinity.extraction import CelEvaluator, environment
-from sharing_affinity.rollout.impact import impact
+from sharing_affinity.runtime.app.webhook import judging
 from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 from sharing_affinity.runtime.reporting.statuses import pool_status
-from sharing_affinity.webhook import judging
 
 Json = dict[str, Any]
 RED, BLUE, GREEN = "team-red", "team-blue", "team-green"

@@ -8,7 +8,7 @@ from harness.preempting import Preempting
 from harness.worlds import announced
 
 from sharing_affinity.api import BadObject, names, parse_affinity_driver, parse_metadata_slice
-from sharing_affinity.api.last_settings import extractors_hash
+from sharing_affinity.api.sharing.last_settings import extractors_hash
 
 LABEL = "example.com/tier"
 NEEDED = {"name": "tier", "podLabel": LABEL}

@@ -330,7 +330,7 @@ def test_a_recreated_rule_counts_as_a_recent_taint(
     monkeypatch: pytest.MonkeyPatch, at_once: int, gap: str
 ) -> None:
     """Also if the rule selects so many pools that they are validated later, when the rule is back."""
-    monkeypatch.setattr("sharing_affinity.engine.state.pools._AT_ONCE", at_once)
+    monkeypatch.setattr("sharing_affinity.engine.state.devices.pools._AT_ONCE", at_once)
     there = rule(driver=o.DRIVER)
     there["spec"]["taint"] = {**o.FENCE, "timeAdded": "2026-01-01T00:00:00Z"}
     pool_of_one = (o.metadata_slice(), o.device_slice([unfenced()]))
@@ -357,7 +357,7 @@ def test_a_recreated_rule_counts_as_a_recent_taint(
 def test_deleting_one_of_two_rules_keeps_the_age_of_the_taint(
     monkeypatch: pytest.MonkeyPatch, at_once: int, kept_by: str
 ) -> None:
-    monkeypatch.setattr("sharing_affinity.engine.state.pools._AT_ONCE", at_once)
+    monkeypatch.setattr("sharing_affinity.engine.state.devices.pools._AT_ONCE", at_once)
     device = o.device("eth1") if kept_by == "own taint" else unfenced()
     rules = [rule("first", driver=o.DRIVER, pool="node-a")]
     if kept_by == "another rule":

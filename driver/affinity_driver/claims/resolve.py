@@ -3,8 +3,8 @@
 The kubelet means the claim with a certain UID: a new claim can have an old claim's name.
 
 Which configs apply to a request, and which affinity keys they yield, is the operator's code
-(`sharing_affinity.extraction`), so that allocation and prepare agree. The driver decodes its own configs
-strictly: a misspelt field is an error.
+(`sharing_affinity.affinity.extraction`), so that allocation and prepare agree. The driver decodes its own
+configs strictly: a misspelt field is an error.
 """
 
 import threading
@@ -18,6 +18,13 @@ from affinity_driver.kubeletplugin.service import ClaimRef
 from affinity_driver.profiles.base import Profile
 from affinity_driver.profiles.checked import CheckedProfile
 from affinity_driver.state.prepared import Phase, PreparedClaim, Share
+from sharing_affinity.affinity.extraction import (
+    CelEvaluator,
+    Extracted,
+    Unsatisfied,
+    extract,
+    in_scope_configs,
+)
 from sharing_affinity.api import (
     Allocation,
     AllocationResult,
@@ -26,7 +33,6 @@ from sharing_affinity.api import (
     Extractor,
     parse_allocation,
 )
-from sharing_affinity.extraction import CelEvaluator, Extracted, Unsatisfied, extract, in_scope_configs
 
 from .settings import settings_of
 

@@ -11,7 +11,7 @@ from affinity_driver.errors import ConfigError
 from affinity_driver.json_types import Json, JsonObject
 from affinity_driver.profiles.checked import CheckedProfile
 from sharing_affinity.api import DeviceConfig
-from sharing_affinity.api.classes import FROM_CLAIM
+from sharing_affinity.api.dra.classes import FROM_CLAIM
 
 
 def settings_of(

@@ -23,7 +23,7 @@ from affinity_driver.kube import ApiError, KubeClient
 from affinity_driver.metrics import Metrics
 from affinity_driver.profiles.checked import CheckedProfile
 from affinity_driver.state.prepared import NodeState, Phase, PreparedClaim
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 
 from .resolve import claim_path
 from .status import REFUSALS, identity, prepared_entries, refused_entries, timed

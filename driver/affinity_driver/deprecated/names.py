@@ -11,7 +11,7 @@ _TABLE = {
         ".claims.status": "MAX_MESSAGE prepared_entries identity timed",
         ".deprecated.profiles": "DeviceReport",
     },
-    ".extractors_file": {"sharing_affinity.extractors_file": "FIELD FileError read load parse"},
+    ".extractors_file": {"sharing_affinity.affinity.extractors_file": "FIELD FileError read load parse"},
     ".kube": {
         ".kube": "Api=KubeClient CredentialsError=AccessError",
         ".deprecated.kube": "Credentials in_cluster from_kubeconfig",
@@ -35,14 +35,14 @@ _TABLE = {
         ".publish.slices": "RESOURCE_SLICES METADATA_SLICES MAX_DEVICES MAX_DEVICES_TAINTED MAX_NAME Member "
         "members member_name per_slice natural",
         ".deprecated.fence": "Fence",
-        "sharing_affinity.api.rollout": "declared=published",
+        "sharing_affinity.api.sharing.rollout": "declared=published",
     },
     ".publish.diff": {
         ".publish.plan": "Verb Write Plan plan fence_ages onto immutable unfenced_in_use=has_open_devices"
     },
     ".publish.override": {
         "sharing_affinity.api.extractors": "same_extractors",
-        "sharing_affinity.api.rollout": "Override=Rollout encode decode stored=rolled_out "
+        "sharing_affinity.api.sharing.rollout": "Override=Rollout encode decode stored=rolled_out "
         "with_override=with_rollout",
     },
     ".publish.semantic": {".publish.compare": "SERVER_ONLY GATES differences same gates_of"},

@@ -9,9 +9,9 @@ from collections.abc import Iterator, Sequence
 
 from affinity_driver.json_types import Json
 from affinity_driver.profiles.base import Device
-from sharing_affinity import extraction
+from sharing_affinity.affinity import extraction
+from sharing_affinity.affinity.cost_advice import estimated_cost
 from sharing_affinity.api import Extractor, names
-from sharing_affinity.api.cost_advice import estimated_cost
 from sharing_affinity.api.extractors import FIELDS, PRECEDENCE
 
 from .slices import Pool, problems

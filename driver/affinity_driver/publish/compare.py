@@ -7,7 +7,7 @@ drops fields.
 from collections.abc import Iterable, Iterator
 
 from affinity_driver.json_types import Json
-from sharing_affinity.api import quantity
+from sharing_affinity.api.parsing import quantity
 
 SERVER_ONLY = {"timeAdded"}
 """Fields that the server sets if they are missing."""

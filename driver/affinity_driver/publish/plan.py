@@ -16,7 +16,7 @@ from enum import StrEnum
 
 from affinity_driver.json_types import JsonObject
 from sharing_affinity.api import names
-from sharing_affinity.api.last_settings import KEEPS_SETTING
+from sharing_affinity.api.sharing.last_settings import KEEPS_SETTING
 
 from .compare import same
 from .slices import METADATA_SLICES, Member

@@ -19,9 +19,9 @@ from affinity_driver.json_types import JsonObject
 from affinity_driver.kube import ApiError, KubeClient
 from affinity_driver.metrics import Metrics
 from sharing_affinity.api import Extractor
-from sharing_affinity.api.last_settings import KEEPS_SETTING
-from sharing_affinity.api.reader import format_time, parse_time
-from sharing_affinity.api.rollout import Rollout, published, rolled_out, with_rollout
+from sharing_affinity.api.parsing.reader import format_time, parse_time
+from sharing_affinity.api.sharing.last_settings import KEEPS_SETTING
+from sharing_affinity.api.sharing.rollout import Rollout, published, rolled_out, with_rollout
 
 from .compare import differences, gates_of
 from .loop import Loop

@@ -16,9 +16,10 @@ from typing import TypeVar
 
 from affinity_driver.json_types import JsonObject
 from affinity_driver.profiles.base import Device
-from sharing_affinity.api import Extractor, names, quantity
+from sharing_affinity.api import Extractor, names
 from sharing_affinity.api.extractors import extractor_problems
-from sharing_affinity.api.last_settings import KEEPS_SETTING
+from sharing_affinity.api.parsing import quantity
+from sharing_affinity.api.sharing.last_settings import KEEPS_SETTING
 
 _T = TypeVar("_T")
 

@@ -12,7 +12,8 @@ from collections.abc import Mapping, Sequence
 from fractions import Fraction
 
 from affinity_driver.errors import IncompatibleError
-from sharing_affinity.api import capacity_names, quantity
+from sharing_affinity.api.dra import capacity_names
+from sharing_affinity.api.parsing import quantity
 
 from .prepared import NodeState, PreparedClaim, Share
 

@@ -1,5 +1,5 @@
 # Whoever may create pods can run any program on any node. So this namespace takes only the pause pods of
-# operator/sharing_affinity/api/placeholders.py, from every user. Fields are allowed by name: a field that a later
+# operator/sharing_affinity/api/sharing/placeholders.py, from every user. Fields are allowed by name: a field that a later
 # Kubernetes adds is refused.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

@@ -1,5 +1,5 @@
 # Replaces the extended resources of a labelled DeviceClass with one claim, whose template the operator creates. It runs
-# once for each such class. operator/sharing_affinity/manifests/extended_resources.py does the same for `simulate`, and
+# once for each such class. operator/sharing_affinity/simulator/api_server/extended_resources.py does the same for `simulate`, and
 # explains which container gets which devices.
 #
 # The API server runs policies before webhooks, and runs a policy again if it has changed the object. So the first round

@@ -1,5 +1,5 @@
 # A template decides which devices a pod gets, and how they are set up. So the operator's account may create only those
-# of operator/sharing_affinity/api/extended_resources.py, whose name says all that they ask for, and delete no others.
+# of operator/sharing_affinity/api/sharing/extended_resources.py, whose name says all that they ask for, and delete no others.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

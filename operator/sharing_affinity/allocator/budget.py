@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from sharing_affinity.affinity.locks import Ledger
 from sharing_affinity.allocator.model import Problem, Solution
 from sharing_affinity.allocator.progress import Progress, step_weight
 from sharing_affinity.allocator.search import Search
-from sharing_affinity.locks import Ledger
 
 MAX_STEPS: Final = 200_000
 """Maximum number of devices to try on one node, and the size of the reserve."""

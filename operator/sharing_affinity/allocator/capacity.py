@@ -13,10 +13,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
-from sharing_affinity.api import Device, Quantity, RequestSpec, quantity
-from sharing_affinity.api.capacity_names import other_spelling
+from sharing_affinity.api import Device, Quantity, RequestSpec
+from sharing_affinity.api.dra.capacity_names import other_spelling
+from sharing_affinity.api.dra.slices import Capacity, RequestPolicy
 from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
-from sharing_affinity.api.slices import Capacity, RequestPolicy
+from sharing_affinity.api.parsing import quantity
 
 Amounts = Mapping[str, Quantity]
 DEVICE: Final = 1_000_000

@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from sharing_affinity.api import Constraint
+from sharing_affinity.api.dra.slices import ATTRIBUTE_TYPES
 from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
-from sharing_affinity.api.slices import ATTRIBUTE_TYPES
 
 Values = frozenset[tuple[str, Any]]
 """Each value with its kind: string, int, bool or version."""

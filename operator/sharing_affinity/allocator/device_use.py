@@ -17,9 +17,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from sharing_affinity.affinity.locks import Ledger
 from sharing_affinity.allocator import preference
 from sharing_affinity.allocator.model import Candidate, Chosen, Leaf, Problem, Use
-from sharing_affinity.locks import Ledger
 
 _WORST: Final = 2 * preference.FULL + 1
 """The missed points of one preferred key: more than on a device that has another value."""

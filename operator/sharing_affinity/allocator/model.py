@@ -11,14 +11,14 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import NamedTuple
 
+from sharing_affinity.affinity.extraction import ClaimError, Extraction, SliceError, Withheld
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.affinity.pools import Pool, PoolDevice
 from sharing_affinity.api import Claim, DeviceClass, KeyMap, Quantity, RequestSpec
+from sharing_affinity.api.core.node_features import OPTIONAL_NODE_OPERATIONS
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, KubernetesVersion
-from sharing_affinity.api.last_settings import LastSetting
-from sharing_affinity.api.node_features import OPTIONAL_NODE_OPERATIONS
-from sharing_affinity.extraction import ClaimError, Extraction, SliceError, Withheld
-from sharing_affinity.locks import DeviceId
-from sharing_affinity.pools import Pool, PoolDevice
+from sharing_affinity.api.sharing.last_settings import LastSetting
 
 
 class NodeError(Exception):

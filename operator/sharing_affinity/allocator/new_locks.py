@@ -9,11 +9,11 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable, Sequence
 from math import ceil
 
+from sharing_affinity.affinity.extraction import Extracted
+from sharing_affinity.affinity.locks import Ledger
 from sharing_affinity.allocator import needs
 from sharing_affinity.allocator.model import Leaf, Problem
 from sharing_affinity.api import KeyMap
-from sharing_affinity.extraction import Extracted
-from sharing_affinity.locks import Ledger
 
 
 def fewest_new_locks(problem: Problem, ledger: Ledger) -> Counter[str]:

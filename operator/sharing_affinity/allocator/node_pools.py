@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from sharing_affinity.pools import Pool, PoolDevice, device_serves, serves
+from sharing_affinity.affinity.pools import Pool, PoolDevice, device_serves, serves
 
 _NONE: Final[frozenset[str]] = frozenset()
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from sharing_affinity.locks import Ledger
-from sharing_affinity.pools import Pool
+from sharing_affinity.affinity.locks import Ledger
+from sharing_affinity.affinity.pools import Pool
 
 Counter = tuple[str, str]
 """The names of a counter set, and of a counter in it."""

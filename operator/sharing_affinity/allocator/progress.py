@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.locks import Ledger
+from sharing_affinity.affinity.pools import PoolId
 from sharing_affinity.allocator.model import NodeError, Problem, Solution
 from sharing_affinity.allocator.search import Path, Paused, Search, go_on
-from sharing_affinity.locks import Ledger
-from sharing_affinity.pools import PoolId
 
 TURN: Final = 4000
 """The steps of one turn. They take about a tenth of a second."""

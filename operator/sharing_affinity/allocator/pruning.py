@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 
+from sharing_affinity.affinity.extraction import ClaimError, Extracted, SliceError
 from sharing_affinity.allocator import constraints, needs
 from sharing_affinity.allocator.constraints import Values
 from sharing_affinity.allocator.model import Candidate, Leaf, Problem
 from sharing_affinity.allocator.needs import Need, Needs, Offer, Unit
 from sharing_affinity.api import names
-from sharing_affinity.extraction import ClaimError, Extracted, SliceError
 
 Seats = Callable[[Leaf, Candidate], int]
 """How many requests like this one still fit on a device."""

@@ -5,8 +5,8 @@ the names of its requests; then the configs of the claim that apply to a chosen 
 name every request is left out, because an empty list means all. An allocation of devices of one node selects
 that node by name. Without that, the API server does not let the driver of the node write the device status.
 
-The labels of the pod come last (:mod:`sharing_affinity.api.pod_labels`). A config of a claim or class that
-looks like them is left out.
+The labels of the pod come last (:mod:`sharing_affinity.api.dra.pod_labels`). A config of a claim or class
+that looks like them is left out.
 """
 
 from __future__ import annotations
@@ -15,9 +15,11 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from sharing_affinity.allocator.model import Chosen, Leaf
-from sharing_affinity.api import Claim, DeviceConfig, names, pod_labels, quantity
-from sharing_affinity.api.classes import FROM_CLAIM, FROM_CLASS
-from sharing_affinity.api.selectors import NodeSelector, Requirement
+from sharing_affinity.api import Claim, DeviceConfig, names
+from sharing_affinity.api.dra import pod_labels
+from sharing_affinity.api.dra.classes import FROM_CLAIM, FROM_CLASS
+from sharing_affinity.api.parsing import quantity
+from sharing_affinity.api.parsing.selectors import NodeSelector, Requirement
 
 
 def allocation(

@@ -26,6 +26,9 @@ from functools import partial
 from operator import attrgetter, itemgetter
 from typing import Final
 
+from sharing_affinity.affinity.extraction import ClaimError, Extracted, SliceError
+from sharing_affinity.affinity.locks import DeviceId, Ledger, LockState
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.allocator import capacity, constraints, device_use, needs, preference, warm_order
 from sharing_affinity.allocator.capacity import CapacityError, Demand
 from sharing_affinity.allocator.model import Abort, Candidate, Chosen, Leaf, NodeError, Problem, Solution
@@ -34,9 +37,6 @@ from sharing_affinity.allocator.pruning import Count, Pruner
 from sharing_affinity.allocator.transaction import Transaction
 from sharing_affinity.api import KeyMap, Quantity, names
 from sharing_affinity.api.kubernetes_version import V1_38
-from sharing_affinity.extraction import ClaimError, Extracted, SliceError
-from sharing_affinity.locks import DeviceId, Ledger, LockState
-from sharing_affinity.pools import Pool
 
 _COUNT: Final = attrgetter("count")
 _NOTHING: Final[Mapping[str, Quantity]] = {}

@@ -11,13 +11,13 @@ from collections.abc import Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.locks import FREE, LockState, Occupancy
+from sharing_affinity.affinity.pools import ExtractorSet, Pool, PoolDevice
 from sharing_affinity.allocator import needs
 from sharing_affinity.allocator.capacity import Demand
 from sharing_affinity.allocator.needs import Need, Needs, Offer, Unit
 from sharing_affinity.api import Claim, KeyMap, RequestSpec
 from sharing_affinity.api.kubernetes_version import KubernetesVersion
-from sharing_affinity.locks import FREE, LockState, Occupancy
-from sharing_affinity.pools import ExtractorSet, Pool, PoolDevice
 
 _ROOM: Final = 16 * 2**20
 """Maximum number of bytes for remembered offers."""

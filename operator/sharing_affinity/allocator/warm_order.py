@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from sharing_affinity.affinity.extraction import Extracted
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator.model import Candidate, Leaf, Problem
-from sharing_affinity.api.last_settings import LastSetting, setting_of
-from sharing_affinity.extraction import Extracted
-from sharing_affinity.locks import DeviceId
+from sharing_affinity.api.sharing.last_settings import LastSetting, setting_of
 
 
 def key(

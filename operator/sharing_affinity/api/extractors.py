@@ -26,7 +26,7 @@ from dataclasses import dataclass, fields, replace
 from typing import Any, Final
 
 from sharing_affinity.api import names
-from sharing_affinity.api.reader import Reader
+from sharing_affinity.api.parsing.reader import Reader
 
 ANY: Final = "*"
 FIELDS: Final = ("name", "apiGroup", "kind", "expression")

@@ -11,11 +11,11 @@ from enum import Enum
 from operator import gt
 from typing import Final, NamedTuple
 
-from sharing_affinity.api.affinity import NO_PREFERENCES
-from sharing_affinity.api.claims import Claim
+from sharing_affinity.api.core.affinity import NO_PREFERENCES
+from sharing_affinity.api.core.pods import Pod
+from sharing_affinity.api.dra.claims import Claim
 from sharing_affinity.api.keys import some
-from sharing_affinity.api.pods import Pod
-from sharing_affinity.api.selectors import Requirement
+from sharing_affinity.api.parsing.selectors import Requirement
 
 
 class Limit(Enum):

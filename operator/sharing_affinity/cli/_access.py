@@ -10,13 +10,13 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from sharing_affinity.api.names import VIEW_ROLE
-from sharing_affinity.cli._arguments import impersonation
-from sharing_affinity.command_errors import NO_ACCESS, CommandError
+from sharing_affinity.cli._flags._arguments import impersonation
+from sharing_affinity.process.command_errors import NO_ACCESS, CommandError
 
 if TYPE_CHECKING:
-    from sharing_affinity.runtime.kube.client import Client
-    from sharing_affinity.runtime.kube.kinds import Kind
-    from sharing_affinity.runtime.kube.snapshot import Sight
+    from sharing_affinity.kube.client import Client
+    from sharing_affinity.kube.kinds import Kind
+    from sharing_affinity.kube.snapshot import Sight
 
 T = TypeVar("T")
 
@@ -48,11 +48,11 @@ def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
 
     Raises `CommandError` if there is no access to it.
     """
-    from sharing_affinity.runtime.kube.client import AccessError
-    from sharing_affinity.runtime.kube.command_client import CommandClient
-    from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, RestoredError
-    from sharing_affinity.runtime.kube.login import Login
-    from sharing_affinity.runtime.process import logs
+    from sharing_affinity.kube.client import AccessError
+    from sharing_affinity.kube.command_client import CommandClient
+    from sharing_affinity.kube.errors import ApiError, NoAnswerError, RestoredError
+    from sharing_affinity.kube.login import Login
+    from sharing_affinity.process import logs
 
     async def run() -> T:
         async with CommandClient(Login(args.kubeconfig, args.context, impersonation(args))) as client:

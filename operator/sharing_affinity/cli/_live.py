@@ -9,13 +9,14 @@ from typing import Any
 
 from sharing_affinity.api import parse_pod
 from sharing_affinity.cli import _access
-from sharing_affinity.cli._engine_options import options_of
-from sharing_affinity.command_errors import NO_ACCESS, CommandError
+from sharing_affinity.cli._flags._engine_options import options_of
+from sharing_affinity.commands.cluster import last_settings, leadership, partial_view, workloads
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.inspection import kueue, last_settings, leadership, offline, partial_view, workloads
-from sharing_affinity.inspection.offline import Simulation
-from sharing_affinity.runtime.kube import kinds, snapshot
-from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.kube import kinds, snapshot
+from sharing_affinity.kube.client import Client
+from sharing_affinity.process.command_errors import NO_ACCESS, CommandError
+from sharing_affinity.simulator import kueue, offline
+from sharing_affinity.simulator.offline import Simulation
 
 
 async def load(

@@ -11,9 +11,18 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from sharing_affinity.analysis import named_holders
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod, parse_node
 from sharing_affinity.api.extractors import label_keys
+from sharing_affinity.checks import named_holders
+from sharing_affinity.commands.cluster import (
+    down_nodes,
+    holder_pods,
+    leadership,
+    reservations,
+    unstarted_holders,
+)
+from sharing_affinity.commands.lock_view import LockView
 from sharing_affinity.engine import Applied, Engine, Gone
 from sharing_affinity.engine.core import pool_users, why_idle
 from sharing_affinity.engine.idle_devices import IdleReason
@@ -21,20 +30,11 @@ from sharing_affinity.engine.reports.capacity import DeviceUse, Obstacle
 from sharing_affinity.engine.reports.device_users import PoolUsers
 from sharing_affinity.engine.reports.reservations import Reserved
 from sharing_affinity.engine.types import Options, makes_plans
-from sharing_affinity.inspection import (
-    down_nodes,
-    holder_pods,
-    leadership,
-    reservations,
-    unstarted_holders,
-)
-from sharing_affinity.inspection.lock_view import LockView
-from sharing_affinity.locks import DeviceId
-from sharing_affinity.manifests.workloads.workload import valid
-from sharing_affinity.runtime.kube import snapshot, workloads
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import CLASSES, NODE_GROUPS
+from sharing_affinity.kube import snapshot, workloads
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import CLASSES, NODE_GROUPS
+from sharing_affinity.simulator.workloads.workload import valid
 
 _PAUSE: Final = 2.0
 _SHARE: Final = 0.1

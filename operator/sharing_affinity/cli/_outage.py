@@ -12,9 +12,9 @@ from typing import Final, TypeVar
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.cli import _access
 from sharing_affinity.cli._printing import formats
-from sharing_affinity.inspection import leadership
-from sharing_affinity.runtime.kube.client import AccessError, Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.commands.cluster import leadership
+from sharing_affinity.kube.client import AccessError, Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
 
 T = TypeVar("T")
 

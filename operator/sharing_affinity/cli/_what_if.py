@@ -9,24 +9,25 @@ from dataclasses import replace
 from urllib.parse import quote
 
 from sharing_affinity.api import parse_class, parse_pod
-from sharing_affinity.api.unseen import marker
+from sharing_affinity.api.parsing.unseen import marker
 from sharing_affinity.cli import _access
-from sharing_affinity.cli._engine_options import options_of
-from sharing_affinity.command_errors import NO_ACCESS, CommandError
+from sharing_affinity.cli._flags._engine_options import options_of
+from sharing_affinity.commands.cluster import last_settings, leadership, partial_view
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.types import uses_evictions
 from sharing_affinity.engine.workloads.reader import lineage_of
-from sharing_affinity.inspection import last_settings, leadership, offline, partial_view
-from sharing_affinity.inspection.simulation import JSON, Simulation
-from sharing_affinity.manifests.documents import NAMESPACED, Document, InputError, read, warn
-from sharing_affinity.manifests.inventory import identity_of
-from sharing_affinity.manifests.kinds import VERSIONS, WORKLOADS
-from sharing_affinity.manifests.workloads import autoscalers
-from sharing_affinity.manifests.workloads.workload import valid
-from sharing_affinity.runtime.kube import kinds, snapshot, workloads
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import Kind
+from sharing_affinity.kube import kinds, snapshot, workloads
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.kinds import Kind
+from sharing_affinity.process.command_errors import NO_ACCESS, CommandError
+from sharing_affinity.simulator import offline
+from sharing_affinity.simulator.api_server.inventory import identity_of
+from sharing_affinity.simulator.files.documents import NAMESPACED, Document, InputError, read, warn
+from sharing_affinity.simulator.files.kinds import VERSIONS, WORKLOADS
+from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.workloads import autoscalers
+from sharing_affinity.simulator.workloads.workload import valid
 
 _RUNTIMES = Kind("RuntimeClass", VERSIONS["RuntimeClass"], "runtimeclasses")
 _MEANS = {

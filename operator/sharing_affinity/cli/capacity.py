@@ -7,10 +7,10 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from sharing_affinity.command_errors import GOOD
+from sharing_affinity.process.command_errors import GOOD
 
 if TYPE_CHECKING:
-    from sharing_affinity.runtime.kube.client import Client
+    from sharing_affinity.kube.client import Client
 
 _EPILOG = """\
 examples:
@@ -24,7 +24,8 @@ cluster.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli import _arguments, simulate
+    from sharing_affinity.cli import simulate
+    from sharing_affinity.cli._flags import _arguments
 
     parser = subparsers.add_parser(
         "capacity",
@@ -45,7 +46,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 
 def arrange(argv: Sequence[str]) -> list[str]:
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     return _arguments.files_first(argv)
 
@@ -53,7 +54,7 @@ def arrange(argv: Sequence[str]) -> list[str]:
 def run(args: argparse.Namespace) -> int:
     from sharing_affinity.cli._printing import capacity as printing
     from sharing_affinity.cli._printing import formats
-    from sharing_affinity.command_errors import CommandError, suggestion
+    from sharing_affinity.process.command_errors import CommandError, suggestion
 
     # The form "wide" would make each decision rank all nodes, as for `simulate`.
     content = (_of_files if args.filename else _of_cluster)(
@@ -75,8 +76,10 @@ def run(args: argparse.Namespace) -> int:
 def _of_files(args: argparse.Namespace) -> dict[str, Any]:
     """The state after all pods of the files are placed that fit."""
     from sharing_affinity.cli import simulate
-    from sharing_affinity.inspection import capacity, controller_manager, foresight, offline, workloads
-    from sharing_affinity.manifests.documents import warn
+    from sharing_affinity.commands import capacity
+    from sharing_affinity.commands.cluster import workloads
+    from sharing_affinity.simulator import controller_manager, foresight, offline
+    from sharing_affinity.simulator.files.documents import warn
 
     simulation = simulate.load_files(args, simulate.options_of(args))
     foresight.check_stored(simulation)
@@ -88,9 +91,11 @@ def _of_files(args: argparse.Namespace) -> dict[str, Any]:
 
 def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
     from sharing_affinity.cli import _access, _live, simulate
+    from sharing_affinity.commands import capacity
+    from sharing_affinity.commands.cluster import down_nodes, partial_view
     from sharing_affinity.engine import Applied
-    from sharing_affinity.inspection import capacity, down_nodes, foresight, offline, partial_view
-    from sharing_affinity.manifests.documents import warn
+    from sharing_affinity.simulator import foresight, offline
+    from sharing_affinity.simulator.files.documents import warn
 
     simulate.options_of(args)  # a wrong flag needs no cluster
 

@@ -7,12 +7,12 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from sharing_affinity.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
+from sharing_affinity.process.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
 
 if TYPE_CHECKING:
-    from sharing_affinity.api.cordons import DeviceName
-    from sharing_affinity.runtime.kube.client import Client
-    from sharing_affinity.runtime.leftovers import Leftover
+    from sharing_affinity.api.dra.cordons import DeviceName
+    from sharing_affinity.commands.cleanup import Leftover
+    from sharing_affinity.kube.client import Client
 
 _EPILOG = """\
 examples:
@@ -25,7 +25,7 @@ runs.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     parser = subparsers.add_parser(
         "cleanup",
@@ -52,7 +52,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 nothing is left, 1 something is left or an operator runs, 3 no access to the cluster."""
     from sharing_affinity.cli import _access
-    from sharing_affinity.runtime.leftovers import OperatorRunsError
+    from sharing_affinity.commands.cleanup import OperatorRunsError
 
     try:
         return _access.ask(args, lambda client: _run(client, args))
@@ -61,18 +61,18 @@ def run(args: argparse.Namespace) -> int:
 
 
 async def _run(client: Client, args: argparse.Namespace) -> int:
-    from sharing_affinity.runtime import leftovers
+    from sharing_affinity.commands import cleanup
 
     if args.yes:
-        await leftovers.ensure_stopped(client)
-    found = await leftovers.find(client, args.namespace)
-    fenced = await leftovers.fenced_devices(client)
-    cordoned = await leftovers.cordoned_devices(client)
-    remover = leftovers.Remover(client)
+        await cleanup.ensure_stopped(client)
+    found = await cleanup.find(client, args.namespace)
+    fenced = await cleanup.fenced_devices(client)
+    cordoned = await cleanup.cordoned_devices(client)
+    remover = cleanup.Remover(client)
     problems = [await remover.remove(one) if args.yes else one.obstacle for one in found]
     _show(args, found, problems, fenced, cordoned)
     code = FINDINGS if any(problems) or (found and not args.yes) else GOOD
-    if unseen := ", ".join(kind.resource for kind in await leftovers.unseen(client)):
+    if unseen := ", ".join(kind.resource for kind in await cleanup.unseen(client)):
         raise CommandError(f"cannot list {unseen}: permission denied, so more may be left", code or NO_ACCESS)
     return code
 

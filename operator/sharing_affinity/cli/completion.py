@@ -6,7 +6,7 @@ import argparse
 import os
 import sys
 
-from sharing_affinity.command_errors import GOOD
+from sharing_affinity.process.command_errors import GOOD
 
 _EPILOG = """\
 examples:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import argparse
 from typing import TYPE_CHECKING
 
-from sharing_affinity.cli import _arguments, _device
-from sharing_affinity.command_errors import GOOD
+from sharing_affinity.cli._flags import _arguments, _device
+from sharing_affinity.process.command_errors import GOOD
 
 if TYPE_CHECKING:
-    from sharing_affinity.runtime.kube.client import Client
+    from sharing_affinity.kube.client import Client
 
 _EPILOG = """\
 examples:
@@ -41,8 +41,8 @@ def run(args: argparse.Namespace) -> int:
 
 
 async def _cordon(client: Client, args: argparse.Namespace) -> None:
-    from sharing_affinity.runtime.drain import procedure, rights
-    from sharing_affinity.runtime.drain.cordons import Rules, announce
+    from sharing_affinity.commands.drain import procedure, rights
+    from sharing_affinity.commands.drain.cordons import Rules, announce
 
     rules = await Rules.read(client)
     device, _ = await procedure.find(rules, args.name, args.driver)

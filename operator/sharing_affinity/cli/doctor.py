@@ -23,7 +23,7 @@ almost no check.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     parser = subparsers.add_parser(
         "doctor",
@@ -59,12 +59,12 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 no problems, 1 problems, 3 no access to the cluster."""
-    from sharing_affinity.analysis.findings import UNKNOWN
-    from sharing_affinity.checks.doctor import cluster, waiting
-    from sharing_affinity.checks.rights import Denied
+    from sharing_affinity.checks.findings import UNKNOWN
     from sharing_affinity.cli import _access
     from sharing_affinity.cli._printing import check_results
-    from sharing_affinity.command_errors import CommandError
+    from sharing_affinity.commands.cluster.rights import Denied
+    from sharing_affinity.commands.doctor import cluster, waiting
+    from sharing_affinity.process.command_errors import CommandError
 
     if args.service_account and not args.driver:
         raise CommandError("--service-account needs --driver")

@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 import signal
 
-from sharing_affinity.cli import _arguments, _device
-from sharing_affinity.command_errors import GOOD
+from sharing_affinity.cli._flags import _arguments, _device
+from sharing_affinity.process.command_errors import GOOD
 
 _EPILOG = """\
 examples:
@@ -63,7 +63,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 drained, 1 not finished, 2 bad input, 3 no access to the cluster."""
     from sharing_affinity.cli import _outage
-    from sharing_affinity.runtime.drain import obstacles, procedure
+    from sharing_affinity.commands.drain import obstacles, procedure
 
     consent = obstacles.Consent(args.force, args.delete_emptydir_data)
     options = procedure.Options(consent, args.dry_run, args.grace_period, args.timeout or None, args.settle)

@@ -12,12 +12,12 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import IO, TYPE_CHECKING, Any
 
-from sharing_affinity.command_errors import BAD_INPUT, FINDINGS, GOOD, CommandError
+from sharing_affinity.process.command_errors import BAD_INPUT, FINDINGS, GOOD, CommandError
 
 if TYPE_CHECKING:
     from kubernetes_cel import Environment
     from sharing_affinity.api import MetadataSlice
-    from sharing_affinity.manifests.documents import Document
+    from sharing_affinity.simulator.files.documents import Document
 
 _EPILOG = """\
 examples:
@@ -38,7 +38,7 @@ Exit code: 0; 1 if an evaluation failed or a request has no keys (not with
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     parser = subparsers.add_parser(
         "eval",
@@ -75,10 +75,10 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     from kubernetes_cel import from_json
-    from sharing_affinity import extraction
+    from sharing_affinity.affinity import extraction
     from sharing_affinity.api.extractors import label_keys
-    from sharing_affinity.manifests.documents import read_parameters, warn
-    from sharing_affinity.manifests.kinds import of_interest
+    from sharing_affinity.simulator.files.documents import read_parameters, warn
+    from sharing_affinity.simulator.files.kinds import of_interest
 
     environment = extraction.environment()
     if args.stdin:
@@ -116,10 +116,10 @@ def _expressions(slices: Iterable[MetadataSlice]) -> list[str]:
 
 
 def _warn_of_cost(expressions: Iterable[str]) -> None:
+    from sharing_affinity.affinity.cost_advice import cost_advice
+    from sharing_affinity.affinity.extraction import CelEvaluator
     from sharing_affinity.api import names
-    from sharing_affinity.api.cost_advice import cost_advice
-    from sharing_affinity.extraction import CelEvaluator
-    from sharing_affinity.manifests.documents import warn
+    from sharing_affinity.simulator.files.documents import warn
 
     for expression in expressions:
         if (CelEvaluator().estimate(expression) or 0) > names.POOL_COST_BUDGET:
@@ -130,8 +130,8 @@ def _claims(documents: Iterable[Document], slices: Iterable[MetadataSlice], args
     """Print a row for each request of the claims and templates among the documents."""
     from sharing_affinity.api.keys import key_map, render
     from sharing_affinity.cli._printing import claim_keys, formats
-    from sharing_affinity.inspection import missing_keys
-    from sharing_affinity.manifests.request_keys import requests
+    from sharing_affinity.commands.explain import missing_keys
+    from sharing_affinity.simulator.files.request_keys import requests
 
     found = [missing_keys.as_json(request) for _, request in requests(documents, slices, args.expression)]
     if not found:
@@ -157,7 +157,7 @@ def evaluate(
     """Evaluate an expression on an object. `head` has `expression` and the other fields at the start of the
     answer. If the extractor does not read this object, the expression is only compiled."""
     from kubernetes_cel import CelError
-    from sharing_affinity.extraction import VARIABLES
+    from sharing_affinity.affinity.extraction import VARIABLES
 
     answer = {key: item for key, item in head.items() if key != "expression"}
     try:
@@ -178,11 +178,15 @@ def evaluate(
 
 
 def _slices(file: str, recursive: bool) -> list[MetadataSlice]:
-    from sharing_affinity.manifests.crd_schema import unknown_fields
-    from sharing_affinity.manifests.documents import located, read, warn
-    from sharing_affinity.manifests.kinds import of_interest
-    from sharing_affinity.manifests.notes import Notes
-    from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS, has_extractors, parse_extractors
+    from sharing_affinity.simulator.api_server.crd_schema import unknown_fields
+    from sharing_affinity.simulator.files.documents import located, read, warn
+    from sharing_affinity.simulator.files.kinds import of_interest
+    from sharing_affinity.simulator.files.notes import Notes
+    from sharing_affinity.simulator.files.request_keys import (
+        EXTRACTOR_KINDS,
+        has_extractors,
+        parse_extractors,
+    )
 
     found = of_interest(read([file], recursive), any_version=EXTRACTOR_KINDS)
     documents = [document for document in found if has_extractors(document.raw)]

@@ -12,17 +12,17 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sharing_affinity.cli import _explain_target
-from sharing_affinity.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
+from sharing_affinity.cli._flags import _explain_target
 from sharing_affinity.deprecated.names import NAMES as _OLD_NAMES
+from sharing_affinity.process.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
 
 if TYPE_CHECKING:
     from sharing_affinity.api import Pod
-    from sharing_affinity.api.selectors import LabelSelector
-    from sharing_affinity.cli._explain_target import Target
-    from sharing_affinity.inspection.simulation import JSON, Simulation
-    from sharing_affinity.inspection.workload_pods import Subject
-    from sharing_affinity.runtime.kube.client import Client
+    from sharing_affinity.api.parsing.selectors import LabelSelector
+    from sharing_affinity.cli._flags._explain_target import Target
+    from sharing_affinity.commands.explain.workload_pods import Subject
+    from sharing_affinity.kube.client import Client
+    from sharing_affinity.simulator.simulation import JSON, Simulation
 
 
 KINDS = _explain_target.POD_WORDS
@@ -45,7 +45,8 @@ Exit code: 0 if each pod is or can be placed, 1 if not or if it never started.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli import _arguments, simulate
+    from sharing_affinity.cli import simulate
+    from sharing_affinity.cli._flags import _arguments
 
     parser = subparsers.add_parser(
         "explain",
@@ -84,7 +85,7 @@ def arrange(argv: Sequence[str]) -> list[str]:
 
 
 def _selector(text: str) -> LabelSelector:
-    from sharing_affinity.api.selector_text import parse_selector
+    from sharing_affinity.api.parsing.selector_text import parse_selector
 
     try:
         return parse_selector(text)
@@ -101,7 +102,7 @@ class _Question(NamedTuple):
     selector: LabelSelector | None
 
     def pods(self, simulation: Simulation) -> list[Pod]:
-        from sharing_affinity.inspection.workload_pods import live_pods
+        from sharing_affinity.commands.explain.workload_pods import live_pods
 
         if self.workload:
             return self.workload.pods(simulation)
@@ -136,8 +137,9 @@ def run(args: argparse.Namespace) -> int:
 
 def _run(target: Target, args: argparse.Namespace) -> int:
     from sharing_affinity.cli import _access
-    from sharing_affinity.inspection import foresight, partial_view
-    from sharing_affinity.inspection.explanation import finding_fields, is_fine
+    from sharing_affinity.commands.cluster import partial_view
+    from sharing_affinity.commands.explain.explanation import finding_fields, is_fine
+    from sharing_affinity.simulator import foresight
 
     if target.name and vars(args).get("selector"):
         raise CommandError("give either a name or a selector (-l), not both")
@@ -173,21 +175,21 @@ def _run(target: Target, args: argparse.Namespace) -> int:
 
 
 def _asks_what_if(args: argparse.Namespace) -> bool:
-    from sharing_affinity.cli._engine_options import given_options
+    from sharing_affinity.cli._flags._engine_options import given_options
 
     return bool(given_options(args))
 
 
 def _running(simulation: Simulation, pods: Iterable[Pod]) -> set[tuple[str, str]]:
     """Find the pods that run. The phase is not enough, because a pod keeps it on a node that is down."""
-    from sharing_affinity.inspection import stuck_holders
+    from sharing_affinity.commands.explain import stuck_holders
 
     return {pod.key for pod in pods if pod.phase == "Running" and not stuck_holders.of_pod(simulation, pod)}
 
 
 def _explain_pod(simulation: Simulation, question: _Question, unseen: list[JSON], form: str) -> list[JSON]:
     from sharing_affinity.cli._printing import explanations, formats
-    from sharing_affinity.inspection.explanation import explanation
+    from sharing_affinity.commands.explain.explanation import explanation
 
     content = explanation(simulation, (question.namespace or "", question.pod)) | {"unseen": unseen}
     if form in _FOR_PROGRAMS:
@@ -208,7 +210,7 @@ def _explain_pending(
         show_preemption,
         show_ranking,
     )
-    from sharing_affinity.inspection.explanation import explanation
+    from sharing_affinity.commands.explain.explanation import explanation
 
     pending = question.pods(simulation)
     first = [pod.key for pod in sorted(pending, key=lambda pod: -pod.priority)[:_SUGGESTIONS]]
@@ -232,8 +234,8 @@ def _explain_groups(
 ) -> tuple[list[JSON], bool]:
     """Returns an answer for each group, and whether the workload has the pods that it should have."""
     from sharing_affinity.cli._printing import explanations, formats
-    from sharing_affinity.inspection import grouped_answers
-    from sharing_affinity.inspection.workload_pods import Lack
+    from sharing_affinity.commands.explain import grouped_answers
+    from sharing_affinity.commands.explain.workload_pods import Lack
 
     pods, workload = question.pods(simulation), question.workload
     if workload:
@@ -254,16 +256,11 @@ def _explain_groups(
 
 
 def _of_files(target: Target, args: argparse.Namespace) -> tuple[_Question, Simulation]:
-    from sharing_affinity.api.controllers import Ref
+    from sharing_affinity.api.apps.controllers import Ref
     from sharing_affinity.cli import simulate
-    from sharing_affinity.inspection import (
-        controller_manager,
-        foresight,
-        offline,
-        pod_affinity,
-        workload_pods,
-    )
-    from sharing_affinity.manifests.documents import warn
+    from sharing_affinity.commands.explain import workload_pods
+    from sharing_affinity.simulator import controller_manager, foresight, offline, pod_affinity
+    from sharing_affinity.simulator.files.documents import warn
 
     simulation = simulate.load_files(args, simulate.options_of(args))
     foresight.check_stored(simulation)
@@ -279,18 +276,18 @@ async def _of_cluster(
     client: Client, target: Target, args: argparse.Namespace
 ) -> tuple[_Question, Simulation, list[JSON], list[str]]:
     """Read the cluster, and why the pods in question lack claims or do not start."""
-    from sharing_affinity.api.controllers import Ref
+    from sharing_affinity.api.apps.controllers import Ref
     from sharing_affinity.cli import _access, _live
-    from sharing_affinity.inspection import (
+    from sharing_affinity.commands.cluster import partial_view
+    from sharing_affinity.commands.explain import (
         claim_creation,
         failed_starts,
-        partial_view,
         replaced_templates,
         reported,
         workload_pods,
     )
-    from sharing_affinity.runtime.kube.kinds import NODE_GROUPS, NODES
-    from sharing_affinity.runtime.kube.snapshot import Sight
+    from sharing_affinity.kube.kinds import NODE_GROUPS, NODES
+    from sharing_affinity.kube.snapshot import Sight
 
     whole = args.all_namespaces and not target.name
     namespace, simulation, unseen = await _live.load(client, target.namespace, args, whole=whole)
@@ -308,7 +305,7 @@ async def _of_cluster(
         await reported.read(client, simulation, pods)
     is_waiting = any(pod.claims and not pod.node_name for pod in pods)
     if is_waiting and simulation.unseen.isdisjoint((NODES.kind, NODE_GROUPS.kind)):
-        from sharing_affinity.checks.reading import Reading
+        from sharing_affinity.commands.cluster.reading import Reading
 
         simulation.autoscaler = await Reading(client).autoscaler()
     if not await claim_creation.read(client, simulation, pods):
@@ -326,7 +323,7 @@ def _complete(prefix: str, parsed_args: argparse.Namespace, **_: Any) -> list[st
     if _explain_target.workload_kind(parsed_args.target[0]):
         return []
     from sharing_affinity.cli import _access
-    from sharing_affinity.runtime.kube import kinds
+    from sharing_affinity.kube import kinds
 
     async def names(client: Client) -> list[str]:
         namespace = parsed_args.namespace or await client.login.namespace()

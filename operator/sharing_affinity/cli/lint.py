@@ -12,7 +12,7 @@ import argparse
 import sys
 from collections.abc import Iterable, Sequence
 
-from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
+from sharing_affinity.process.command_errors import FINDINGS, GOOD, CommandError
 
 _EPILOG = """\
 examples:
@@ -25,7 +25,7 @@ Exit code: 0 if nothing is wrong, 1 if something is, 2 if nothing was checked.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     parser = subparsers.add_parser(
         "lint",
@@ -59,7 +59,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 
 def arrange(argv: Sequence[str]) -> list[str]:
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     return _arguments.files_first(argv)
 
@@ -69,14 +69,15 @@ def run(args: argparse.Namespace) -> int:
     from dataclasses import asdict
 
     from sharing_affinity.api import names
-    from sharing_affinity.checks.lint import warnings
-    from sharing_affinity.checks.lint.native import native_findings
-    from sharing_affinity.checks.lint.slices import KINDS, lint
-    from sharing_affinity.checks.lint.workloads import refusals
-    from sharing_affinity.cli import _arguments
-    from sharing_affinity.manifests import kinds, validation
-    from sharing_affinity.manifests.documents import read, warn
-    from sharing_affinity.manifests.request_keys import EXTRACTOR_KINDS
+    from sharing_affinity.cli._flags import _arguments
+    from sharing_affinity.commands.lint import warnings
+    from sharing_affinity.commands.lint.native import native_findings
+    from sharing_affinity.commands.lint.slices import KINDS, lint
+    from sharing_affinity.commands.lint.workloads import refusals
+    from sharing_affinity.simulator.api_server import validation
+    from sharing_affinity.simulator.files import kinds
+    from sharing_affinity.simulator.files.documents import read, warn
+    from sharing_affinity.simulator.files.request_keys import EXTRACTOR_KINDS
 
     _arguments.require_files(args)
     # A wrong apiVersion of our own kinds is a finding.

@@ -12,12 +12,12 @@ import sys
 import time
 from typing import TYPE_CHECKING, Any
 
-from sharing_affinity.command_errors import GOOD, CommandError, suggestion
+from sharing_affinity.process.command_errors import GOOD, CommandError, suggestion
 
 if TYPE_CHECKING:
+    from sharing_affinity.commands.lock_view import LockView
     from sharing_affinity.engine import Engine
-    from sharing_affinity.inspection.lock_view import LockView
-    from sharing_affinity.runtime.kube.client import Client
+    from sharing_affinity.kube.client import Client
 
 _DATA = ("json", "yaml")
 _EPILOG = """\
@@ -31,7 +31,7 @@ examples:
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     parser = subparsers.add_parser(
         "locks",
@@ -96,13 +96,13 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _from_files(args: argparse.Namespace) -> None:
-    from sharing_affinity.analysis import named_holders
+    from sharing_affinity.checks import named_holders
     from sharing_affinity.cli import simulate
     from sharing_affinity.cli._printing import formats
+    from sharing_affinity.commands.cluster import unstarted_holders
+    from sharing_affinity.commands.lock_view import LockView
     from sharing_affinity.engine.core import pool_users, why_idle
     from sharing_affinity.engine.types import LockPreemption, Options
-    from sharing_affinity.inspection import unstarted_holders
-    from sharing_affinity.inspection.lock_view import LockView
 
     # The engine only reads the plans that pods have stored.
     options = Options(rule_fences=args.rule_fences, lock_preemption=LockPreemption.CLOSE)
@@ -132,9 +132,9 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     from dataclasses import replace
 
     from sharing_affinity.cli import _access, _lock_pods
+    from sharing_affinity.commands.cluster import last_settings, leadership
     from sharing_affinity.engine import Applied, Engine
-    from sharing_affinity.inspection import last_settings, leadership
-    from sharing_affinity.runtime.kube import snapshot
+    from sharing_affinity.kube import snapshot
 
     options = await leadership.options(client, args.lease)
     version = args.kubernetes_version or options.kubernetes_version

@@ -12,9 +12,9 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from sharing_affinity.analysis.findings import Finding
+    from sharing_affinity.checks.findings import Finding
     from sharing_affinity.engine import Options
-    from sharing_affinity.runtime.kube.client import Client
+    from sharing_affinity.kube.client import Client
 
     Check = Callable[[Client], Awaitable[list[Finding]]]
 
@@ -31,7 +31,7 @@ Exit code: 0 if nothing is wrong, 1 if something is.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     parser = subparsers.add_parser(
         "preflight",
@@ -83,9 +83,9 @@ def _namespace(text: str) -> str:
 
 def run(args: argparse.Namespace) -> int:
     """0: nothing is wrong; 1: something is; 2: bad manifests; 3: no access to the cluster."""
-    from sharing_affinity.checks.rights import Denied
     from sharing_affinity.cli import _access
     from sharing_affinity.cli._printing import check_results
+    from sharing_affinity.commands.cluster.rights import Denied
 
     checks = [_install(args)] if args.manifests or not args.filename else []
     checks += [_adoption(args)] if args.filename else []
@@ -99,7 +99,7 @@ def run(args: argparse.Namespace) -> int:
 
 async def _check_all(client: Client, checks: list[Check], lease: str | None) -> list[Finding]:
     from sharing_affinity.cli import _outage
-    from sharing_affinity.inspection import leadership
+    from sharing_affinity.commands.cluster import leadership
 
     findings = [finding for check in checks for finding in await check(client)]
     if lease or await leadership.is_installed(client):  # before an install, no leader is expected
@@ -108,7 +108,7 @@ async def _check_all(client: Client, checks: list[Check], lease: str | None) -> 
 
 
 def _install(args: argparse.Namespace) -> Check:
-    from sharing_affinity.checks.preflight import cluster, workloads
+    from sharing_affinity.commands.preflight import cluster, workloads
 
     install = workloads.read(args.manifests, args.namespace)
 
@@ -120,7 +120,7 @@ def _install(args: argparse.Namespace) -> Check:
 
 
 def _adoption(args: argparse.Namespace) -> Check:
-    from sharing_affinity.checks.preflight import adoption
+    from sharing_affinity.commands.preflight import adoption
 
     proposal = adoption.read(args.filename, args.recursive)
 
@@ -133,7 +133,7 @@ def _adoption(args: argparse.Namespace) -> Check:
 async def _options(client: Client, args: argparse.Namespace) -> Options:
     from dataclasses import replace
 
-    from sharing_affinity.inspection import leadership
+    from sharing_affinity.commands.cluster import leadership
 
     options = await leadership.options(client, args.lease)
     if args.scheduler_names is None:

@@ -8,8 +8,8 @@ import sys
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from sharing_affinity._boolean_flags import OPTIONAL_VALUE
-from sharing_affinity.command_errors import BAD_INPUT, FINDINGS, GOOD, NO_ACCESS, CommandError
+from sharing_affinity.process._boolean_flags import OPTIONAL_VALUE
+from sharing_affinity.process.command_errors import BAD_INPUT, FINDINGS, GOOD, NO_ACCESS, CommandError
 
 T = TypeVar("T", int, float)
 
@@ -25,8 +25,8 @@ examples:
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     """Add the parser of ``run``. Defaults are those of `runtime.settings.Settings`."""
-    from sharing_affinity.cli import _arguments, _preemption
-    from sharing_affinity.cli._arguments import positive_duration
+    from sharing_affinity.cli._flags import _arguments, _preemption
+    from sharing_affinity.cli._flags._arguments import positive_duration
 
     parser = subparsers.add_parser(
         "run",
@@ -158,7 +158,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def add_process(parser: argparse.ArgumentParser, kept: str) -> None:
     """Add the flags of both operator and webhook. ``kept`` are their objects in the namespace."""
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     _arguments.add_cluster(parser)
     add = parser.add_argument
@@ -188,7 +188,7 @@ def add_process(parser: argparse.ArgumentParser, kept: str) -> None:
 def _duration(
     add: Callable[..., object], flag: str, default: str, text: str, kind: Callable[[str], float] | None = None
 ) -> None:
-    from sharing_affinity.cli._arguments import duration
+    from sharing_affinity.cli._flags._arguments import duration
 
     add(flag, type=kind or duration, default=default, metavar="TIME", help=text + _DEFAULT)
 
@@ -216,12 +216,12 @@ def address(text: str) -> str:
 def run(args: argparse.Namespace) -> int:
     """Run the operator. Exit codes: 2 bad flags, 3 no access or an unsuitable server, 1 failure."""
     from sharing_affinity.api.gates import parse_gates
-    from sharing_affinity.api.placeholders import Placeholders
-    from sharing_affinity.cli import _arguments, _preemption
-    from sharing_affinity.cli._arguments import scoring_options
+    from sharing_affinity.api.sharing.placeholders import Placeholders
+    from sharing_affinity.cli._flags import _arguments, _preemption
+    from sharing_affinity.cli._flags._arguments import scoring_options
     from sharing_affinity.engine import Options
+    from sharing_affinity.process import logs, memory
     from sharing_affinity.runtime.leader.lease import Timing
-    from sharing_affinity.runtime.process import logs, memory
     from sharing_affinity.runtime.settings import Settings
 
     if (args.lock_preemption == "evict" or args.repack) and not args.pod_conditions:
@@ -281,9 +281,9 @@ def allow_any_user() -> None:
 
 
 def _serve(settings: Any) -> int:
-    from sharing_affinity import kopf_app
-    from sharing_affinity.runtime.kube.client import AccessError
-    from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+    from sharing_affinity.kube.client import AccessError
+    from sharing_affinity.kube.errors import ApiError, NoAnswerError
+    from sharing_affinity.runtime.app import kopf_app
     from sharing_affinity.runtime.preflight import UnfitServerError
 
     try:

@@ -7,11 +7,11 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from sharing_affinity.cli._engine_options import options_of as options_of
-from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
+from sharing_affinity.cli._flags._engine_options import options_of as options_of
+from sharing_affinity.process.command_errors import FINDINGS, GOOD, CommandError
 
 if TYPE_CHECKING:
-    from sharing_affinity.inspection.simulation import Simulation
+    from sharing_affinity.simulator.simulation import Simulation
 
 _EPILOG = """\
 examples:
@@ -29,7 +29,7 @@ Exit code: 0 whether or not all pods were placed, 1 only with --fail-on-pending,
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     parser = subparsers.add_parser(
         "simulate",
@@ -62,14 +62,14 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 
 def arrange(argv: Sequence[str]) -> list[str]:
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     return _arguments.files_first(argv)
 
 
 def add_cluster_or_files(parser: argparse.ArgumentParser) -> None:
     """Add the flags of a command that decides on files, or on a cluster with the settings of its operator."""
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     _arguments.add_manifests(parser, "read these files instead of a cluster")
     _arguments.add_cluster(parser, lease=True)
@@ -79,7 +79,7 @@ def add_cluster_or_files(parser: argparse.ArgumentParser) -> None:
 
 def add_engine(parser: argparse.ArgumentParser) -> None:
     """Add the flags of the operator that affect decisions."""
-    from sharing_affinity.cli import _arguments, _preemption
+    from sharing_affinity.cli._flags import _arguments, _preemption
 
     group = _arguments.operator_group(parser)
     _arguments.add_gates(group)
@@ -93,9 +93,9 @@ def add_engine(parser: argparse.ArgumentParser) -> None:
 
 def load_files(args: argparse.Namespace, options: Any, *, places: bool = True) -> Any:
     """The simulation of the files that the flags name. ``places``: the command places their pods."""
-    from sharing_affinity.analysis.snapshot import LOCKS
-    from sharing_affinity.inspection import findings
-    from sharing_affinity.manifests.documents import warn
+    from sharing_affinity.checks.snapshot import LOCKS
+    from sharing_affinity.simulator import findings
+    from sharing_affinity.simulator.files.documents import warn
 
     simulation = _load(args, options, places=places)
     warn(map(str, findings.of_simulation(simulation, [LOCKS])[1]))
@@ -103,8 +103,8 @@ def load_files(args: argparse.Namespace, options: Any, *, places: bool = True) -
 
 
 def _load(args: argparse.Namespace, options: Any, *, places: bool = True) -> Simulation:
-    from sharing_affinity.inspection import missing_objects, offline
-    from sharing_affinity.manifests.documents import warn
+    from sharing_affinity.simulator import missing_objects, offline
+    from sharing_affinity.simulator.files.documents import warn
 
     given = {
         "recursive": args.recursive,
@@ -118,17 +118,17 @@ def _load(args: argparse.Namespace, options: Any, *, places: bool = True) -> Sim
 
 
 def run(args: argparse.Namespace) -> int:
-    from sharing_affinity.cli import _arguments
-    from sharing_affinity.inspection import (
+    from sharing_affinity.cli._flags import _arguments
+    from sharing_affinity.commands.cluster import workloads
+    from sharing_affinity.simulator import (
         controller_manager,
         foresight,
         in_turn,
         offline,
         pod_affinity,
         relabelling,
-        workloads,
     )
-    from sharing_affinity.manifests.documents import warn
+    from sharing_affinity.simulator.files.documents import warn
 
     _arguments.require_files(args)
     if args.cluster:
@@ -152,9 +152,9 @@ def run(args: argparse.Namespace) -> int:
 
 def _check(simulation: Simulation) -> dict[str, Any]:
     """Print the warnings of the checks. Returns their fields of the answer."""
-    from sharing_affinity.analysis.keys.counts import counts
-    from sharing_affinity.inspection import findings, mixing
-    from sharing_affinity.manifests.documents import warn
+    from sharing_affinity.checks.keys.counts import counts
+    from sharing_affinity.simulator import findings, mixing
+    from sharing_affinity.simulator.files.documents import warn
 
     snapshot, found = findings.of_simulation(simulation)
     for one in found:
@@ -173,8 +173,8 @@ def _check(simulation: Simulation) -> dict[str, Any]:
 
 def _fail_on_pending(simulation: Simulation, stalled: int, fewer_in_turn: bool) -> None:
     from sharing_affinity.api.keys import some
-    from sharing_affinity.inspection import pending
-    from sharing_affinity.manifests.documents import warn
+    from sharing_affinity.simulator import pending
+    from sharing_affinity.simulator.files.documents import warn
 
     waiting, unchecked = (["/".join(key) for key in keys] for keys in pending.find(simulation))
     sys.stdout.flush()

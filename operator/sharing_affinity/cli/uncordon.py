@@ -6,11 +6,11 @@ import argparse
 import sys
 from typing import TYPE_CHECKING
 
-from sharing_affinity.cli import _arguments, _device
-from sharing_affinity.command_errors import GOOD
+from sharing_affinity.cli._flags import _arguments, _device
+from sharing_affinity.process.command_errors import GOOD
 
 if TYPE_CHECKING:
-    from sharing_affinity.runtime.kube.client import Client
+    from sharing_affinity.kube.client import Client
 
 arrange = _device.arrange
 
@@ -42,8 +42,8 @@ def run(args: argparse.Namespace) -> int:
 
 
 async def _uncordon(client: Client, args: argparse.Namespace) -> None:
-    from sharing_affinity.runtime.drain import rights
-    from sharing_affinity.runtime.drain.cordons import Rules, announce
+    from sharing_affinity.commands.drain import rights
+    from sharing_affinity.commands.drain.cordons import Rules, announce
 
     rules = await Rules.read(client)
     device = await rules.find_device(args.name, args.driver)

@@ -23,7 +23,7 @@ finish.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     parser = subparsers.add_parser(
         "verify",
@@ -49,10 +49,10 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """0: the driver works; 1: a fault, or no result; 2: bad input; 3: no access to the cluster."""
-    from sharing_affinity.checks.verify import samples, trial
     from sharing_affinity.cli import _outage
     from sharing_affinity.cli._printing import check_results
-    from sharing_affinity.manifests import sources
+    from sharing_affinity.commands.verify import samples, trial
+    from sharing_affinity.simulator.files import sources
 
     configs = samples.read(sources.files(args.filename, args.recursive), args.driver)
     options = {"device_class": args.device_class, "image": args.image, "yes": args.yes}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import sys
 
-from sharing_affinity.command_errors import BAD_INPUT, FINDINGS, GOOD, NO_ACCESS
+from sharing_affinity.process.command_errors import BAD_INPUT, FINDINGS, GOOD, NO_ACCESS
 
 _EPILOG = """\
 examples:
@@ -16,7 +16,7 @@ examples:
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     """Add the parser of ``webhook``. Defaults are those of `webhook.app.Settings`."""
-    from sharing_affinity.cli._arguments import positive_duration
+    from sharing_affinity.cli._flags._arguments import positive_duration
     from sharing_affinity.cli.run import add_process, address
 
     parser = subparsers.add_parser(
@@ -79,12 +79,12 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Run the webhook. Exit codes: 2 port in use, 3 no access, 1 failure."""
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
     from sharing_affinity.cli.run import allow_any_user, own_namespace
-    from sharing_affinity.runtime.kube.client import AccessError
-    from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-    from sharing_affinity.runtime.process import logs
-    from sharing_affinity.webhook import app
+    from sharing_affinity.kube.client import AccessError
+    from sharing_affinity.kube.errors import ApiError, NoAnswerError
+    from sharing_affinity.process import logs
+    from sharing_affinity.runtime.app.webhook import app
 
     settings = app.Settings(
         kubeconfig=args.kubeconfig,

@@ -4,10 +4,10 @@ import math
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 
+from sharing_affinity.affinity.locks import DeviceId, Ledger
 from sharing_affinity.allocator import Abort, Candidate, Leaf, Problem, Search
 from sharing_affinity.allocator.model import Requests
 from sharing_affinity.deprecated.forwarding import Arguments, accept_arguments, add_member, without
-from sharing_affinity.locks import DeviceId, Ledger
 
 
 def _lockable(requests: Requests) -> Iterator[tuple[Leaf, Candidate]]:

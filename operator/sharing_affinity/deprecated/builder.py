@@ -6,12 +6,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from sharing_affinity.affinity.extraction import Extraction
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.allocator import NodePool, capacity
 from sharing_affinity.allocator.capacity import CapacityError
 from sharing_affinity.allocator.model import Candidate, Leaf, NodeError, Requests
 from sharing_affinity.api import Claim, DeviceClass, RequestSpec
-from sharing_affinity.extraction import Extraction
-from sharing_affinity.pools import Pool
 
 KeysOf = Callable[[Pool, int, str], Extraction]
 """The extraction for a pool, the index of a claim, and the name of a request."""

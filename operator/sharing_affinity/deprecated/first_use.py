@@ -15,13 +15,18 @@ from importlib import import_module
 from types import ModuleType
 from typing import Any, Final
 
-_HOMES: Final = {"api": "pods slices", "nodes": "usage", "allocator": "model search", "engine": "core types"}
+_HOMES: Final = {
+    "api": "core.pods dra.slices",
+    "nodes": "usage",
+    "allocator": "model search",
+    "engine": "core types",
+}
 """By package, the modules that define its patched classes."""
 _NO_PROGRAMS: Final = ("sharing_affinity", "importlib")
 _DRIVER: Final = "affinity_driver"
 _DRIVER_NEEDS: Final = frozenset(
     {"Allocation", "AllocationResult", "BadObject", "DeviceConfig", "Extractor"}
-    | {"capacity_names", "keys", "names", "parse_allocation", "parse_taint_rule", "quantity"}
+    | {"keys", "names", "parse_allocation", "parse_taint_rule"}
 )
 """The names that the shipped driver takes. None leads to a patched class."""
 _waiting: list[str] | None = []

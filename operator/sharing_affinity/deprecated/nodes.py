@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.affinity import PodAffinityTerm
+from sharing_affinity.api.core.affinity import PodAffinityTerm
 from sharing_affinity.deprecated.forwarding import add_member
 from sharing_affinity.nodes import Usage
 

@@ -11,11 +11,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import Claim, DeviceClass, RequestSpec
+from sharing_affinity.api.dra.taints import FENCE
 from sharing_affinity.api.keys import some
-from sharing_affinity.api.taints import FENCE
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
-from sharing_affinity.pools import Pool
 
 
 @dataclass(frozen=True, slots=True)

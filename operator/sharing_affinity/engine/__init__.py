@@ -15,11 +15,11 @@ Where to add something, with paths below `operator/sharing_affinity`:
 * A reason to skip a node: `nodes/node_fit.py`, or `engine/placement/filters/attempt.py` for a back-off.
 * A prediction: a `WhatIf`, and `tests/harness/closed_loop/predictions.py`.
 * A reason why a pod waits: `api/findings.py` and `engine/reports/waiting.py`.
-* A rule of a controller: `api/controllers.py` and `engine/workloads/`.
+* A rule of a controller: `api/apps/controllers.py` and `engine/workloads/`.
 * A promise of capacity: a subclass of `Reservation`, in the folder of its feature.
-* A field of a pod: `api/pods.py` and `api/pod_fields.py`.
+* A field of a pod: `api/core/pods.py` and `api/core/pod_fields.py`.
 * A report or planner: steps in `engine/`, and a task that uses `Controller.ask_later`.
-* A kind of object: `api/`, `engine/state/cluster_state.py` and `runtime/kube/kinds.py`.
+* A kind of object: `api/`, `engine/state/cluster_state.py` and `kube/kinds.py`.
 """
 
 from __future__ import annotations

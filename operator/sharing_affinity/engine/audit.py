@@ -7,11 +7,11 @@ from itertools import chain, islice
 from typing import Any, Final
 
 from sharing_affinity.api import BadObject, Claim, Node, Pod, parse_claim
-from sharing_affinity.api.claims import parse_held_claim
+from sharing_affinity.api.dra.claims import parse_held_claim
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.holders import recorded_devices
+from sharing_affinity.engine.state.devices.holders import recorded_devices
 from sharing_affinity.engine.state.versions import older
 from sharing_affinity.engine.types import Applied, Changes, Gone, Notice
 

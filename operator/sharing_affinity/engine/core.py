@@ -14,6 +14,9 @@ from functools import partial
 from math import inf
 from typing import Any
 
+from sharing_affinity.affinity.extraction import RequestKeys
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import Claim, DeviceClass, KubernetesVersion, Pod, Record
 from sharing_affinity.api.findings import Cause, Finding
@@ -26,8 +29,8 @@ from sharing_affinity.engine.features.advice import advice
 from sharing_affinity.engine.features.drains import Drains, DrainSearch
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.fleet import Fleet, fleet_of
-from sharing_affinity.engine.features.node_groups.planner import NodePlanner
-from sharing_affinity.engine.features.node_groups.requests import request_for
+from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
+from sharing_affinity.engine.features.node_groups.planning.requests import request_for
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.engine.features.preemption.feature import Preemption
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
@@ -50,7 +53,7 @@ from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.reports.reservations import Reserved, reservations
 from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
+from sharing_affinity.engine.state.devices.device_index import NotReady, TooManySignatures
 from sharing_affinity.engine.state.stuck import Stuck, stuck_on
 from sharing_affinity.engine.state.what_if import any_share
 from sharing_affinity.engine.types import (
@@ -78,9 +81,6 @@ from sharing_affinity.engine.types import (
     makes_plans,
 )
 from sharing_affinity.engine.workloads.reader import Workloads
-from sharing_affinity.extraction import RequestKeys
-from sharing_affinity.locks import DeviceId
-from sharing_affinity.pools import Pool
 
 
 def _is_foreign(answer: Unplaced | NotServed) -> bool:

@@ -13,7 +13,7 @@ from dataclasses import replace
 from itertools import chain
 from typing import Final, TypeGuard
 
-from sharing_affinity.api.controllers import workload_of
+from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.follow_ups import guarded, needs_guard

@@ -13,7 +13,7 @@ from typing import TypeVar, cast
 from sharing_affinity.engine.hints import evaluated
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import DeviceIndex, NotReady, Signature
+from sharing_affinity.engine.state.devices.device_index import DeviceIndex, NotReady, Signature
 from sharing_affinity.engine.types import Changes
 
 T = TypeVar("T")

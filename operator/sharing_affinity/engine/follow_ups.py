@@ -39,8 +39,8 @@ from dataclasses import replace
 from typing import Final
 
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.api.marks import GUARD
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.api.stored.marks import GUARD
 from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.pod_groups import group_key

@@ -17,14 +17,14 @@ from dataclasses import dataclass, field, replace
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.limits import excess
-from sharing_affinity.api.marks import GUARD_ENTRY
+from sharing_affinity.api.stored.marks import GUARD_ENTRY
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.evaluations import catch_up
 from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.placer import DETAIL, Placer
 from sharing_affinity.engine.placement.refusals.corrections import corrected
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
+from sharing_affinity.engine.state.devices.device_index import NotReady, TooManySignatures
 from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import Decision, NotServed, Placed, PodKey, Reason, Unplaced

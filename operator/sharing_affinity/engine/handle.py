@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Protocol
 
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import Claim, DeviceClass, Node, Pod
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.evaluations import Evaluations, catch_up
@@ -26,7 +27,6 @@ from sharing_affinity.engine.state.revocable import RevocableClaims
 from sharing_affinity.engine.state.stuck import is_stuck, stuck_on, stuck_users
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import Notice, NotServed, Options, PodKey, PoolId, Unplaced
-from sharing_affinity.pools import Pool
 
 
 class Queue(Protocol):

@@ -14,10 +14,11 @@ from functools import cache, partial
 from itertools import islice
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Abort, NodeError, device_use
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.controllers import workload_of
-from sharing_affinity.api.storage import NO_STORAGE
+from sharing_affinity.api.apps.controllers import workload_of
+from sharing_affinity.api.core.storage import NO_STORAGE
 from sharing_affinity.engine.placement.candidates.node_order import choose
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
@@ -26,10 +27,9 @@ from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
 from sharing_affinity.engine.relocation import Mover, Relocation
 from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, device_uses
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import TooManySignatures
+from sharing_affinity.engine.state.devices.device_index import TooManySignatures
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
-from sharing_affinity.locks import DeviceId
 
 _WORKLOADS: Final = 100
 """Maximum number of workloads to try, those on the most crowded devices first."""

@@ -34,9 +34,10 @@ from hashlib import blake2b
 from math import inf
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Allocation, Claim, Pod
-from sharing_affinity.api.marks import is_only_guard, without_guard
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.api.stored.marks import is_only_guard, without_guard
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.state.assumptions import ClaimKey
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -44,7 +45,6 @@ from sharing_affinity.engine.state.pod_groups import GroupKey, group_key
 from sharing_affinity.engine.state.revocable import LONGEST
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import Decision, Placed, PodKey, Reason, Release, Unplaced
-from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes import is_repelled
 
 QUESTIONS: Final = 8

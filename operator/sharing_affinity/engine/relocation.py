@@ -14,6 +14,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.engine.evaluations import Steps, catch_up
 from sharing_affinity.engine.placement.filters.attempt import Attempt, IsExcluded, LiveAttempt
@@ -24,7 +25,6 @@ from sharing_affinity.engine.reports.capacity import DeviceUse, Use, by_lock, de
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.locks import DeviceId, Hold
 
 
 class Mover(NamedTuple):

@@ -11,17 +11,17 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any, Final, NamedTuple
 
+from sharing_affinity.affinity.extraction import Failure
+from sharing_affinity.affinity.pools import PoolId as PoolId
 from sharing_affinity.api import BadObject, names
 from sharing_affinity.api.findings import Cause, Correction, Finding, fold, sentences
 from sharing_affinity.api.keys import KeyMap
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, KubernetesVersion
-from sharing_affinity.api.plans import StoredPlan
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.reasons import Reason as Reason
-from sharing_affinity.api.record import Record
+from sharing_affinity.api.stored.plans import StoredPlan
+from sharing_affinity.api.stored.record import Record
 from sharing_affinity.engine.hints import Hints
-from sharing_affinity.extraction import Failure
-from sharing_affinity.pools import PoolId as PoolId
 
 _REMEDIES: Final = 990
 """The most characters of a verdict with its remedies."""

@@ -7,8 +7,8 @@ from collections.abc import Hashable, Mapping, Sequence
 from typing import Any, Final, NamedTuple, Protocol, TypeVar
 
 from sharing_affinity.api import Node
-from sharing_affinity.api.nodes import PodToleration
-from sharing_affinity.api.selectors import NodeSelector
+from sharing_affinity.api.core.nodes import PodToleration
+from sharing_affinity.api.parsing.selectors import NodeSelector
 from sharing_affinity.nodes.fit import untolerated
 from sharing_affinity.nodes.usage import keep_sorted
 

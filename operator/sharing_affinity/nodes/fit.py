@@ -7,9 +7,9 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.core.nodes import NodeTaint, PodToleration
+from sharing_affinity.api.core.resources import Amounts
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.nodes import NodeTaint, PodToleration
-from sharing_affinity.api.resources import Amounts
 from sharing_affinity.nodes.usage import Load
 
 UNSCHEDULABLE_TAINT = NodeTaint("node.kubernetes.io/unschedulable", "", "NoSchedule")

@@ -7,9 +7,9 @@ from functools import cached_property
 from typing import Final
 
 from sharing_affinity.api import Allocation, Node, Pod
+from sharing_affinity.api.core.node_features import OPTIONAL_NODE_OPERATIONS
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.kubernetes_version import KubernetesVersion
-from sharing_affinity.api.node_features import OPTIONAL_NODE_OPERATIONS
 from sharing_affinity.nodes.fit import shortage, static_reason
 from sharing_affinity.nodes.population import Population
 from sharing_affinity.nodes.preemption import Budgets, Unit, Victims, victims_of

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.storage import CSINode
+from sharing_affinity.api.core.storage import CSINode
 from sharing_affinity.nodes.callbacks import weakly
 from sharing_affinity.nodes.census import Census
 from sharing_affinity.nodes.topology import Neighbours

@@ -13,9 +13,9 @@ from math import inf
 from typing import NamedTuple
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.core.surroundings import DisruptionBudget
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, V1_38, KubernetesVersion
-from sharing_affinity.api.reader import parse_time
-from sharing_affinity.api.surroundings import DisruptionBudget
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.nodes.usage import Load, PodKey
 
 Budgets = Callable[[Pod], Iterable[DisruptionBudget]]

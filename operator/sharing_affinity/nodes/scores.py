@@ -10,7 +10,7 @@ from math import log
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.selectors import Term
+from sharing_affinity.api.parsing.selectors import Term
 from sharing_affinity.nodes.domains import HOSTNAME
 from sharing_affinity.nodes.fit import untolerated
 from sharing_affinity.nodes.topology import Count

@@ -6,8 +6,8 @@ from collections.abc import Hashable, Iterable, Iterator, Mapping
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.affinity import PodAffinityTerm
-from sharing_affinity.api.selectors import LabelSelector, Requirement
+from sharing_affinity.api.core.affinity import PodAffinityTerm
+from sharing_affinity.api.parsing.selectors import LabelSelector, Requirement
 
 T = TypeVar("T", bound=Hashable)
 NAME_LABEL: Final = "kubernetes.io/metadata.name"

@@ -13,7 +13,7 @@ from itertools import islice, takewhile
 from typing import Final, NamedTuple, TypeVar
 
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.affinity import Spread
+from sharing_affinity.api.core.affinity import Spread
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.nodes.census import MAX_TERMS, Census, Headcount, rules_of

@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.affinity import PodAffinityTerm, Spread
-from sharing_affinity.api.pods import HostPort
+from sharing_affinity.api.core.affinity import PodAffinityTerm, Spread
+from sharing_affinity.api.core.pods import HostPort
 from sharing_affinity.nodes.volumes.users import VolumeUsers
 
 PodKey = tuple[str, str]

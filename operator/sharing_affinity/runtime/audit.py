@@ -21,12 +21,12 @@ import structlog
 from sharing_affinity.api import Node
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.audit import misplaced_steps
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError, RestoredError
+from sharing_affinity.kube.kinds import CLAIMS
+from sharing_affinity.kube.reflector import Reflector
+from sharing_affinity.kube.snapshot import pages
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, RestoredError
-from sharing_affinity.runtime.kube.kinds import CLAIMS
-from sharing_affinity.runtime.kube.reflector import Reflector
-from sharing_affinity.runtime.kube.snapshot import pages
 from sharing_affinity.runtime.reporting.metrics import Metrics
 
 STEP: Final = 50

@@ -50,14 +50,14 @@ from sharing_affinity.engine import (
 from sharing_affinity.engine.core import is_decided, pods_go_first
 from sharing_affinity.engine.gangs import is_of_gang
 from sharing_affinity.engine.types import FollowUp, Review
+from sharing_affinity.kube.kinds import PODS, Kind
+from sharing_affinity.kube.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
+from sharing_affinity.process.clock import Budget
+from sharing_affinity.process.revisions import Revisions, Topic
+from sharing_affinity.process.spare_time import SpareTime
 from sharing_affinity.runtime.delayed_pods import DelayedPods, Undecided
-from sharing_affinity.runtime.kube.kinds import PODS, Kind
-from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
 from sharing_affinity.runtime.leader.take_over import Lead, TakeOver
 from sharing_affinity.runtime.plan_turns import PlanTurns
-from sharing_affinity.runtime.process.clock import Budget
-from sharing_affinity.runtime.process.revisions import Revisions, Topic
-from sharing_affinity.runtime.process.spare_time import SpareTime
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 from sharing_affinity.runtime.reporting.events import Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics

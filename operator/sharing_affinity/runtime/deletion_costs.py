@@ -13,13 +13,13 @@ from typing import Any, Final
 import structlog
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.replicas import DELETION_COST
+from sharing_affinity.api.core.replicas import DELETION_COST
 from sharing_affinity.engine import Applied, Engine
+from sharing_affinity.kube.client import JSON_PATCH, Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import PODS
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.kube.client import JSON_PATCH, Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import PODS
-from sharing_affinity.runtime.process.pacing import Pacer
 
 GATHER: Final = 0.5
 """Seconds between two rounds. Pods that start together are then ordered together."""

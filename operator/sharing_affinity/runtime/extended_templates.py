@@ -20,18 +20,19 @@ from typing import Any, Final
 
 import structlog
 
-from sharing_affinity.api import DeviceClass, Pod, extended_resources, names
-from sharing_affinity.api.extended_resources import MANAGED_BY, TURN_ON, shape_of
+from sharing_affinity.api import DeviceClass, Pod, names
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.api.sharing import extended_resources
+from sharing_affinity.api.sharing.extended_resources import MANAGED_BY, TURN_ON, shape_of
 from sharing_affinity.engine import Engine, Notice
 from sharing_affinity.engine.workloads.objects import needs_template
+from sharing_affinity.kube import snapshot
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import CLASSES, TEMPLATES
+from sharing_affinity.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import CLASSES, TEMPLATES
 from sharing_affinity.runtime.leader.take_over import Lead
-from sharing_affinity.runtime.process.revisions import UNSEEN, Topic
 
 Key = tuple[str, str]
 """Namespace and name of a template."""

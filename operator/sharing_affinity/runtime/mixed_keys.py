@@ -10,10 +10,10 @@ import asyncio
 from typing import Final
 
 from sharing_affinity.engine import Engine, Notice
+from sharing_affinity.kube.kinds import CLAIMS
+from sharing_affinity.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.kube.kinds import CLAIMS
 from sharing_affinity.runtime.leader.take_over import Lead
-from sharing_affinity.runtime.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.reporting.metrics import Metrics
 
 INTERVAL: Final = 2.0

@@ -11,10 +11,10 @@ from typing import Final, NamedTuple
 
 import structlog
 
+from sharing_affinity.kube import workloads
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime import preflight
-from sharing_affinity.runtime.kube import workloads
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 
 
 class Right(NamedTuple):

@@ -21,7 +21,7 @@ import structlog
 
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.types import Review
-from sharing_affinity.runtime.process.clock import Budget
+from sharing_affinity.process.clock import Budget
 
 T = TypeVar("T")
 SLICE: Final = 0.010

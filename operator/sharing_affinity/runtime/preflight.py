@@ -19,11 +19,11 @@ from typing import Any, Final
 import structlog
 
 from sharing_affinity.api import names
-from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.access import is_allowed
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import ESSENTIAL, FEEDS, Kind
+from sharing_affinity.kube import snapshot
+from sharing_affinity.kube.access import is_allowed
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import ESSENTIAL, FEEDS, Kind
 
 FLOOR: Final = (1, 36)
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 from typing import Final
 
 from sharing_affinity.api import names
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import CLAIMS
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.kinds import CLAIMS
 from sharing_affinity.runtime.preflight import UnfitServerError, probe
 
 POLICY: Final = "sharing-affinity-record-claims"

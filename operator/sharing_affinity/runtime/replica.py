@@ -29,6 +29,14 @@ from sharing_affinity import __version__
 from sharing_affinity.api.kubernetes_version import version_of_server
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.types import uses_evictions
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import RestoredError
+from sharing_affinity.kube.kinds import CLAIMS, FEEDS, NODE_GROUPS, TAINT_RULES, Kind
+from sharing_affinity.kube.login import Login
+from sharing_affinity.kube.reflector import Reflector
+from sharing_affinity.process import clock, memory
+from sharing_affinity.process.pacing import Pacer
+from sharing_affinity.process.probes import Probes
 from sharing_affinity.runtime import (
     audit,
     deletion_costs,
@@ -41,16 +49,8 @@ from sharing_affinity.runtime import (
 )
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.extended_templates import ExtendedTemplates
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import RestoredError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, FEEDS, NODE_GROUPS, TAINT_RULES, Kind
-from sharing_affinity.runtime.kube.login import Login
-from sharing_affinity.runtime.kube.reflector import Reflector
 from sharing_affinity.runtime.leader import leader_report
 from sharing_affinity.runtime.leader.lease import Elector
-from sharing_affinity.runtime.process import clock, memory
-from sharing_affinity.runtime.process.pacing import Pacer
-from sharing_affinity.runtime.process.probes import Probes
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 from sharing_affinity.runtime.reporting.driver_conditions import DriverConditions
 from sharing_affinity.runtime.reporting.events import Recorder

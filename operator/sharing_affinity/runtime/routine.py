@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Decided, Placed
-from sharing_affinity.runtime.kube.reflector import Change, Upsert
+from sharing_affinity.kube.reflector import Change, Upsert
 
 EXPECTED: Final = 10.0
 """Seconds after a placement in which updates of its pod and claims are routine."""

@@ -15,10 +15,10 @@ from typing import Final
 import structlog
 
 from sharing_affinity.api import KubernetesVersion
+from sharing_affinity.kube import snapshot
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
 
 INTERVAL: Final = 15.0
 """Seconds between two questions for the version."""

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from sharing_affinity.api import names
-from sharing_affinity.api.placeholders import Placeholders
+from sharing_affinity.api.sharing.placeholders import Placeholders
 from sharing_affinity.deprecated.names import NAMES as _OLD_NAMES
 from sharing_affinity.engine import Options
 from sharing_affinity.runtime.leader.lease import Timing

@@ -13,10 +13,10 @@ import structlog
 
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.workloads.objects import Answers
+from sharing_affinity.kube import workloads
+from sharing_affinity.kube.client import Client
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.kube import workloads
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.process.pacing import Pacer
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 
 BATCH: Final = 24

@@ -8,8 +8,8 @@ from typing import NamedTuple
 from harness.closed_loop import workloads
 from harness.node_groups import Scaling, node_group
 from harness.volumes import ZONE
-from sharing_affinity.api.placeholders import NAMESPACE, WISH_LABEL
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.api.sharing.placeholders import NAMESPACE, WISH_LABEL
 
 TIMEOUT = 60
 CUTOFF = -10

@@ -13,11 +13,11 @@ from harness.closed_loop.pace import Pace, Paced
 from harness.objects import FENCE, allocated
 from harness.volumes import ZONE
 from harness.worlds import START
-from sharing_affinity.api.marks import GUARD_ENTRY
 from sharing_affinity.api.names import POD_CLAIM_ANNOTATION
-from sharing_affinity.api.placeholders import NAMESPACE
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
+from sharing_affinity.api.sharing.placeholders import NAMESPACE
+from sharing_affinity.api.stored.marks import GUARD_ENTRY
 from sharing_affinity.engine import Placed, Reason
 from sharing_affinity.engine.types import Evict
 

@@ -7,10 +7,12 @@ from itertools import combinations
 
 from harness import objects as o
 from harness.closed_loop.cluster import TICK, Broken
-from sharing_affinity.api.cordons import DeviceName, cordon_of
+from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
+from sharing_affinity.commands import capacity
+from sharing_affinity.commands.explain import explanation
 from sharing_affinity.engine.adoption.replay import replay
-from sharing_affinity.inspection import capacity, explanation, foresight, offline
-from sharing_affinity.manifests.documents import Document
+from sharing_affinity.simulator import foresight, offline
+from sharing_affinity.simulator.files.documents import Document
 
 
 def require(holds, promise, *details):

@@ -11,8 +11,8 @@ from harness.closed_loop.history import History
 from harness.closed_loop.predictions import require
 from harness.closed_loop.watched import WatchedCluster, WatchedTroubles, is_movable
 from harness.closed_loop.workloads import Ask, Want
-from sharing_affinity.inspection import foresight, offline
-from sharing_affinity.manifests.documents import Document
+from sharing_affinity.simulator import foresight, offline
+from sharing_affinity.simulator.files.documents import Document
 
 
 def could_repack(cluster, waiter):

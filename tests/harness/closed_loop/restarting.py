@@ -6,7 +6,7 @@ from harness.closed_loop import workloads
 from harness.closed_loop.comebacks import Comeback, Share
 from harness.closed_loop.troubles import Troubled
 from harness.closed_loop.watched import Watched
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import Applied, Engine, Gone
 from sharing_affinity.engine.workloads.objects import KINDS
 

@@ -9,7 +9,7 @@ from harness import volumes as v
 from harness.closed_loop.cluster import Cluster
 from harness.closed_loop.judge import Scene
 from harness.closed_loop.workloads import AGENT, Ask, Want
-from sharing_affinity.api.cordons import DeviceName, cordon_of
+from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 
 LOCAL = "local"
 """A StorageClass with a capacity on each node. Each pod whose name begins with this has a volume of it."""

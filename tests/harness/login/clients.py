@@ -11,10 +11,10 @@ import aiohttp
 
 from affinity_driver import kube
 from sharing_affinity.cli import _access
-from sharing_affinity.command_errors import CommandError
-from sharing_affinity.kopf_app import Sessions
-from sharing_affinity.runtime.kube.client import AccessError
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube.client import AccessError
+from sharing_affinity.kube.login import Login
+from sharing_affinity.process.command_errors import CommandError
+from sharing_affinity.runtime.app.kopf_app import Sessions
 
 ERRORS = (CommandError, AccessError, kube.ApiError, aiohttp.ClientError)
 

@@ -30,8 +30,8 @@ from harness.real_controllers.record import (
 )
 from harness.real_controllers.steps import BROKEN, HOME, NODE_CPU, OTHERS, SMALL, VICTIM, WAITER, namespace_of
 from harness.week.feed import insist
-from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.evictions import eviction
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.evictions import eviction
 
 SKIPPED = "skipped"
 NEIGHBOUR = "-neighbour"

@@ -23,7 +23,7 @@ from typing import Any
 from harness.operator import MERGE
 from harness.scaling.fleet import Fleet
 from harness.scaling.machines import CPUS, INSTANCE_TYPE, NOT_READY, SLOTS
-from sharing_affinity.api.placeholders import ASK
+from sharing_affinity.api.sharing.placeholders import ASK
 
 Json = dict[str, Any]
 

@@ -15,7 +15,7 @@ from harness.adopted import rule
 from harness.operator import MERGE, ROOT, SUBNET, Site, command, eventually
 from harness.placeholders import PODS, node_group, pods_of
 from harness.scaling.machines import POOL, Machine, Machines, Pool
-from sharing_affinity.api.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL
+from sharing_affinity.api.sharing.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL
 
 Json = dict[str, Any]
 

@@ -16,9 +16,9 @@ from harness.scaling.census import Census
 from harness.week.feed import Change, follow, insist
 from harness.week.kubelets import Kubelets
 from harness.week.manifests import METADATA, NODES, SLICES
-from sharing_affinity.api.placeholders import GROUP_LABEL
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.api.sharing.placeholders import GROUP_LABEL
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.login import Login
 
 Json = dict[str, Any]
 

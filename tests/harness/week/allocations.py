@@ -12,7 +12,8 @@ from dataclasses import dataclass
 from math import inf
 from typing import Any
 
-from sharing_affinity.api import marks, names
+from sharing_affinity.api import names
+from sharing_affinity.api.stored import marks
 
 Json = dict[str, Any]
 

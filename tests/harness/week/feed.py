@@ -7,8 +7,8 @@ from collections.abc import Callable, Sequence
 from contextlib import aclosing
 from typing import Any
 
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
 
 Json = dict[str, Any]
 Change = tuple[Json, bool]

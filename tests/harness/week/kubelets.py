@@ -13,8 +13,8 @@ from typing import Any
 from e2e.api import STRATEGIC_PATCH
 from harness.week.feed import insist
 from harness.week.manifests import SECONDS
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError
 
 Json = dict[str, Any]
 

@@ -22,7 +22,7 @@ from harness.week.plan import (
     Update,
     UpgradeDriver,
 )
-from sharing_affinity.runtime.kube.client import MERGE_PATCH, Client
+from sharing_affinity.kube.client import MERGE_PATCH, Client
 
 Restarts = Mapping[str, Callable[[bool], Awaitable[None]]]
 """By component: restart it, with SIGKILL or not."""

@@ -8,10 +8,10 @@ import pytest
 
 from e2e import local
 from e2e.options import Options
-from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.kinds import POD_GROUPS
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube import snapshot
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import POD_GROUPS
+from sharing_affinity.kube.login import Login
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 

@@ -16,7 +16,7 @@ from harness.placeholders import GROUPS, node_group, pods_of
 from harness.scaling.fleet import Fleet, allow_placeholders, limit_range
 from harness.scaling.machines import CPUS, INSTANCE_TYPE, NOT_READY, POOL, ZONE, Machine, Machines
 
-from sharing_affinity.api.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL
+from sharing_affinity.api.sharing.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL
 
 QUICK = Machine(boot=0.2, driver=0.3)
 PLACEHOLDERS = f"/api/v1/namespaces/{NAMESPACE}/pods"

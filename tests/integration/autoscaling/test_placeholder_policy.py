@@ -7,9 +7,9 @@ from harness.operator import ACCOUNT, MERGE, SYSTEM
 from harness.placeholders import GROUPS, PODS, allow, node_group, pods_of, refusal
 
 from e2e.api import STRATEGIC_PATCH
-from sharing_affinity.api.node_groups import parse_node_group
-from sharing_affinity.api.placeholders import BLOCK, GROUP_LABEL, IMAGE, NAMESPACE, Placeholders, Wish
-from sharing_affinity.api.selectors import NodeSelector, Requirement, Term
+from sharing_affinity.api.parsing.selectors import NodeSelector, Requirement, Term
+from sharing_affinity.api.sharing.node_groups import parse_node_group
+from sharing_affinity.api.sharing.placeholders import BLOCK, GROUP_LABEL, IMAGE, NAMESPACE, Placeholders, Wish
 
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"

@@ -25,12 +25,12 @@ from e2e.cluster import Cluster
 from e2e.errors import ApiError
 from e2e.fixtures import CRDS
 from e2e.product import MANIFESTS
-from sharing_affinity.api import policy_parameter
-from sharing_affinity.api.cordons import DeviceName, cordon_of
-from sharing_affinity.api.plans import StoredPlan, storing
-from sharing_affinity.runtime import leftovers
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
+from sharing_affinity.api.sharing import policy_parameter
+from sharing_affinity.api.stored.plans import StoredPlan, storing
+from sharing_affinity.commands import cleanup as leftovers
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.login import Login
 
 NAMESPACE = "t-cleanup"
 RULES = "/apis/resource.k8s.io/v1/devicetaintrules"

@@ -19,8 +19,8 @@ from e2e.fixtures import CRDS
 from e2e.manifests import load_all
 from e2e.options import Options
 from e2e.product import DRIVER_NAMESPACE, MANIFESTS, Product
-from sharing_affinity.checks.doctor import cluster as doctor
 from sharing_affinity.cli import main
+from sharing_affinity.commands.doctor import cluster as doctor
 
 pytestmark = pytest.mark.integration
 ROLE = "/apis/rbac.authorization.k8s.io/v1/clusterroles/affinity-driver-nic"

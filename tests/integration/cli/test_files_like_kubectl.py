@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from sharing_affinity.manifests.documents import InputError, read
+from sharing_affinity.simulator.files.documents import InputError, read
 
 pytestmark = pytest.mark.integration
 

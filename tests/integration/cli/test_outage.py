@@ -8,9 +8,9 @@ import yaml
 from harness import objects as o
 from harness.operator import ROOT, SUBNET, command, eventually, running
 
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.kinds import Kind
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import Kind
+from sharing_affinity.kube.login import Login
 from sharing_affinity.runtime.reporting import live_status
 from sharing_affinity.runtime.reporting.views import apply_status
 

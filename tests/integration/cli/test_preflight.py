@@ -15,8 +15,8 @@ from harness.admission import changing_pods
 from e2e.cluster import Cluster, wait_for
 from e2e.manifests import load_all
 from e2e.product import MANIFESTS
-from sharing_affinity.checks.preflight.cluster import INSTALLED
 from sharing_affinity.cli import main
+from sharing_affinity.commands.preflight.cluster import INSTALLED
 
 Json = dict[str, Any]
 FENCE = {"key": "sharingaffinity.dev/managed", "operator": "Exists"}

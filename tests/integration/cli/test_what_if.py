@@ -21,9 +21,9 @@ from e2e.errors import ApiError
 from e2e.names import fresh_namespace
 from sharing_affinity.api import parse_pod
 from sharing_affinity.engine import Options
-from sharing_affinity.inspection import offline
-from sharing_affinity.manifests import applying
-from sharing_affinity.manifests.documents import read
+from sharing_affinity.simulator import offline
+from sharing_affinity.simulator.api_server import applying
+from sharing_affinity.simulator.files.documents import read
 
 pytestmark = pytest.mark.integration
 

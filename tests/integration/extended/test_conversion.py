@@ -7,8 +7,8 @@ from harness.extended import Resource, container, dry_run, pod, templates_of
 from harness.operator import eventually
 
 from e2e.errors import ApiError, ClusterError
-from sharing_affinity.api.extended_resources import implicit_name, shape_of
-from sharing_affinity.api.placeholders import ROLE_LABEL
+from sharing_affinity.api.sharing.extended_resources import implicit_name, shape_of
+from sharing_affinity.api.sharing.placeholders import ROLE_LABEL
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ from harness.placeholders import refusal
 
 from e2e.product import MANIFESTS
 from sharing_affinity.api import parse_class
-from sharing_affinity.api.extended_resources import template
+from sharing_affinity.api.sharing.extended_resources import template
 
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 RESOURCES = "/spec/containers/0/resources"

@@ -12,7 +12,7 @@ from harness.placeholders import refusal
 
 from e2e.api import ApiClient
 from sharing_affinity.api import parse_class
-from sharing_affinity.api.extended_resources import template
+from sharing_affinity.api.sharing.extended_resources import template
 
 FLAGS = ("--fence-settle", "0", "--audit-interval", "1")
 COUNT = "count/resourceclaimtemplates.resource.k8s.io"

@@ -6,7 +6,7 @@ from harness.adopted import contend
 from harness.health import doctor
 from harness.operator import MERGE, Site, eventually, install, running
 
-from sharing_affinity.manifests import admission
+from sharing_affinity.simulator.api_server import admission
 
 #: Their requests need the operator's account or a stored claim, or only get a warning.
 UNTRIED = {f"sharing-affinity-{name}" for name in ("guard", "operator-rules", "removal", "replaced-claims")}

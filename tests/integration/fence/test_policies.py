@@ -19,7 +19,7 @@ from e2e.api import ApiClient
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ApiError
 from e2e.fixtures import CRDS
-from sharing_affinity.api import policy_parameter
+from sharing_affinity.api.sharing import policy_parameter
 
 KEY = "sharingaffinity.dev/managed"
 

@@ -19,8 +19,8 @@ from harness.operator import MERGE, SYSTEM, Process, Site, eventually, running
 from e2e.cluster import PATIENCE, Cluster
 from e2e.errors import ApiError
 from sharing_affinity.engine import Applied, Engine
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.login import Login
 from sharing_affinity.runtime.writes import policy_parameter
 from sharing_affinity.runtime.writes.policy_parameter import PolicyParameter
 

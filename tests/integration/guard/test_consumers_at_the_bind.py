@@ -11,7 +11,7 @@ from harness.operator import MERGE, eventually, install
 from harness.scheduler import LIKED, PICKY, SERVED
 
 from e2e.errors import ApiError
-from sharing_affinity.api.marks import GUARD, GUARD_ENTRY
+from sharing_affinity.api.stored.marks import GUARD, GUARD_ENTRY
 
 pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("operator")]
 

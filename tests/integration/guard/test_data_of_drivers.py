@@ -7,7 +7,7 @@ from harness.faults import FaultProxy, Rule
 from harness.odd_json import HERE, Verbatim
 from harness.operator import command, eventually, running
 
-from sharing_affinity.api.marks import GUARD
+from sharing_affinity.api.stored.marks import GUARD
 
 pytestmark = pytest.mark.integration
 

@@ -9,13 +9,13 @@ from harness.odd_json import HERE, Verbatim, odd_object
 from harness.operator import running
 
 from sharing_affinity.api import parse_claim
-from sharing_affinity.api.marks import GUARD_ENTRY
-from sharing_affinity.api.record import Record
+from sharing_affinity.api.stored.marks import GUARD_ENTRY
+from sharing_affinity.api.stored.record import Record
 from sharing_affinity.engine import ClaimWrite, Release
-from sharing_affinity.runtime.kube.client import APPLY, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, Client
-from sharing_affinity.runtime.kube.login import Login
-from sharing_affinity.runtime.kube.outcome import Outcome
-from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.kube.client import APPLY, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, Client
+from sharing_affinity.kube.login import Login
+from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.writes.writer import Writer
 
 pytestmark = pytest.mark.integration

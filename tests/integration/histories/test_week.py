@@ -31,8 +31,8 @@ from e2e import interrupts, local
 from e2e.cluster import Cluster
 from e2e.controlplane import FEW_CONTROLLERS
 from e2e.product import allow_evictions
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.login import Login
 
 pytestmark = pytest.mark.integration
 

@@ -7,11 +7,11 @@ from harness.health import doctor
 from harness.kueue_objects import GROUP, config_map, flavor, topology, waiting_pod, workload
 from harness.operator import MERGE, SYSTEM, eventually
 
-from sharing_affinity.checks.doctor import objects
+from sharing_affinity.commands.doctor import objects
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.types import LockPreemption
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.login import Login
 
 KINDS = {
     "ResourceFlavor": ("resourceflavors", "Cluster"),

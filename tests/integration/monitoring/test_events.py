@@ -10,9 +10,9 @@ import pytest
 from harness.background import in_background
 
 from e2e.cluster import PATIENCE, Cluster
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.login import Login
-from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.login import Login
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.reporting.events import About, Recorder
 
 

@@ -9,7 +9,7 @@ from harness import volumes as v
 from harness.health import doctor
 from harness.operator import ACCOUNT, MERGE, QUICK_RETRY, RBAC, Site, command, eventually, install, running
 
-from sharing_affinity.runtime.kube.kinds import ADVISORY
+from sharing_affinity.kube.kinds import ADVISORY
 
 pytestmark = pytest.mark.integration
 

@@ -7,9 +7,9 @@ from harness.rollouts import BY_DEVICE
 
 from e2e.errors import ApiError
 from sharing_affinity.api import parse_pod
-from sharing_affinity.api.replicas import DELETION_COST
+from sharing_affinity.api.core.replicas import DELETION_COST
+from sharing_affinity.kube.client import JSON_PATCH
 from sharing_affinity.runtime import deletion_costs
-from sharing_affinity.runtime.kube.client import JSON_PATCH
 
 pytestmark = pytest.mark.integration
 

@@ -12,8 +12,8 @@ from harness.outages import taints
 from harness.priorities import cluster_with_priorities, contest
 
 from e2e.errors import ApiError
-from sharing_affinity.api.reader import parse_time
-from sharing_affinity.runtime.kube.evictions import eviction
+from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.kube.evictions import eviction
 
 pytestmark = pytest.mark.integration
 

@@ -7,7 +7,7 @@ import pytest
 from harness.faults import FaultProxy, Rule
 from harness.operator import MERGE, SUBNET, command, eventually, running
 
-from sharing_affinity.runtime.kube.kinds import METADATA, POOL_VIEWS
+from sharing_affinity.kube.kinds import METADATA, POOL_VIEWS
 from sharing_affinity.runtime.reporting.views import view_name
 
 pytestmark = [pytest.mark.integration, pytest.mark.faults, pytest.mark.usefixtures("starting_pods")]

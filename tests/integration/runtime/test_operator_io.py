@@ -29,20 +29,20 @@ from structlog.testing import capture_logs
 from e2e.cluster import PATIENCE, Cluster
 from e2e.errors import ApiError as ClusterApiError
 from sharing_affinity.api import parse_pod
-from sharing_affinity.api.marks import GUARD_ENTRY, guard_for
-from sharing_affinity.api.record import Record, RecordedResult, decode
+from sharing_affinity.api.stored.marks import GUARD_ENTRY, guard_for
+from sharing_affinity.api.stored.record import Record, RecordedResult, decode
 from sharing_affinity.engine import ClaimWrite, Release
+from sharing_affinity.kube import wire
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import CLAIMS, PODS, Kind
+from sharing_affinity.kube.login import Login
+from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
+from sharing_affinity.process.clock import elapsed
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime import preflight
-from sharing_affinity.runtime.kube import wire
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS, Kind
-from sharing_affinity.runtime.kube.login import Login
-from sharing_affinity.runtime.kube.outcome import Outcome
-from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
 from sharing_affinity.runtime.leader.lease import Elector, Timing
-from sharing_affinity.runtime.process.clock import elapsed
-from sharing_affinity.runtime.process.pacing import Pacer
 from sharing_affinity.runtime.writes.claims_client import ClaimsClient
 from sharing_affinity.runtime.writes.writer import Writer
 

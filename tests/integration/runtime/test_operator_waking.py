@@ -9,7 +9,7 @@ from harness.faults import FaultProxy, Rule
 from harness.operator import MERGE, Site, command, eventually, running
 from harness.scheduler import LIKED, PICKY, SERVED
 
-from sharing_affinity.api.marks import GUARD, WAKING_LABEL, WAKING_NODE
+from sharing_affinity.api.stored.marks import GUARD, WAKING_LABEL, WAKING_NODE
 
 pytestmark = pytest.mark.integration
 

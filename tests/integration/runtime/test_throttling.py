@@ -14,14 +14,14 @@ from harness.faults import FaultProxy, Rule
 from affinity_driver import kube
 from affinity_driver.events import DriverEvents
 from e2e.cluster import PATIENCE, wait_for
-from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.command_client import CommandClient
-from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import CONFIG_MAPS
-from sharing_affinity.runtime.kube.login import Login
-from sharing_affinity.runtime.kube.reflector import Reflector
-from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.kube import snapshot
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.command_client import CommandClient
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.kinds import CONFIG_MAPS
+from sharing_affinity.kube.login import Login
+from sharing_affinity.kube.reflector import Reflector
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.reporting.events import About, Recorder
 
 pytestmark = [pytest.mark.integration, pytest.mark.faults]

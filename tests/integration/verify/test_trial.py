@@ -14,11 +14,11 @@ from harness.operator import SUBNET, command, eventually
 
 from e2e.errors import ApiError
 from sharing_affinity.api import names
-from sharing_affinity.checks.verify import planning, trial
-from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.command_client import CommandClient
-from sharing_affinity.runtime.kube.kinds import ESSENTIAL
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.commands.verify import planning, trial
+from sharing_affinity.kube import snapshot
+from sharing_affinity.kube.command_client import CommandClient
+from sharing_affinity.kube.kinds import ESSENTIAL
+from sharing_affinity.kube.login import Login
 
 pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("operator")]
 FLAGS = ("--fence-settle=0", "--cool-down=1")

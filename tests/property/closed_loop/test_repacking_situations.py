@@ -17,7 +17,7 @@ from harness.closed_loop.situations import (
 from harness.closed_loop.workloads import Ask, Want
 
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.api.plans import storing
+from sharing_affinity.api.stored.plans import storing
 from sharing_affinity.engine import Placed
 
 

@@ -12,7 +12,7 @@ from harness.closed_loop.troubles import Troubled
 from harness.closed_loop.workloads import Ask, Tenancy, Want
 from harness.sizes import first
 
-from sharing_affinity.api.cordons import DeviceName, cordon_of
+from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 
 TEAMS = ("default", "blue")
 

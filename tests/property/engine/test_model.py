@@ -24,7 +24,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from sharing_affinity.allocator import Selectors
-from sharing_affinity.api import record as records
+from sharing_affinity.api.stored import record as records
 from sharing_affinity.engine import (
     Applied,
     Changes,
@@ -40,8 +40,8 @@ from sharing_affinity.engine import (
     Unplaced,
 )
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
-from sharing_affinity.engine.state.device_index import DeviceIndex, NotReady
-from sharing_affinity.engine.state.fill import Fill
+from sharing_affinity.engine.state.devices.device_index import DeviceIndex, NotReady
+from sharing_affinity.engine.state.devices.fill import Fill
 
 JSON = dict[str, Any]
 NODES = ("n0", "n1")

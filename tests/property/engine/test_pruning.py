@@ -10,13 +10,13 @@ from harness import objects as o
 from harness import sizes
 from harness.worlds import World
 
+from sharing_affinity.affinity.locks import Ledger
 from sharing_affinity.allocator import Abort, NodeError, Search, search
 from sharing_affinity.allocator.impossible import impossible_constraint
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, V1_38
 from sharing_affinity.engine.placement.candidates.devices import affinity_problem
 from sharing_affinity.engine.placement.candidates.node_order import choose
 from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims
-from sharing_affinity.locks import Ledger
 
 BROKEN = {"key": "broken", "effect": "NoSchedule"}
 JOINS = {"sharingaffinity.dev/strategy": "NeverSetLock"}

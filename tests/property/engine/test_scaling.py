@@ -11,7 +11,7 @@ from harness import objects as o
 from harness import sizes
 from harness.node_groups import ZONE, Scaling, finish, node_group
 
-from sharing_affinity.api.placeholders import NAMESPACE
+from sharing_affinity.api.sharing.placeholders import NAMESPACE
 
 
 class Cloud(Scaling):

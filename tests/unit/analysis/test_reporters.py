@@ -12,9 +12,9 @@ from harness.set_ups import MISTAKES, SetUp, pod_labels
 from harness.sizes import first
 from harness.snapshots import snapshot, within_reach
 
-from sharing_affinity.analysis.catalog import mistakes
-from sharing_affinity.analysis.snapshot import LIVE, OPERATOR_LACKS
-from sharing_affinity.checks.preflight.adoption import Proposal, findings
+from sharing_affinity.checks.catalog import mistakes
+from sharing_affinity.checks.snapshot import LIVE, OPERATOR_LACKS
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
 from sharing_affinity.runtime.reporting import check_conditions
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from sharing_affinity.api import Extractor
-from sharing_affinity.api.config_fields import misspellings, wanted
+from sharing_affinity.api.sharing.config_fields import misspellings, wanted
 
 VERSIONS = 'parameters.apiVersion == "g/v0" ? parameters.?subnetID.orValue("") : parameters.subnet'
 

@@ -6,9 +6,9 @@ from harness import objects as o
 from harness.worlds import World
 
 from kubernetes_cel import from_json
-from sharing_affinity import extraction
+from sharing_affinity.affinity import extraction
+from sharing_affinity.affinity.cost_advice import cost_advice
 from sharing_affinity.api import names
-from sharing_affinity.api.cost_advice import cost_advice
 
 ENVIRONMENT = extraction.environment()
 CONFIGS = [

@@ -12,9 +12,10 @@ from harness import objects as o
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sharing_affinity.api import BadObject, decoding, parse_claim
-from sharing_affinity.api.decoding import _deep, decode
-from sharing_affinity.runtime.kube.client import _encode
+from sharing_affinity.api import BadObject, parse_claim
+from sharing_affinity.api.parsing import decoding
+from sharing_affinity.api.parsing.decoding import _deep, decode
+from sharing_affinity.kube.client import _encode
 
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | st.text(),

@@ -8,7 +8,7 @@ import pytest
 
 from sharing_affinity.api import Extractor
 from sharing_affinity.api.extractors import extractor_problems, read_extractors
-from sharing_affinity.api.reader import Reader
+from sharing_affinity.api.parsing.reader import Reader
 
 
 @pytest.mark.parametrize(

@@ -8,10 +8,10 @@ from harness import objects as o
 from harness.commands import Cli
 from harness.warm import Warm
 
-from sharing_affinity import extractors_file
+from sharing_affinity.affinity import extractors_file
+from sharing_affinity.affinity.extraction import CelEvaluator, Extracted, SliceError, Unsatisfied, extract
 from sharing_affinity.api import BadObject, DeviceConfig, names, parse_affinity_driver, parse_metadata_slice
-from sharing_affinity.api.config_fields import plain_field
-from sharing_affinity.extraction import CelEvaluator, Extracted, SliceError, Unsatisfied, extract
+from sharing_affinity.api.sharing.config_fields import plain_field
 
 DEEPEST = ".".join(["a-" * 31 + "a"] * 16)
 EQUAL = [

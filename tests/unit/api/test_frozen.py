@@ -4,7 +4,7 @@ from dataclasses import FrozenInstanceError, dataclass, field, replace
 
 import pytest
 
-from sharing_affinity.api.frozen import constructor
+from sharing_affinity.api.parsing.frozen import constructor
 
 
 @dataclass(frozen=True, slots=True)

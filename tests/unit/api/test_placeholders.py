@@ -2,9 +2,9 @@ import pytest
 from harness.node_groups import node_group
 
 from sharing_affinity.api import BadObject, parse_pod
-from sharing_affinity.api.node_groups import parse_node_group
-from sharing_affinity.api.placeholders import Placeholders, Wish
-from sharing_affinity.api.selectors import NodeSelector, Requirement, Term
+from sharing_affinity.api.parsing.selectors import NodeSelector, Requirement, Term
+from sharing_affinity.api.sharing.node_groups import parse_node_group
+from sharing_affinity.api.sharing.placeholders import Placeholders, Wish
 
 GROUP = parse_node_group(node_group())
 

@@ -7,8 +7,8 @@ import pytest
 from harness import objects
 
 from sharing_affinity.api import BadObject, parse_node, parse_pod
-from sharing_affinity.api.nodes import NodeTaint, PodToleration
-from sharing_affinity.api.pods import with_parts_of
+from sharing_affinity.api.core.nodes import NodeTaint, PodToleration
+from sharing_affinity.api.core.pods import with_parts_of
 
 MIB = 1 << 20
 INFEASIBLE = {"conditions": [{"type": "PodResizePending", "status": "True", "reason": "Infeasible"}]}

@@ -10,10 +10,11 @@ from harness import objects as o
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sharing_affinity.api import BadObject, Record, RecordedResult, parse_claim, quantity
-from sharing_affinity.api import record as records
+from sharing_affinity.api import BadObject, Record, RecordedResult, parse_claim
 from sharing_affinity.api.keys import render, shorten
-from sharing_affinity.api.selectors import NodeSelector, Requirement, Term
+from sharing_affinity.api.parsing import quantity
+from sharing_affinity.api.parsing.selectors import NodeSelector, Requirement, Term
+from sharing_affinity.api.stored import record as records
 
 
 @pytest.mark.parametrize(

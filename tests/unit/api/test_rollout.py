@@ -6,8 +6,9 @@ import json
 
 import pytest
 
-from sharing_affinity.api import Extractor, rollout
-from sharing_affinity.api.rollout import Rollout
+from sharing_affinity.api import Extractor
+from sharing_affinity.api.sharing import rollout
+from sharing_affinity.api.sharing.rollout import Rollout
 
 SUBNET = Extractor("subnet", 'has(object.subnet) ? object.subnet : ""')
 VLAN = Extractor("vlan", 'has(object.vlan) ? string(object.vlan) : ""')

@@ -2,8 +2,8 @@
 
 import pytest
 
-from sharing_affinity.api.reader import Reader
-from sharing_affinity.api.spelling import is_slip, meant
+from sharing_affinity.api.parsing.reader import Reader
+from sharing_affinity.api.parsing.spelling import is_slip, meant
 
 
 @pytest.mark.parametrize(

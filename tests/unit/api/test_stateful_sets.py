@@ -2,7 +2,7 @@
 
 import pytest
 
-from sharing_affinity.api.controllers import parse_controller
+from sharing_affinity.api.apps.controllers import parse_controller
 from sharing_affinity.api.kubernetes_version import KubernetesVersion
 
 

@@ -10,10 +10,10 @@ from harness.bounds import OTHER, WRONG_BOUNDS, Bounded, bounded
 from harness.rollouts import nodes
 from harness.transcripts import difference, steps
 
-from sharing_affinity.checks.preflight.adoption import Proposal, findings
+from sharing_affinity.affinity.extraction import environment
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
-from sharing_affinity.extraction import environment
-from sharing_affinity.webhook.judging import judge_driver
+from sharing_affinity.runtime.app.webhook.judging import judge_driver
 
 
 def preflight(world, driver):

@@ -7,9 +7,9 @@ from harness.node_groups import Scaling, node_group
 from harness.rollouts import WithWorkloads
 from harness.volumes import HOST
 
-from sharing_affinity.api.cordons import CORDON, DeviceName, cordon_of
-from sharing_affinity.api.reader import format_time
-from sharing_affinity.checks.preflight.adoption import Proposal, findings
+from sharing_affinity.api.dra.cordons import CORDON, DeviceName, cordon_of
+from sharing_affinity.api.parsing.reader import format_time
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
 
 ANYTHING = [{"operator": "Exists"}]

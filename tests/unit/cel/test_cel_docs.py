@@ -9,7 +9,7 @@ import pytest
 from harness.transcripts import Command, File, difference, steps
 
 from kubernetes_cel import from_json
-from sharing_affinity import extraction
+from sharing_affinity.affinity import extraction
 from sharing_affinity.api import names
 
 TEXT = (Path(__file__).parents[3] / "docs/tasks/cel.md").read_text()

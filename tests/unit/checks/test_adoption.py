@@ -10,8 +10,8 @@ from harness.apps import makers_of
 from harness.outages import TOLERANT, taints
 from harness.worlds import World
 
-from sharing_affinity.api.controllers import Ref
-from sharing_affinity.checks.preflight.adoption import Proposal, findings
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.adoption.replay import replay
 from sharing_affinity.engine.workloads.objects import Answers

@@ -6,9 +6,9 @@ from harness import objects as o
 from harness.placeholders import deployment, node_group
 from harness.snapshots import snapshot
 
-from sharing_affinity.analysis.autoscaling import autoscalers, node_groups, scaling
-from sharing_affinity.analysis.catalog import analyze
-from sharing_affinity.checks.preflight import adoption
+from sharing_affinity.checks.autoscaling import autoscalers, node_groups, scaling
+from sharing_affinity.checks.catalog import analyze
+from sharing_affinity.commands.preflight import adoption
 from sharing_affinity.engine import Options
 
 NICS = {"karpenter.sh/nodepool": "nics"}

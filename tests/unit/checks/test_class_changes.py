@@ -6,10 +6,10 @@ from harness import extended as x
 from harness import objects as o
 
 from sharing_affinity.api import fence_of
-from sharing_affinity.api.extended_resources import Shape
-from sharing_affinity.checks.preflight import adoption
-from sharing_affinity.command_errors import CommandError
+from sharing_affinity.api.sharing.extended_resources import Shape
+from sharing_affinity.commands.preflight import adoption
 from sharing_affinity.engine import Options
+from sharing_affinity.process.command_errors import CommandError
 
 SUBNET = {"name": "subnet", "expression": 'parameters.?subnetID.orValue("")'}
 DRIVER = o.affinity_driver([SUBNET])

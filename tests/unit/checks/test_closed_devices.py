@@ -5,9 +5,9 @@ from harness import objects as o
 from harness.commands import Cli
 from harness.preempting import Preempting
 
-from sharing_affinity.analysis.catalog import mistakes
-from sharing_affinity.analysis.snapshot import Snapshot
-from sharing_affinity.checks.preflight.adoption import Proposal, findings
+from sharing_affinity.checks.catalog import mistakes
+from sharing_affinity.checks.snapshot import Snapshot
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
 from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 

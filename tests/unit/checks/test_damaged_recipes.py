@@ -13,14 +13,14 @@ from harness.preempting import Preempting
 from harness.sizes import first
 from harness.snapshots import with_history
 
-from sharing_affinity.analysis.catalog import mistakes
-from sharing_affinity.analysis.keys import history
+from sharing_affinity.affinity.extraction import CelEvaluator, Extracted, extract
 from sharing_affinity.api import BadObject, DeviceConfig, parse_affinity_driver
-from sharing_affinity.api.config_fields import fields_of
 from sharing_affinity.api.extractors import extractor_problems
-from sharing_affinity.checks.preflight.adoption import Proposal, findings
+from sharing_affinity.api.sharing.config_fields import fields_of
+from sharing_affinity.checks.catalog import mistakes
+from sharing_affinity.checks.keys import history
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
-from sharing_affinity.extraction import CelEvaluator, Extracted, extract
 
 EVALUATOR = CelEvaluator()
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from sharing_affinity import __version__
-from sharing_affinity.checks.doctor import cluster as doctor
-from sharing_affinity.checks.doctor import installation
+from sharing_affinity.commands.doctor import cluster as doctor
+from sharing_affinity.commands.doctor import installation
 from sharing_affinity.runtime.leader.leader_report import Leader
 
 

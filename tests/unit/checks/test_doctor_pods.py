@@ -2,7 +2,7 @@
 
 import pytest
 
-from sharing_affinity.checks.doctor.pods import not_started
+from sharing_affinity.commands.doctor.pods import not_started
 
 FAILED = {"lastState": {"terminated": {"exitCode": 2}}, "restartCount": 3}
 

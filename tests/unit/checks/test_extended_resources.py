@@ -10,11 +10,11 @@ from harness import recipes
 from harness.apps import workload
 
 from sharing_affinity.api import parse_class
-from sharing_affinity.api.extended_resources import POLICY, implicit_name, template
-from sharing_affinity.checks import extended_resources
-from sharing_affinity.checks.conversion import mentions
-from sharing_affinity.checks.conversion.samples import samples
-from sharing_affinity.checks.preflight import adoption
+from sharing_affinity.api.sharing.extended_resources import POLICY, implicit_name, template
+from sharing_affinity.commands.components import extended_resources
+from sharing_affinity.commands.components.conversion import mentions
+from sharing_affinity.commands.components.conversion.samples import samples
+from sharing_affinity.commands.preflight import adoption
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.adoption.replay import Outlook
 from sharing_affinity.runtime.reporting.others_affected import condition

@@ -5,7 +5,7 @@ from harness import extended as x
 from harness import objects as o
 from harness.apps import template, workload
 
-from sharing_affinity.checks.preflight.adoption import Proposal, findings
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
 
 RESOURCE = "example.com/nic"

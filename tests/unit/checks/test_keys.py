@@ -9,10 +9,10 @@ from harness.commands import Cli
 from harness.preempting import Preempting
 from harness.snapshots import with_history
 
-from sharing_affinity.analysis.keys import history
-from sharing_affinity.analysis.snapshot import OPERATOR_LACKS
 from sharing_affinity.api import parse_affinity_driver
-from sharing_affinity.checks.preflight.adoption import Proposal, findings
+from sharing_affinity.checks.keys import history
+from sharing_affinity.checks.snapshot import OPERATOR_LACKS
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
 from sharing_affinity.runtime.reporting import check_conditions
 

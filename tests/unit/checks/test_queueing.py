@@ -5,7 +5,7 @@ import yaml
 from harness.kueue import manual
 from harness.kueue_objects import config_map, flavor, topology, waiting_pod, workload
 
-from sharing_affinity.analysis import kueue
+from sharing_affinity.checks import kueue
 
 HOST = "kubernetes.io/hostname"
 OLD = "config.kueue.x-k8s.io/v1beta1"

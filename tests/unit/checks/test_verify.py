@@ -15,10 +15,10 @@ import pytest
 from harness import objects as o
 from harness.worlds import World
 
-from sharing_affinity.checks.verify import planning, trial
-from sharing_affinity.command_errors import CommandError
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import FEEDS
+from sharing_affinity.commands.verify import planning, trial
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import FEEDS
+from sharing_affinity.process.command_errors import CommandError
 
 NIC = Path(__file__).parents[3] / "examples/nic-subnet.yaml"
 A, B = o.nic("a"), o.nic("b")

@@ -6,8 +6,8 @@ import pytest
 from harness import gpus, recipes
 from harness import objects as o
 
-from sharing_affinity.checks.verify import planning, samples
-from sharing_affinity.command_errors import CommandError
+from sharing_affinity.commands.verify import planning, samples
+from sharing_affinity.process.command_errors import CommandError
 
 A, B = o.nic("a"), o.nic("b")
 BROKEN = {"key": "example.com/broken", "effect": "NoSchedule"}

@@ -3,7 +3,7 @@
 import pytest
 from harness import objects as o
 
-from sharing_affinity.checks.verify import outcomes
+from sharing_affinity.commands.verify import outcomes
 
 BOUND, CLAIM = o.pod("first", nodeName="node-a"), o.allocated(o.claim("first", "a"))
 

@@ -4,9 +4,9 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from sharing_affinity.analysis.findings import WARNING, WRONG, Finding
-from sharing_affinity.checks.doctor import waiting
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.checks.findings import WARNING, WRONG, Finding
+from sharing_affinity.commands.doctor import waiting
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
 
 STARTING = [Finding("leader", WRONG, "no operator leads")]
 STARTED = [Finding("webhook", WARNING, "not installed")]

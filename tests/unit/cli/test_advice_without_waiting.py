@@ -7,7 +7,7 @@ from harness import objects as o
 from harness.preempting import budget
 from harness.rollouts import Rolling, nodes
 
-from sharing_affinity.api.cordons import DeviceName, cordon_of
+from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.placement.placer import DETAIL
 

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sharing_affinity.analysis.findings import UNKNOWN, WARNING, WRONG, Finding
+from sharing_affinity.checks.findings import UNKNOWN, WARNING, WRONG, Finding
 from sharing_affinity.cli._printing import check_results, formats
 
 

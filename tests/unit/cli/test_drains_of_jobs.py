@@ -6,7 +6,7 @@ from harness.apps import makers_of
 from harness.capacity import holder
 from harness.commands import Cli
 
-from sharing_affinity.api.replicas import INDEX_FAILURES
+from sharing_affinity.api.core.replicas import INDEX_FAILURES
 
 
 @pytest.fixture

@@ -4,8 +4,8 @@ import pytest
 from harness import objects as o
 from harness.apps import template, workload
 
-from sharing_affinity.inspection import grouped_answers
-from sharing_affinity.manifests.kinds import VERSIONS
+from sharing_affinity.commands.explain import grouped_answers
+from sharing_affinity.simulator.files.kinds import VERSIONS
 
 RUNS = {"nodeName": "n0", "status": {"phase": "Running"}}
 

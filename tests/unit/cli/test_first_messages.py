@@ -8,7 +8,7 @@ import yaml
 from harness.rollouts import Rolling
 
 from affinity_driver import cli as driver_cli
-from sharing_affinity.manifests import admission
+from sharing_affinity.simulator.api_server import admission
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 

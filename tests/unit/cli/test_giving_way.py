@@ -3,7 +3,7 @@
 import pytest
 from harness import objects as o
 
-from sharing_affinity.api.marks import guard_for
+from sharing_affinity.api.stored.marks import guard_for
 
 TAKES = "takes 1 allocation(s) on node node-a from unbound pods of lower priority"
 FLAGS = pytest.mark.parametrize("flag", ["--lock-preemption=off", "--lock-preemption=evict", "--repack=true"])

@@ -13,7 +13,7 @@ from compatibility import schemas
 from harness import objects as o
 from harness.commands import Cli
 
-from sharing_affinity.cli import _arguments
+from sharing_affinity.cli._flags import _arguments
 from sharing_affinity.cli._printing import explanations
 
 ROOT = Path(__file__).parents[3]

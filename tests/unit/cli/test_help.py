@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from sharing_affinity.cli import _help, make_parser, subcommands
+from sharing_affinity.cli import make_parser, subcommands
+from sharing_affinity.cli._flags import _help
 
 COMMANDS = [name for name, _ in subcommands()]
 ACTIONS = ("plan", "apply", "hold", "status", "expand")

@@ -7,9 +7,9 @@ import yaml
 from harness import objects as o
 
 from sharing_affinity.cli import _live
+from sharing_affinity.commands.explain.explanation import explanation
 from sharing_affinity.engine import Options
-from sharing_affinity.inspection.explanation import explanation
-from sharing_affinity.inspection.offline import EPOCH
+from sharing_affinity.simulator.offline import EPOCH
 
 HOST = "kubernetes.io/hostname"
 ON_A = {"nodeSelector": {HOST: "node-a"}}

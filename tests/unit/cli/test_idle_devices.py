@@ -8,10 +8,10 @@ from harness.node_groups import POOL, node_group
 from harness.placements import HOST
 from harness.spreading import CARD, HALF, JOB, SPREAD, WHOLE, Cards, Gpus
 
-from sharing_affinity.api.node_groups import parse_node_group
-from sharing_affinity.api.placeholders import Placeholders
+from sharing_affinity.api.sharing.node_groups import parse_node_group
+from sharing_affinity.api.sharing.placeholders import Placeholders
 from sharing_affinity.engine import core
-from sharing_affinity.engine.state import device_index
+from sharing_affinity.engine.state.devices import device_index
 
 SIT_BADLY = "Pods share while a device is idle."
 

@@ -7,13 +7,13 @@ from harness.apps import template, workload
 from harness.commands import Cli
 from harness.preempting import Preempting
 
-from sharing_affinity import extractors_file
+from sharing_affinity.affinity import extractors_file
+from sharing_affinity.affinity.extraction import CelEvaluator
 from sharing_affinity.api import parse_affinity_driver, parse_claim
-from sharing_affinity.checks.preflight.adoption import Proposal, findings
+from sharing_affinity.commands.extractors.impact import impact, stranded
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.adoption.effects import OLD_LOCKS
-from sharing_affinity.extraction import CelEvaluator
-from sharing_affinity.rollout.impact import impact, stranded
 
 LABEL = "example.com/tier"
 NEEDED = {"name": "tier", "podLabel": LABEL}

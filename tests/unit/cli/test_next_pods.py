@@ -8,7 +8,7 @@ from harness.rollout_dumps import rolling
 from harness.rollouts import Rolling, recreate, remedies
 
 from sharing_affinity.api import names
-from sharing_affinity.checks.preflight.adoption import Proposal, findings
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
 
 INDEX, JOB_NAME = "batch.kubernetes.io/job-completion-index", "batch.kubernetes.io/job-name"

@@ -6,11 +6,11 @@ from harness.capacity import holder
 from harness.outages import TOLERANT, taints
 from harness.worlds import World
 
-from sharing_affinity.analysis.catalog import mistakes
-from sharing_affinity.analysis.snapshot import Snapshot
 from sharing_affinity.api import parse_node, parse_pod
-from sharing_affinity.api.reader import parse_time
-from sharing_affinity.checks.preflight.pods import without_node
+from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.checks.catalog import mistakes
+from sharing_affinity.checks.snapshot import Snapshot
+from sharing_affinity.commands.preflight.pods import without_node
 
 DUE, NOW = "2026-03-02T06:00:00Z", "2026-03-02T12:00:00Z"
 

@@ -11,7 +11,7 @@ from harness.commands import Cli
 from harness.worlds import World
 
 from sharing_affinity.api import names, parse_pod
-from sharing_affinity.api.pod_labels import entry
+from sharing_affinity.api.dra.pod_labels import entry
 from sharing_affinity.engine.workloads.reader import Stay
 
 HASH, REVISION, GPU = "pod-template-hash", "controller-revision-hash", "example.com/gpu"

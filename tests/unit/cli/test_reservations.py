@@ -5,10 +5,10 @@ from harness import objects as o
 from harness.apps import workload
 from harness.rollout_dumps import Dump
 
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.commands.explain.workload_pods import Subject
 from sharing_affinity.engine import Options
-from sharing_affinity.inspection import offline
-from sharing_affinity.inspection.workload_pods import Subject
+from sharing_affinity.simulator import offline
 
 WEB = {"for": {"kind": "Deployment", "namespace": "default", "name": "w"}}
 WEB["reason"] = "Deployment default/w is restarting"

@@ -6,8 +6,8 @@ import re
 from pathlib import Path
 
 import affinity_driver
-from sharing_affinity.checks.lint import slices
-from sharing_affinity.manifests.documents import read
+from sharing_affinity.commands.lint import slices
+from sharing_affinity.simulator.files.documents import read
 
 ROOT = Path(__file__).parents[3]
 TEXT = (ROOT / "docs/reference/driver-contract.md").read_text()

@@ -4,7 +4,7 @@ import pytest
 from harness import objects as o
 from harness.worlds import nics
 
-from sharing_affinity.api.marks import GUARD_ENTRY, WAKING_NODE, guard_for
+from sharing_affinity.api.stored.marks import GUARD_ENTRY, WAKING_NODE, guard_for
 from sharing_affinity.engine import Placed, durations
 from sharing_affinity.engine.follow_ups import MAX_WAKES
 from sharing_affinity.engine.types import Step

@@ -14,7 +14,7 @@ from harness.worlds import World
 from kubernetes_cel import Environment
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.limits import Limit
-from sharing_affinity.checks.preflight.adoption import Proposal, findings
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import NotServed, Options, Placed, Reason
 
 OURS = [name for name, shape in SHAPES.items() if shape.is_ours]

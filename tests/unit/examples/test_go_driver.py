@@ -9,7 +9,7 @@ import yaml
 from harness.go_driver import FOLDER, MANIFESTS
 
 from e2e import versions
-from sharing_affinity.checks.doctor.cluster import rights
+from sharing_affinity.commands.doctor.cluster import rights
 
 PAGE = (FOLDER.parents[1] / "docs/reference/driver-contract.md").read_text()
 

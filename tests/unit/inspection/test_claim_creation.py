@@ -5,7 +5,7 @@ from harness import objects as o
 
 from sharing_affinity.api import parse_pod
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.inspection.claim_creation import failure
+from sharing_affinity.commands.explain.claim_creation import failure
 
 ENTRIES = [{"name": name, "resourceClaimTemplateName": f"{name}s"} for name in ("nic", "gpu")]
 BOTH = {"nics", "gpus"}

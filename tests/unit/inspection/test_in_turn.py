@@ -6,7 +6,7 @@ import pytest
 from harness import objects as o
 from harness.apps import template, workload
 
-from sharing_affinity.inspection import offline
+from sharing_affinity.simulator import offline
 
 
 def services(devices, count, replicas=4):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sharing_affinity.inspection.missing_keys import lines
+from sharing_affinity.commands.explain.missing_keys import lines
 
 
 @pytest.mark.parametrize(("otherwise", "blamed"), [('""', True), ('parameters.?subnet.orValue("")', False)])

@@ -13,8 +13,9 @@ from harness.commands import Cli
 
 from sharing_affinity.api.keys import shorten
 from sharing_affinity.cli import _live
+from sharing_affinity.commands.explain import explanation
 from sharing_affinity.engine import Options
-from sharing_affinity.inspection import explanation, offline
+from sharing_affinity.simulator import offline
 
 ROOT = Path(__file__).parents[3]
 JSON = dict[str, Any]

@@ -7,9 +7,10 @@ from harness import objects as o
 
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.cli import _live
+from sharing_affinity.commands.cluster import partial_view
+from sharing_affinity.commands.explain.explanation import explanation
 from sharing_affinity.engine import Options
-from sharing_affinity.inspection import offline, partial_view
-from sharing_affinity.inspection.explanation import explanation
+from sharing_affinity.simulator import offline
 
 TOLD = {"type": CLAIMS_ALLOCATED, "status": "False", "reason": "FailedAffinityAllocation", "message": "told"}
 VOLUME = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}

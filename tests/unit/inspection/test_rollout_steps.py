@@ -10,7 +10,7 @@ from harness.node_groups import node_group
 from harness.rollout_dumps import Dump, rolling
 from harness.rollouts import annotate, unavailable
 
-from sharing_affinity.api.replicas import DELETION_COST
+from sharing_affinity.api.core.replicas import DELETION_COST
 
 
 @pytest.mark.parametrize("strategy", [{"type": "Recreate"}, rolling(0, "100%")])

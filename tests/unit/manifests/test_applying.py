@@ -7,7 +7,7 @@ import json
 import pytest
 from harness.apps import workload
 
-from sharing_affinity.manifests import applying
+from sharing_affinity.simulator.api_server import applying
 
 LAST = "kubectl.kubernetes.io/last-applied-configuration"
 

@@ -7,8 +7,8 @@ from harness import objects as o
 from harness.apps import autoscaler, template, workload
 
 from sharing_affinity.engine import Options
-from sharing_affinity.inspection import offline
-from sharing_affinity.manifests.documents import read
+from sharing_affinity.simulator import offline
+from sharing_affinity.simulator.files.documents import read
 
 BASE = [o.node(), o.device_class(), template("t", o.claim("x", "A")["spec"])]
 WEB = workload("Deployment", "w", "t")

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from sharing_affinity.manifests import limits, yaml_values
-from sharing_affinity.manifests.documents import InputError, read, read_parameters
+from sharing_affinity.simulator.files import limits, yaml_values
+from sharing_affinity.simulator.files.documents import InputError, read, read_parameters
 
 A, B = "kind: A\nname: größe\n", "kind: B\n"
 

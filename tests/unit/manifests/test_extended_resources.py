@@ -8,10 +8,10 @@ from harness.bounds import bounded
 from harness.node_groups import machine, node_group
 
 from sharing_affinity.api import parse_class
-from sharing_affinity.api.extended_resources import POLICY, template
+from sharing_affinity.api.sharing.extended_resources import POLICY, template
 from sharing_affinity.engine import Options
-from sharing_affinity.inspection import offline
-from sharing_affinity.manifests.documents import read
+from sharing_affinity.simulator import offline
+from sharing_affinity.simulator.files.documents import read
 
 BINDING = {"kind": "MutatingAdmissionPolicyBinding", "metadata": {"name": POLICY}}
 

@@ -11,7 +11,7 @@ from harness.apps import template, workload
 
 from sharing_affinity.api import KubernetesVersion
 from sharing_affinity.engine import Options
-from sharing_affinity.inspection import offline
+from sharing_affinity.simulator import offline
 
 BASE = [o.node(), o.device_class(), o.metadata_slice(), o.device_slice()]
 COSTLY = {"name": "vlan", "expression": "string(parameters.?vlan.orValue(0))"}

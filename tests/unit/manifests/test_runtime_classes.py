@@ -9,8 +9,8 @@ from harness import objects as o
 from harness.apps import template, workload
 
 from sharing_affinity.engine import Options
-from sharing_affinity.inspection import offline
-from sharing_affinity.manifests.documents import read
+from sharing_affinity.simulator import offline
+from sharing_affinity.simulator.files.documents import read
 
 SANDBOX = {"runtime": "kata"}
 TAINT = {"key": "sandbox", "effect": "NoSchedule"}

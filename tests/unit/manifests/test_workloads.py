@@ -9,7 +9,7 @@ from harness import objects as o
 from harness.apps import template, workload
 
 from sharing_affinity.engine import Options
-from sharing_affinity.inspection import offline
+from sharing_affinity.simulator import offline
 
 TEMPLATES = [template(subnet.lower(), o.claim("x", subnet)["spec"]) for subnet in "AB"]
 

@@ -8,11 +8,12 @@ from harness import objects
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sharing_affinity.api import Extractor, names, parse_claim, record
+from sharing_affinity.affinity.extraction import CelEvaluator
+from sharing_affinity.affinity.locks import LockState
+from sharing_affinity.api import Extractor, names, parse_claim
+from sharing_affinity.api.stored import record
+from sharing_affinity.commands.extractors.impact import PoolChange, impact, stranded
 from sharing_affinity.engine import Applied, Engine
-from sharing_affinity.extraction import CelEvaluator
-from sharing_affinity.locks import LockState
-from sharing_affinity.rollout.impact import PoolChange, impact, stranded
 
 DRIVER = objects.DRIVER
 EVALUATOR = CelEvaluator()

@@ -5,7 +5,7 @@ import tracemalloc
 
 from harness import objects
 
-from sharing_affinity.api.decoding import decode
+from sharing_affinity.api.parsing.decoding import decode
 from sharing_affinity.runtime.audit import _PackedClaims
 
 

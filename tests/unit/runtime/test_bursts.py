@@ -9,10 +9,10 @@ from harness.controllers import Lead, controller, until
 from harness.virtual_time import now
 
 from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.kube.kinds import CLAIMS, PODS
+from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.reflector import Upsert
 from sharing_affinity.runtime.controller import BURST
-from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS
-from sharing_affinity.runtime.kube.outcome import Outcome
-from sharing_affinity.runtime.kube.reflector import Upsert
 from sharing_affinity.runtime.writes.writer import Result
 
 

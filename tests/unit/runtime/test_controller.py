@@ -16,8 +16,8 @@ from harness.virtual_time import spend
 from prometheus_client import generate_latest
 
 from sharing_affinity.engine import Applied, Decision, Engine, Options, Placed, PodKey, Release
-from sharing_affinity.runtime.kube.kinds import CLAIMS, FEEDS
-from sharing_affinity.runtime.kube.reflector import Reflector, Upsert
+from sharing_affinity.kube.kinds import CLAIMS, FEEDS
+from sharing_affinity.kube.reflector import Reflector, Upsert
 from sharing_affinity.runtime.reporting.metrics import Metrics
 
 
@@ -37,7 +37,7 @@ async def test_a_controller_ends_if_changes_arrive_with_the_cancellation(turns: 
 async def test_a_watch_ends_if_a_relist_is_requested_with_the_cancellation(turns: int) -> None:
     class Refusing:
         async def request(self, *_: object, **__: object) -> object:
-            from sharing_affinity.runtime.kube.errors import NoAnswerError
+            from sharing_affinity.kube.errors import NoAnswerError
 
             raise NoAnswerError("nobody there", sent=False)
 

@@ -21,11 +21,11 @@ from harness.background import in_background
 from harness.controllers import until
 
 from sharing_affinity.engine import Engine, Options, Reason
+from sharing_affinity.kube.kinds import CLAIMS, FEEDS
+from sharing_affinity.kube.reflector import Known, ListBegun, ListEnded, Upsert, _slices
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime import audit
 from sharing_affinity.runtime.controller import BACKLOG, Controller
-from sharing_affinity.runtime.kube.kinds import CLAIMS, FEEDS
-from sharing_affinity.runtime.kube.reflector import Known, ListBegun, ListEnded, Upsert, _slices
-from sharing_affinity.runtime.process.pacing import Pacer
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 from sharing_affinity.runtime.reporting.events import Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics

@@ -7,8 +7,8 @@ from harness.background import in_background
 from harness.loops import Loops
 from harness.rollouts import BY_DEVICE, Rolling
 
-from sharing_affinity.api.replicas import DELETION_COST
-from sharing_affinity.runtime.kube.client import JSON_PATCH
+from sharing_affinity.api.core.replicas import DELETION_COST
+from sharing_affinity.kube.client import JSON_PATCH
 
 
 @pytest.mark.parametrize(("deposed", "writes"), [(False, 4), (True, 1)], ids=["leading", "deposed"])

@@ -5,11 +5,12 @@ from __future__ import annotations
 import pytest
 from harness import objects as o
 
-from sharing_affinity.api import marks, names, record
-from sharing_affinity.api.cordons import DeviceName, cordon_of, cordoned_device
-from sharing_affinity.api.taints import parse_taint_rule
-from sharing_affinity.runtime.drain import obstacles
-from sharing_affinity.runtime.drain.holders import parse_holder
+from sharing_affinity.api import names
+from sharing_affinity.api.dra.cordons import DeviceName, cordon_of, cordoned_device
+from sharing_affinity.api.dra.taints import parse_taint_rule
+from sharing_affinity.api.stored import marks, record
+from sharing_affinity.commands.drain import obstacles
+from sharing_affinity.commands.drain.holders import parse_holder
 
 ETH1 = DeviceName(o.DRIVER, "node-a", "eth1")
 RECORD = record.Record("1", o.EPOCH, (record.RecordedResult("nic", *ETH1, "", ()),))

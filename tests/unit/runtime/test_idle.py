@@ -16,14 +16,14 @@ from harness.loops import Loops
 from harness.node_groups import POOL, node_group
 from harness.worlds import START
 
-from sharing_affinity import locks
-from sharing_affinity.api.extended_resources import Shape
+from sharing_affinity.affinity import locks
 from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL
-from sharing_affinity.api.placeholders import Placeholders
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
+from sharing_affinity.api.sharing.extended_resources import Shape
+from sharing_affinity.api.sharing.placeholders import Placeholders
 from sharing_affinity.engine import Engine, Options
 from sharing_affinity.engine.types import LockPreemption
-from sharing_affinity.runtime.kube.kinds import PODS
+from sharing_affinity.kube.kinds import PODS
 from sharing_affinity.runtime.reporting import others_affected
 
 SCANS = ("inventory", "published", "mixed_devices", "driver_statuses", "scale_up", "fleet", "orphans")

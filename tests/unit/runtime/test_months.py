@@ -20,11 +20,12 @@ from harness.rollout_dumps import rolling
 from harness.rollouts import BY_DEVICE, Rolling, nodes
 
 from sharing_affinity.allocator import sieve
-from sharing_affinity.api.extended_resources import Shape
 from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL
-from sharing_affinity.engine.state import device_index, extractor_health, versions
+from sharing_affinity.api.sharing.extended_resources import Shape
+from sharing_affinity.engine.state import versions
+from sharing_affinity.engine.state.devices import device_index, extractor_health
+from sharing_affinity.kube import workloads
 from sharing_affinity.nodes import census, domains
-from sharing_affinity.runtime.kube import workloads
 from sharing_affinity.runtime.reporting.metrics import Planner
 
 #: They keep former names up to a bound.

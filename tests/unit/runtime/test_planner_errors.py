@@ -7,12 +7,12 @@ from harness.background import in_background
 from harness.controllers import Lead, Silent, controller, until
 from harness.node_groups import node_group
 
-from sharing_affinity.driver_handlers import Fences
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.features.node_groups.steering import Steering
 from sharing_affinity.engine.types import Review
+from sharing_affinity.kube.kinds import TAINT_RULES
 from sharing_affinity.runtime import workload_reads
-from sharing_affinity.runtime.kube.kinds import TAINT_RULES
+from sharing_affinity.runtime.app.driver_handlers import Fences
 from sharing_affinity.runtime.reporting import others_affected
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.scaling import reconciler

@@ -7,8 +7,8 @@ from random import Random
 
 import pytest
 
-from sharing_affinity.runtime.kube.kinds import TAINT_RULES
-from sharing_affinity.runtime.kube.reflector import Reflector
+from sharing_affinity.kube.kinds import TAINT_RULES
+from sharing_affinity.kube.reflector import Reflector
 from sharing_affinity.runtime.replica import Replica
 from sharing_affinity.runtime.settings import Settings
 

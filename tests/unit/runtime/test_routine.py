@@ -12,9 +12,9 @@ from harness.worlds import announced, nics, written
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Decided, NotServed, Reason
+from sharing_affinity.kube.kinds import CLAIMS, PODS
+from sharing_affinity.kube.reflector import Removal, Upsert
 from sharing_affinity.runtime.controller import ROUTINE_GATHER
-from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS
-from sharing_affinity.runtime.kube.reflector import Removal, Upsert
 from sharing_affinity.runtime.routine import EXPECTED, Routine
 
 MOMENT = ROUTINE_GATHER / 10

@@ -10,9 +10,9 @@ from harness.controllers import Lead, controller, until
 from harness.virtual_time import now, spend
 
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.runtime.kube.kinds import CLAIMS, NODES
-from sharing_affinity.runtime.kube.reflector import ListBegun, Upsert
-from sharing_affinity.runtime.process.spare_time import BEHIND_SHARE, SHARE, SpareTime
+from sharing_affinity.kube.kinds import CLAIMS, NODES
+from sharing_affinity.kube.reflector import ListBegun, Upsert
+from sharing_affinity.process.spare_time import BEHIND_SHARE, SHARE, SpareTime
 from sharing_affinity.runtime.reporting.metrics import Metrics
 
 STEP = 0.02

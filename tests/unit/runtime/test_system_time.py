@@ -10,11 +10,11 @@ from harness.controllers import Lead, Silent, controller, until
 from harness.node_groups import node_group
 
 from sharing_affinity.api.kubernetes_version import version_of_server
-from sharing_affinity.driver_handlers import Fences
 from sharing_affinity.engine import Applied, Engine
 from sharing_affinity.engine.features.node_groups.steering import Steering
+from sharing_affinity.kube.kinds import TAINT_RULES
 from sharing_affinity.runtime import server_version
-from sharing_affinity.runtime.kube.kinds import TAINT_RULES
+from sharing_affinity.runtime.app.driver_handlers import Fences
 from sharing_affinity.runtime.reporting.driver_conditions import DriverConditions
 from sharing_affinity.runtime.reporting.others_affected import OthersAffected
 from sharing_affinity.runtime.scaling.planning import Planning

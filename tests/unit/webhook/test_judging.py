@@ -9,10 +9,10 @@ import yaml
 
 from kubernetes_cel import Environment
 from sharing_affinity.api import MetadataSlice, parse_metadata_slice
-from sharing_affinity.runtime.kube.kinds import METADATA
-from sharing_affinity.runtime.kube.reflector import Removal, Upsert
-from sharing_affinity.webhook import judging
-from sharing_affinity.webhook.peers import Peers
+from sharing_affinity.kube.kinds import METADATA
+from sharing_affinity.kube.reflector import Removal, Upsert
+from sharing_affinity.runtime.app.webhook import judging
+from sharing_affinity.runtime.app.webhook.peers import Peers
 
 ENVIRONMENT = Environment.admission()
 COSTLY = "object.a.filter(x, x != '').size() > 0 ? 'a' : ''"

@@ -20,7 +20,7 @@ from affinity_driver.deprecated.kube import from_kubeconfig, in_cluster
 from affinity_driver.events import DriverEvents
 from affinity_driver.kube import AccessError, ApiError, KubeClient
 from affinity_driver.logs import configure
-from sharing_affinity import extractors_file
+from sharing_affinity.affinity import extractors_file
 from sharing_affinity.api import Extractor
 
 from .fence import RULES

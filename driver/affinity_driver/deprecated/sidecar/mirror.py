@@ -34,7 +34,7 @@ from affinity_driver.publish.loop import Loop
 from affinity_driver.publish.plan import Verb, Write
 from affinity_driver.publish.slices import METADATA_SLICES, RESOURCE_SLICES
 from sharing_affinity.api import Extractor, names
-from sharing_affinity.api.rollout import rolled_out, with_rollout
+from sharing_affinity.api.sharing.rollout import rolled_out, with_rollout
 
 from .fence import RULES, fenced_since, is_adopted, wanted_rule
 from .slices import is_ours, plan, wanted

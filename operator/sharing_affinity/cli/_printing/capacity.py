@@ -6,7 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Any, Final
 
-from sharing_affinity.api import keys, quantity
+from sharing_affinity.api import keys
+from sharing_affinity.api.parsing import quantity
 from sharing_affinity.cli._printing import formats
 
 JSON = Mapping[str, Any]

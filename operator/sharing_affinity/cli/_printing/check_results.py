@@ -6,9 +6,9 @@ import sys
 from collections.abc import Sequence
 from typing import Final, NoReturn
 
-from sharing_affinity.analysis.findings import UNKNOWN, WARNING, WRONG, Finding
+from sharing_affinity.checks.findings import UNKNOWN, WARNING, WRONG, Finding
 from sharing_affinity.cli._printing import formats
-from sharing_affinity.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
+from sharing_affinity.process.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
 
 _OTHER_COLUMNS: Final = 50
 _LONG_ROW: Final = 200

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from sharing_affinity.cli._printing import formats
-from sharing_affinity.inspection.missing_keys import lines
+from sharing_affinity.commands.explain.missing_keys import lines
 
 
 def show(request: Mapping[str, Any], brief: bool = False) -> None:

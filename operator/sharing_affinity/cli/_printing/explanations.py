@@ -11,7 +11,7 @@ from sharing_affinity.api.findings import CORRECTABLE, Actor, Cause
 from sharing_affinity.api.keys import NAMESPACE_KEY, key_map, render, some
 from sharing_affinity.api.name_order import natural_order
 from sharing_affinity.cli._printing import claim_keys, formats, plans, rankings
-from sharing_affinity.inspection.explanation import OUTAGE, is_fine
+from sharing_affinity.commands.explain.explanation import OUTAGE, is_fine
 
 _SUGGESTIONS: Final = ("hidden", "suggestion")
 _HOLDERS: Final = "neverStartedHolders"

@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from sharing_affinity.analysis import named_holders
+from sharing_affinity.affinity.locks import several
 from sharing_affinity.api.keys import some
+from sharing_affinity.checks import named_holders
 from sharing_affinity.cli._printing import plans
+from sharing_affinity.commands.explain import stuck_holders
+from sharing_affinity.commands.lock_view import Row
 from sharing_affinity.engine import DeviceState, PoolLocks
 from sharing_affinity.engine.reports.capacity import Obstacle
 from sharing_affinity.engine.types import WITHDRAWN
-from sharing_affinity.inspection import mixing, stuck_holders
-from sharing_affinity.inspection.lock_view import Row
-from sharing_affinity.locks import several
+from sharing_affinity.simulator import mixing
 
 
 def lines(pools: Sequence[PoolLocks], rows: Sequence[Row], *, wide: bool) -> Iterator[str]:

@@ -7,15 +7,15 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import groupby
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId, several
 from sharing_affinity.api import Quantity, keys
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.name_order import natural_order
 from sharing_affinity.cli._printing import fitted_table, formats, lock_notes, plans
 from sharing_affinity.cli._printing.fitted_table import Column
+from sharing_affinity.commands.lock_view import LockView, Row
 from sharing_affinity.engine.idle_devices import IdleReason, Why
 from sharing_affinity.engine.reports.capacity import DeviceUse, Obstacle
-from sharing_affinity.inspection.lock_view import LockView, Row
-from sharing_affinity.locks import DeviceId, several
 
 _BAR: Final = 4
 _SETTINGS: Final = {"LOCK": "lock", "PREFERRED": "preferred", "LAST SETTING": "lastSetting"}

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from sharing_affinity.cli._printing import explanations, formats, plans
+from sharing_affinity.commands.explain.grouped_answers import without_own_names
 from sharing_affinity.engine import Placed
 from sharing_affinity.engine.types import PodKey
-from sharing_affinity.inspection.grouped_answers import without_own_names
-from sharing_affinity.inspection.simulation import Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 JSON = Mapping[str, Any]
 

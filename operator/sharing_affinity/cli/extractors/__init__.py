@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from sharing_affinity.command_errors import CommandError
+from sharing_affinity.process.command_errors import CommandError
 
 _EPILOG = """\
 examples:
@@ -21,7 +21,7 @@ pool was skipped.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     parser = subparsers.add_parser(
         "extractors",
@@ -91,7 +91,7 @@ def _examples(action: str) -> str:
 def _action(
     actions: argparse._SubParsersAction[argparse.ArgumentParser], name: str, text: str
 ) -> argparse.ArgumentParser:
-    from sharing_affinity.cli import _arguments
+    from sharing_affinity.cli._flags import _arguments
 
     action = actions.add_parser(
         name, help=text, description=f"{text[0].upper()}{text[1:]}.", epilog=_examples(name)
@@ -110,9 +110,9 @@ def _action(
 
 def run(args: argparse.Namespace) -> int:
     """0: done; 1: a device would take no new claims, or a pool was skipped; 2: bad input; 3: no access."""
+    from sharing_affinity.affinity.extractors_file import FileError
     from sharing_affinity.cli import _outage
     from sharing_affinity.cli.extractors.actions import ACTIONS
-    from sharing_affinity.extractors_file import FileError
 
     if args.action == "expand":
         from sharing_affinity.cli.extractors import expand

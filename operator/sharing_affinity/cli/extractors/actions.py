@@ -10,25 +10,25 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from sharing_affinity.command_errors import FINDINGS, GOOD, CommandError
+from sharing_affinity.process.command_errors import FINDINGS, GOOD, CommandError
 
 if TYPE_CHECKING:
     from sharing_affinity.api import Extractor
     from sharing_affinity.cli.extractors.wanted import Wanted
-    from sharing_affinity.rollout.impact import PoolChange
-    from sharing_affinity.rollout.pools import LivePool, Snapshot
-    from sharing_affinity.runtime.kube.client import Client
+    from sharing_affinity.commands.extractors.impact import PoolChange
+    from sharing_affinity.commands.extractors.pools import LivePool, Snapshot
+    from sharing_affinity.kube.client import Client
 
 PAUSE, PATIENCE = 0.5, 10.0
 """Seconds between two reads, and how long a pool is retried that changes between read and write."""
 
 
 async def _plan(client: Client, args: argparse.Namespace) -> int:
+    from sharing_affinity.affinity.extraction import CelEvaluator
     from sharing_affinity.cli._printing import formats
     from sharing_affinity.cli.extractors import printing
-    from sharing_affinity.extraction import CelEvaluator
-    from sharing_affinity.rollout.impact import stranded
-    from sharing_affinity.rollout.pools import classes_of
+    from sharing_affinity.commands.extractors.impact import stranded
+    from sharing_affinity.commands.extractors.pools import classes_of
 
     wanted = _wanted(args)
     now = await _read(client, args)
@@ -113,9 +113,9 @@ async def _roll_out(
     """Start the roll-out where it is allowed. Returns the changes that were skipped, the pools that do not
     publish the extractors yet, and those of them that changed between read and write."""
     from sharing_affinity.api.extractors import same_extractors
-    from sharing_affinity.api.rollout import Rollout
+    from sharing_affinity.api.sharing.rollout import Rollout
     from sharing_affinity.cli.extractors import printing
-    from sharing_affinity.rollout.pools import start
+    from sharing_affinity.commands.extractors.pools import start
 
     skipped: list[PoolChange] = []
     pending: list[str] = []
@@ -145,7 +145,7 @@ async def _declare(
 ) -> list[PoolChange]:
     """Change a SharingAffinityDriver, if no pool stands against it. Returns the changes that do."""
     from sharing_affinity.cli.extractors import printing
-    from sharing_affinity.rollout.pools import declare
+    from sharing_affinity.commands.extractors.pools import declare
 
     assert now.declared is not None
     name = f"SharingAffinityDriver {now.declared['metadata']['name']}"
@@ -167,8 +167,8 @@ async def _declare(
 
 
 async def _hold(client: Client, args: argparse.Namespace) -> int:
-    from sharing_affinity.api.rollout import Rollout
-    from sharing_affinity.rollout.pools import start
+    from sharing_affinity.api.sharing.rollout import Rollout
+    from sharing_affinity.commands.extractors.pools import start
 
     code = GOOD
     for name, pool in (await _read(client, args)).pools.items():
@@ -221,7 +221,7 @@ def _names(extractors: Sequence[Extractor]) -> str:
 
 async def _read(client: Client, args: argparse.Namespace) -> Snapshot:
     """The pools that were asked for. Raises `CommandError` if one does not exist."""
-    from sharing_affinity.rollout.pools import read
+    from sharing_affinity.commands.extractors.pools import read
 
     now = await read(client, args.driver)
     for problem in now.unreadable:
@@ -235,8 +235,8 @@ async def _read(client: Client, args: argparse.Namespace) -> Snapshot:
 
 def _warn_of_leftovers(now: Snapshot) -> None:
     """Name the slices for which no driver may ever publish other extractors."""
-    from sharing_affinity.manifests.documents import warn
-    from sharing_affinity.pools import leftover_problem, leftover_remedy
+    from sharing_affinity.affinity.pools import leftover_problem, leftover_remedy
+    from sharing_affinity.simulator.files.documents import warn
 
     left = [raw["metadata"]["name"] for pool in now.pools.values() if pool.abandoned for raw in pool.metadata]
     if left:
@@ -259,10 +259,10 @@ async def _changes(
     wanted: Callable[[str, LivePool], tuple[Extractor, ...]],
     by_namespace: bool | None = None,
 ) -> Any:
+    from sharing_affinity.affinity.extraction import CelEvaluator
     from sharing_affinity.api.extractors import label_keys
-    from sharing_affinity.extraction import CelEvaluator
-    from sharing_affinity.inspection import holder_pods
-    from sharing_affinity.rollout.impact import impact
+    from sharing_affinity.commands.cluster import holder_pods
+    from sharing_affinity.commands.extractors.impact import impact
 
     devices = {name: pool.devices for name, pool in now.pools.items()}
     before = {name: pool.extractors for name, pool in now.pools.items()}

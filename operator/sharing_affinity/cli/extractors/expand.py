@@ -9,8 +9,8 @@ from typing import Any
 from sharing_affinity.api import names, parse_affinity_driver
 from sharing_affinity.api.extractors import FIELD, POD_LABEL, label_keys
 from sharing_affinity.api.manifest_text import manifest_text
-from sharing_affinity.command_errors import GOOD, CommandError
-from sharing_affinity.manifests import documents
+from sharing_affinity.process.command_errors import GOOD, CommandError
+from sharing_affinity.simulator.files import documents
 
 
 def run(file: str) -> int:

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+from sharing_affinity.affinity.locks import Occupancy
 from sharing_affinity.api import Extractor, keys
-from sharing_affinity.api.custom_objects import SHARE_WITHIN
 from sharing_affinity.api.extractors import PRECEDENCE
+from sharing_affinity.api.sharing.custom_objects import SHARE_WITHIN
 from sharing_affinity.cli._printing import formats
-from sharing_affinity.locks import Occupancy
-from sharing_affinity.rollout.impact import DeviceChange, PoolChange, StrandedClaim
-from sharing_affinity.rollout.pools import LivePool
+from sharing_affinity.commands.extractors.impact import DeviceChange, PoolChange, StrandedClaim
+from sharing_affinity.commands.extractors.pools import LivePool
 
 REMEDY = """\
 Do one of these:

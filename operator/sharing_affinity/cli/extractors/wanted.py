@@ -7,16 +7,16 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from sharing_affinity import extractors_file
+from sharing_affinity.affinity import extractors_file
 from sharing_affinity.api import AffinityDriver, Extractor, names, parse_affinity_driver
-from sharing_affinity.api.bounds import ACCEPTED_VALUES, LOCK_LIMITS
-from sharing_affinity.api.custom_objects import ALLOCATION_POLICY
 from sharing_affinity.api.extractors import expanded, label_keys
-from sharing_affinity.api.last_settings import KEEPS_SETTING
-from sharing_affinity.checks import driver_manifests
-from sharing_affinity.command_errors import CommandError
-from sharing_affinity.manifests import documents, sources
-from sharing_affinity.rollout.pools import LivePool
+from sharing_affinity.api.sharing.bounds import ACCEPTED_VALUES, LOCK_LIMITS
+from sharing_affinity.api.sharing.custom_objects import ALLOCATION_POLICY
+from sharing_affinity.api.sharing.last_settings import KEEPS_SETTING
+from sharing_affinity.commands import driver_manifests
+from sharing_affinity.commands.extractors.pools import LivePool
+from sharing_affinity.process.command_errors import CommandError
+from sharing_affinity.simulator.files import documents, sources
 
 Extractors = tuple[Extractor, ...]
 

@@ -18,7 +18,7 @@ from dataclasses import replace
 from sharing_affinity.api import Claim, DeviceClass, Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.keys import some
-from sharing_affinity.api.marks import without_guard
+from sharing_affinity.api.stored.marks import without_guard
 from sharing_affinity.engine.adoption import effects
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle
 from sharing_affinity.engine.adoption.replay import Outlook, Replay, known_objects, of_decision

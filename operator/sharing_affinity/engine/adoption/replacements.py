@@ -11,10 +11,10 @@ from dataclasses import replace
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import AffinityDriver, Claim, Pod, names
-from sharing_affinity.api.controllers import Controller, Ref, workload_of
+from sharing_affinity.api.apps.controllers import Controller, Ref, workload_of
+from sharing_affinity.api.core.pods import PodClaim
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.api.marks import without_guard
-from sharing_affinity.api.pods import PodClaim
+from sharing_affinity.api.stored.marks import without_guard
 from sharing_affinity.engine.adoption import effects
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle
 from sharing_affinity.engine.adoption.replay import Replay

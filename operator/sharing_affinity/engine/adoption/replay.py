@@ -18,16 +18,17 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from dataclasses import dataclass, replace
 from typing import Final
 
+from sharing_affinity.affinity.key_inputs import key_likeness
+from sharing_affinity.affinity.locks import LockState
 from sharing_affinity.api import Claim, Node, Pod, RequestSpec
-from sharing_affinity.api.claim_templates import TEMPLATE
-from sharing_affinity.api.claims import DeviceRequest
-from sharing_affinity.api.controllers import Ref
-from sharing_affinity.api.extended_resources import Shape
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.core.pods import PodClaim
+from sharing_affinity.api.dra.claim_templates import TEMPLATE
+from sharing_affinity.api.dra.claims import DeviceRequest
+from sharing_affinity.api.dra.taints import FENCE
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.api.key_inputs import key_likeness
 from sharing_affinity.api.limits import excess
-from sharing_affinity.api.pods import PodClaim
-from sharing_affinity.api.taints import FENCE
+from sharing_affinity.api.sharing.extended_resources import Shape
 from sharing_affinity.engine.adoption import effects
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle
 from sharing_affinity.engine.adoption.trial import ANY_POD, Entry, OutOfTime, Trial
@@ -36,7 +37,6 @@ from sharing_affinity.engine.types import Decision, Placed, Reason, Unplaced
 from sharing_affinity.engine.workloads.held_labels import held_labels
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 from sharing_affinity.engine.workloads.reader import Workloads, lineage_of
-from sharing_affinity.locks import LockState
 from sharing_affinity.nodes.fit import selects
 
 _OF_THE_FENCE: Final = (Reason.CLAIM_ERROR, Reason.SLICE_ERROR, Reason.MIXED_CLAIM, Reason.UNSUPPORTED)

@@ -8,15 +8,15 @@ from functools import cached_property, partial
 from itertools import count
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.holder_labels import labels_by_claim
 from sharing_affinity.api import Claim, Pod, RequestSpec, fence_of, parse_pod, parse_taint_rule
+from sharing_affinity.api.core.pods import PodClaim
 from sharing_affinity.api.extractors import label_keys
-from sharing_affinity.api.holder_labels import labels_by_claim
-from sharing_affinity.api.pods import PodClaim
 from sharing_affinity.engine.evaluations import Evaluations, final_answer
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import Signature, signature
+from sharing_affinity.engine.state.devices.device_index import Signature, signature
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import Decision, Placed
 

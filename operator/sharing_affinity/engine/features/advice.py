@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
+from sharing_affinity.api.core.surroundings import DisruptionBudget
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.surroundings import DisruptionBudget
 from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
@@ -27,7 +28,6 @@ from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.relocation import Lock
 from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.types import LockPreemption, NodeVerdict, Options, makes_plans
-from sharing_affinity.locks import DeviceId
 
 _HELD = (Cause.LOCKED, Cause.UNKNOWN_LOCK, Cause.NO_CAPACITY, Cause.IN_USE)
 

@@ -22,11 +22,12 @@ from functools import partial
 from math import inf
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Abort
 from sharing_affinity.api import Pod
-from sharing_affinity.api.controllers import Ref, controller_of
-from sharing_affinity.api.cordons import CORDON
-from sharing_affinity.api.jobs import Evicted
+from sharing_affinity.api.apps.controllers import Ref, controller_of
+from sharing_affinity.api.apps.jobs import Evicted
+from sharing_affinity.api.dra.cordons import CORDON
 from sharing_affinity.engine import relocation as planned
 from sharing_affinity.engine.evaluations import at_once, until_ready
 from sharing_affinity.engine.features.preemption.plans import Plans
@@ -37,7 +38,6 @@ from sharing_affinity.engine.relocation import Lock, Relocation
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
-from sharing_affinity.locks import DeviceId
 
 DRAINS: Final = 20
 """Maximum number of suggestions."""

@@ -24,16 +24,18 @@ from dataclasses import replace
 from math import inf
 from typing import Any, Final, TypeVar
 
+from sharing_affinity.affinity.extraction import ClaimError, Extracted, SliceError, Unsatisfied, field_problem
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.allocator import Abort, Solution
 from sharing_affinity.allocator.model import Chosen
 from sharing_affinity.allocator.progress import Progress
 from sharing_affinity.allocator.result import allocation
 from sharing_affinity.allocator.search import Paused
 from sharing_affinity.api import Claim, Node, Pod, Record, RecordedResult
+from sharing_affinity.api.dra.pod_labels import NO_LABELS
 from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.keys import without, without_namespace
-from sharing_affinity.api.pod_labels import NO_LABELS
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.placement.candidates.node_order import Choice, choose
@@ -54,7 +56,7 @@ from sharing_affinity.engine.queue.extraction_queue import Awaited
 from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
+from sharing_affinity.engine.state.devices.device_index import NotReady, TooManySignatures
 from sharing_affinity.engine.state.lasting import is_lasting
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import (
@@ -67,9 +69,7 @@ from sharing_affinity.engine.types import (
     Reason,
     Unplaced,
 )
-from sharing_affinity.extraction import ClaimError, Extracted, SliceError, Unsatisfied, field_problem
 from sharing_affinity.nodes.node_fit import NodeFit
-from sharing_affinity.pools import Pool
 
 T = TypeVar("T")
 DETAIL: Final = 32

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Container, Hashable
 from typing import TypeVar
 
-from sharing_affinity.api.node_groups import Pause
+from sharing_affinity.api.sharing.node_groups import Pause
 
 Key = TypeVar("Key", bound=Hashable)
 

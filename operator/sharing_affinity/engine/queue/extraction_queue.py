@@ -15,11 +15,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from kubernetes_cel.memory import Memory
-from sharing_affinity.api import DeviceConfig, Extractor
-from sharing_affinity.api.pod_labels import NO_LABELS, Labels
-from sharing_affinity.engine.queue.debts import EVALUATION, Debts
-from sharing_affinity.engine.queue.turns import Turns
-from sharing_affinity.extraction import (
+from sharing_affinity.affinity.extraction import (
     NOT_READ,
     CelEvaluator,
     Evaluation,
@@ -28,6 +24,10 @@ from sharing_affinity.extraction import (
     extract,
     extract_preferred,
 )
+from sharing_affinity.api import DeviceConfig, Extractor
+from sharing_affinity.api.dra.pod_labels import NO_LABELS, Labels
+from sharing_affinity.engine.queue.debts import EVALUATION, Debts
+from sharing_affinity.engine.queue.turns import Turns
 
 Extractors = tuple[Extractor, ...]
 

@@ -12,15 +12,16 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId, LockState, Occupancy
+from sharing_affinity.affinity.pools import PoolDevice
 from sharing_affinity.allocator.partitions import overlapped
-from sharing_affinity.api import KeyMap, Quantity, quantity
-from sharing_affinity.api.cordons import CORDON
+from sharing_affinity.api import KeyMap, Quantity
+from sharing_affinity.api.dra.cordons import CORDON
+from sharing_affinity.api.parsing import quantity
 from sharing_affinity.engine.reports.lock_table import accepts
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.withdrawals import unpublished
+from sharing_affinity.engine.state.devices.withdrawals import unpublished
 from sharing_affinity.engine.types import PoolId
-from sharing_affinity.locks import DeviceId, LockState, Occupancy
-from sharing_affinity.pools import PoolDevice
 
 
 class Availability(StrEnum):

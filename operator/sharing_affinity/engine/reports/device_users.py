@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from sharing_affinity.api.controllers import Ref, workload_of
+from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.engine.reports import capacity, lock_table, mixing
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import PoolId, PoolLocks

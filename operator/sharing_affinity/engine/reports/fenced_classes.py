@@ -13,9 +13,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import DeviceClass
-from sharing_affinity.pools import Pool
 
 
 @dataclass(slots=True)

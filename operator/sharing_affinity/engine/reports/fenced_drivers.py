@@ -15,11 +15,11 @@ from collections.abc import Collection, Iterable, Iterator
 from heapq import nsmallest
 from typing import Any, Final, NamedTuple
 
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import AffinityDriver, MetadataSlice, TaintRule, names
-from sharing_affinity.api.policy_parameter import FencedDriver
-from sharing_affinity.api.taints import is_fence_rule
+from sharing_affinity.api.dra.taints import is_fence_rule
+from sharing_affinity.api.sharing.policy_parameter import FencedDriver
 from sharing_affinity.engine.reports.inventory import Inventory
-from sharing_affinity.pools import Pool
 
 OWNING_SLICES: Final = 8
 """Enough that the loss of some nodes does not end the entry."""

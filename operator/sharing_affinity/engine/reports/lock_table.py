@@ -5,14 +5,18 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 
-from sharing_affinity.api import Quantity, names, quantity
-from sharing_affinity.api.cordons import CORDON
+from sharing_affinity.affinity.extraction import Failure
+from sharing_affinity.affinity.locks import Hold, Occupancy
+from sharing_affinity.affinity.pools import ExtractorSet, Pool, PoolState, describe
+from sharing_affinity.api import Quantity, names
+from sharing_affinity.api.dra.cordons import CORDON
+from sharing_affinity.api.parsing import quantity
 from sharing_affinity.api.reasons import GONE, OBSOLETE
 from sharing_affinity.engine.reports.mixed_keys import by_keys, mixed_devices
 from sharing_affinity.engine.reports.mixing import mixed_in, mixed_values, with_unknown_lock
 from sharing_affinity.engine.state.acceptance import accept
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.withdrawals import unpublished
+from sharing_affinity.engine.state.devices.withdrawals import unpublished
 from sharing_affinity.engine.types import (
     WITHDRAWN,
     DeviceLock,
@@ -24,9 +28,6 @@ from sharing_affinity.engine.types import (
     PoolLocks,
     SliceStatus,
 )
-from sharing_affinity.extraction import Failure
-from sharing_affinity.locks import Hold, Occupancy
-from sharing_affinity.pools import ExtractorSet, Pool, PoolState, describe
 
 
 def affinity_pools(state: ClusterState) -> tuple[PoolId, ...]:

@@ -10,11 +10,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
+from sharing_affinity.affinity.locks import DeviceId, Hold, Occupancy
 from sharing_affinity.api import KeyMap
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import MixedDevice, Notice
-from sharing_affinity.locks import DeviceId, Hold, Occupancy
 
 
 def by_keys(state: ClusterState, occupancy: Occupancy) -> dict[KeyMap, list[Hold]]:

@@ -17,12 +17,12 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
+from sharing_affinity.affinity.locks import DeviceId, Hold
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import Pod
 from sharing_affinity.api.extractors import LabelExtractor, label_keys
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import EXTRACTING, MixedValue
-from sharing_affinity.locks import DeviceId, Hold
-from sharing_affinity.pools import Pool
 
 _Users = Iterator[tuple[str, dict[str, str]]]
 

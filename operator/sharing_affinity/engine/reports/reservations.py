@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Hashable
 from typing import NamedTuple
 
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.locks import DeviceId
 
 
 class Reserved(NamedTuple):

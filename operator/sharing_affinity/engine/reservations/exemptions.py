@@ -21,18 +21,18 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from math import inf
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId, Ledger
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import Allocation, Claim, Node, Pod
-from sharing_affinity.api.controllers import Ref, workload_of
-from sharing_affinity.api.cordons import CORDON
-from sharing_affinity.api.nodes import DOWN_TAINTS
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.apps.controllers import Ref, workload_of
+from sharing_affinity.api.core.nodes import DOWN_TAINTS
+from sharing_affinity.api.dra.cordons import CORDON
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.types import PodKey, PoolId
 from sharing_affinity.engine.workloads.objects import WorkloadObjects
-from sharing_affinity.locks import DeviceId, Ledger
 from sharing_affinity.nodes.fit import UNSCHEDULABLE_TAINT, is_repelled
-from sharing_affinity.pools import Pool
 
 KEPT: Final = "kept"
 """The UID of the holds that stand for reserved shares during a search."""

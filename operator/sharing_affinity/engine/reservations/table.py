@@ -20,15 +20,15 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, S
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId, Hold, Ledger
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import KeyMap, Pod
-from sharing_affinity.api.bounds import LockLimits
-from sharing_affinity.api.controllers import Ref, workload_of
+from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Finding
+from sharing_affinity.api.sharing.bounds import LockLimits
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.reservations.exemptions import Exemptions
 from sharing_affinity.engine.types import PodKey, PoolId
-from sharing_affinity.locks import DeviceId, Hold, Ledger
-from sharing_affinity.pools import Pool
 
 if TYPE_CHECKING:
     from sharing_affinity.engine.reservations.view import View

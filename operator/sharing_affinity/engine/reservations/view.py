@@ -19,17 +19,17 @@ from functools import cached_property
 from math import inf
 from typing import NamedTuple
 
+from sharing_affinity.affinity.extraction import Extracted
+from sharing_affinity.affinity.locks import DeviceId, Hold, derive
 from sharing_affinity.allocator import Candidate, Problem, capacity
 from sharing_affinity.api import KeyMap, Pod
-from sharing_affinity.api.controllers import Ref, workload_of
+from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.reservations.exemptions import Exemption
 from sharing_affinity.engine.reservations.table import Place, Reservation, Table
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import service_of
-from sharing_affinity.extraction import Extracted
-from sharing_affinity.locks import DeviceId, Hold, derive
 
 Override = Callable[[Reservation], object]
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple
 
+from sharing_affinity.affinity.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.api import Extractor, names
-from sharing_affinity.api.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.api.reasons import SliceReason
 from sharing_affinity.engine.state.cluster_state import ClusterState
 

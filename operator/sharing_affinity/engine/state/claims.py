@@ -10,19 +10,19 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import islice
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Allocation, Claim, parse_allocation
-from sharing_affinity.api.marks import GUARD
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.api.stored.marks import GUARD
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.state.assumptions import Assumption, Assumptions, ClaimKey
-from sharing_affinity.engine.state.extractor_health import ExtractorHealth
-from sharing_affinity.engine.state.holders import Holders
+from sharing_affinity.engine.state.devices.extractor_health import ExtractorHealth
+from sharing_affinity.engine.state.devices.holders import Holders
+from sharing_affinity.engine.state.devices.pools import PoolTracker
 from sharing_affinity.engine.state.pods import PodTracker
-from sharing_affinity.engine.state.pools import PoolTracker
 from sharing_affinity.engine.state.versions import older
 from sharing_affinity.engine.types import Changes, Notice, Placed
-from sharing_affinity.locks import DeviceId
 
 
 class ClaimTracker:

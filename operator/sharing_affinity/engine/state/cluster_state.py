@@ -17,6 +17,7 @@ from math import inf
 from typing import Any
 
 from kubernetes_cel.memory import Memory
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import (
     AffinityDriver,
@@ -36,11 +37,11 @@ from sharing_affinity.api import (
     parse_slice,
     parse_taint_rule,
 )
-from sharing_affinity.api.claims import parse_held_claim
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.core.pod_groups import parse_pod_group
+from sharing_affinity.api.core.pods import counted_by
+from sharing_affinity.api.dra.claims import parse_held_claim
 from sharing_affinity.api.findings import Finding
-from sharing_affinity.api.pod_groups import parse_pod_group
-from sharing_affinity.api.pods import counted_by
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
@@ -48,20 +49,20 @@ from sharing_affinity.engine.reservations.exemptions import Exemptions
 from sharing_affinity.engine.reservations.table import Table
 from sharing_affinity.engine.state.assumptions import Assumptions, ClaimKey
 from sharing_affinity.engine.state.claims import ClaimTracker
-from sharing_affinity.engine.state.device_index import DeviceIndex
-from sharing_affinity.engine.state.extractor_health import ExtractorHealth
-from sharing_affinity.engine.state.fill import Fill
+from sharing_affinity.engine.state.devices.device_index import DeviceIndex
+from sharing_affinity.engine.state.devices.extractor_health import ExtractorHealth
+from sharing_affinity.engine.state.devices.fill import Fill
+from sharing_affinity.engine.state.devices.holders import Holders
+from sharing_affinity.engine.state.devices.last_settings import LastSettings, Use
+from sharing_affinity.engine.state.devices.pool_cache import PoolCache
+from sharing_affinity.engine.state.devices.pools import PoolTracker
+from sharing_affinity.engine.state.devices.scarcity import Scarcity
 from sharing_affinity.engine.state.generated_claims import GeneratedClaims
-from sharing_affinity.engine.state.holders import Holders
 from sharing_affinity.engine.state.large_pods import LargePods
-from sharing_affinity.engine.state.last_settings import LastSettings, Use
 from sharing_affinity.engine.state.never_started import never_started
 from sharing_affinity.engine.state.nodes import NodeTracker
 from sharing_affinity.engine.state.pods import PodTracker
-from sharing_affinity.engine.state.pool_cache import PoolCache
-from sharing_affinity.engine.state.pools import PoolTracker
 from sharing_affinity.engine.state.routes import Route
-from sharing_affinity.engine.state.scarcity import Scarcity
 from sharing_affinity.engine.state.storage import StorageTracker
 from sharing_affinity.engine.state.surroundings import SurroundingsTracker
 from sharing_affinity.engine.state.versions import Versions
@@ -69,7 +70,6 @@ from sharing_affinity.engine.types import Applied, Changes, Event, Gone, Options
 from sharing_affinity.engine.workloads import objects
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.reader import Workloads
-from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes.callbacks import weakly
 from sharing_affinity.nodes.population import Population
 

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.api.pods import PodClaim
+from sharing_affinity.api.core.pods import PodClaim
 from sharing_affinity.engine.types import PodKey
 
 

@@ -10,15 +10,15 @@ from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Actor, Cause
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Diagnosis
 from sharing_affinity.engine.workloads.objects import service_of
-from sharing_affinity.locks import DeviceId
 
 _NEED_ALL: Final = frozenset({Cause.LOCKED, Cause.IN_USE, Cause.UNKNOWN_LOCK, Cause.WITHDRAWN_DEVICE})
 """All holders of the device have to end."""

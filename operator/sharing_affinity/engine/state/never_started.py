@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.locks import DeviceId
 
 if TYPE_CHECKING:
     from sharing_affinity.engine.state.cluster_state import ClusterState

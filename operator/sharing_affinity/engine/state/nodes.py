@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from sharing_affinity.api import Device, Node, ResourceSlice
 from sharing_affinity.engine import hints
-from sharing_affinity.engine.state.pool_cache import PoolCache
+from sharing_affinity.engine.state.devices.pool_cache import PoolCache
 from sharing_affinity.engine.types import Changes, PoolId
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.pod_groups import PodGroup
+from sharing_affinity.api.core.pod_groups import PodGroup
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.types import Changes, PodKey

@@ -7,9 +7,10 @@ from dataclasses import fields, replace
 from operator import attrgetter
 from typing import Any, Final, NamedTuple
 
-from sharing_affinity.api import Claim, DeviceClass, Node, Pod, marks
-from sharing_affinity.api.extended_resources import implicit_name
-from sharing_affinity.api.pods import with_parts_of
+from sharing_affinity.api import Claim, DeviceClass, Node, Pod
+from sharing_affinity.api.core.pods import with_parts_of
+from sharing_affinity.api.sharing.extended_resources import implicit_name
+from sharing_affinity.api.stored import marks
 from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.hints import Hint, Hints
 from sharing_affinity.engine.queue.node_backoff import NodeBackoff

@@ -22,7 +22,7 @@ from itertools import chain
 from typing import Final
 
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.api.marks import is_only_guard
+from sharing_affinity.api.stored.marks import is_only_guard
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.queue.node_backoff import Cleared
 from sharing_affinity.engine.state.cluster_state import ClusterState

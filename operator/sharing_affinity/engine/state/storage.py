@@ -6,9 +6,11 @@ from collections.abc import Callable, Hashable, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from sharing_affinity.api import Node, Pod, Volume, VolumeClaim, storage, unseen
+from sharing_affinity.api import Node, Pod, Volume, VolumeClaim
+from sharing_affinity.api.core import storage
+from sharing_affinity.api.core.storage import Attachment, StorageCapacity
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.storage import Attachment, StorageCapacity
+from sharing_affinity.api.parsing import unseen
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.state.routes import Route
 from sharing_affinity.engine.types import Changes

@@ -26,11 +26,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.api.reader import format_time, parse_time
+from sharing_affinity.api.parsing.reader import format_time, parse_time
 from sharing_affinity.engine.state.assumptions import ClaimKey
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.locks import DeviceId
 
 
 class Stuck(NamedTuple):

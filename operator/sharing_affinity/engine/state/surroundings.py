@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Generic, TypeVar
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.surroundings import (
+from sharing_affinity.api.core.surroundings import (
     DisruptionBudget,
     Namespace,
     PriorityClass,

@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 
+from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.api.meta import ObjectMeta
+from sharing_affinity.api.parsing.meta import ObjectMeta
 from sharing_affinity.engine.reservations.exemptions import KEPT
 from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Placed
-from sharing_affinity.locks import DeviceId, Hold
 
 
 def any_share() -> str:

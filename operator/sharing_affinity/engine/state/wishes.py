@@ -6,8 +6,8 @@ from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
 from weakref import WeakValueDictionary
 
+from sharing_affinity.affinity.key_inputs import key_likeness
 from sharing_affinity.api import Claim, Pod, RequestSpec
-from sharing_affinity.api.key_inputs import key_likeness
 from sharing_affinity.engine.types import PodKey
 
 

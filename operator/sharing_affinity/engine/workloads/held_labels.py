@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from sharing_affinity.affinity.holder_labels import holder_labels
+from sharing_affinity.affinity.pools import Pool, PoolId
 from sharing_affinity.api import Claim
 from sharing_affinity.api.extractors import LabelExtractor
-from sharing_affinity.api.holder_labels import holder_labels
-from sharing_affinity.pools import Pool, PoolId
 
 
 class HeldLabel(NamedTuple):

@@ -11,8 +11,8 @@ from math import inf
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.controllers import VERSIONS, Controller, Ref, controller_of
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.apps.controllers import VERSIONS, Controller, Ref, controller_of
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import durations
 
 _NO_OWNERS: Final = (*VERSIONS, "CronJob", "Node", "Pod")

@@ -18,8 +18,7 @@ from math import inf
 from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api import BadObject, Claim, Pod
-from sharing_affinity.api.claim_templates import TEMPLATE, parse_template
-from sharing_affinity.api.controllers import (
+from sharing_affinity.api.apps.controllers import (
     REVISION_HASH,
     VERSIONS,
     Controller,
@@ -29,7 +28,8 @@ from sharing_affinity.api.controllers import (
     top_of,
     workload_of,
 )
-from sharing_affinity.api.extended_resources import shape_of
+from sharing_affinity.api.dra.claim_templates import TEMPLATE, parse_template
+from sharing_affinity.api.sharing.extended_resources import shape_of
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.job_owners import JobOwners

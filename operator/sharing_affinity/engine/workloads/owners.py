@@ -15,7 +15,7 @@ from math import inf
 from typing import Final
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.controllers import TEMPLATE_HASH, Controller, Ref, top_of
+from sharing_affinity.api.apps.controllers import TEMPLATE_HASH, Controller, Ref, top_of
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.types import PodKey
 

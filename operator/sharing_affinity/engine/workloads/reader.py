@@ -12,9 +12,9 @@ from functools import cached_property
 from math import inf
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.pools import Pool, PoolId
 from sharing_affinity.api import Claim, DeviceClass, Pod
-from sharing_affinity.api.claim_templates import TEMPLATE, parse_templates
-from sharing_affinity.api.controllers import (
+from sharing_affinity.api.apps.controllers import (
     REVISION_HASH,
     VERSIONS,
     Controller,
@@ -22,15 +22,15 @@ from sharing_affinity.api.controllers import (
     controller_of,
     workload_of,
 )
-from sharing_affinity.api.extended_resources import converting, opts_out, template_named
+from sharing_affinity.api.core.pods import PodClaim
+from sharing_affinity.api.dra.claim_templates import TEMPLATE, parse_templates
 from sharing_affinity.api.extractors import LabelExtractor
-from sharing_affinity.api.marks import without_guard
-from sharing_affinity.api.pods import PodClaim
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.api.sharing.extended_resources import converting, opts_out, template_named
+from sharing_affinity.api.stored.marks import without_guard
 from sharing_affinity.engine.workloads import successors
 from sharing_affinity.engine.workloads.held_labels import HeldLabel, held_labels
 from sharing_affinity.engine.workloads.objects import BY_UID, View, WorkloadObjects
-from sharing_affinity.pools import Pool, PoolId
 
 _GROUP_LABEL: Final = "leaderworkerset.sigs.k8s.io/name"
 

@@ -14,11 +14,11 @@ from dataclasses import replace
 from typing import Final
 
 from sharing_affinity.api import Claim, DeviceClass, Pod, names
-from sharing_affinity.api.affinity import NO_PREFERENCES
-from sharing_affinity.api.controllers import Controller
-from sharing_affinity.api.extended_resources import Shape, resources_of, shape_of
-from sharing_affinity.api.pods import PodClaim
-from sharing_affinity.api.resources import Amounts
+from sharing_affinity.api.apps.controllers import Controller
+from sharing_affinity.api.core.affinity import NO_PREFERENCES
+from sharing_affinity.api.core.pods import PodClaim
+from sharing_affinity.api.core.resources import Amounts
+from sharing_affinity.api.sharing.extended_resources import Shape, resources_of, shape_of
 
 Converting = Mapping[str, DeviceClass]
 """The classes whose extended resources become claims for this pod, by name."""

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from copy import copy
 
 from sharing_affinity.api import Node, Volume, VolumeClaim
-from sharing_affinity.api.storage import Attachment, CSIDriver, CSINode, StorageCapacity, StorageClass
+from sharing_affinity.api.core.storage import Attachment, CSIDriver, CSINode, StorageCapacity, StorageClass
 from sharing_affinity.nodes.volumes.reach import ReachIndex
 from sharing_affinity.nodes.volumes.supply import Supply
 from sharing_affinity.nodes.volumes.users import Key, VolumeUsers

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Set
 
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.storage import Handle
+from sharing_affinity.api.core.storage import Handle
 from sharing_affinity.nodes.volumes.inventory import Inventory
 from sharing_affinity.nodes.volumes.users import claim_keys
 

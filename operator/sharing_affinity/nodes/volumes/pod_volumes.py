@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from sharing_affinity.api import Node, Pod, Volume, VolumeClaim
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.selectors import NodeSelector
+from sharing_affinity.api.parsing.selectors import NodeSelector
 from sharing_affinity.nodes.usage import Load
 from sharing_affinity.nodes.volumes import limits, restrictions
 from sharing_affinity.nodes.volumes.binding import Binding, Outcome

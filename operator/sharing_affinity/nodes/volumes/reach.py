@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Generic, TypeVar
 
 from sharing_affinity.api import Node
-from sharing_affinity.api.selectors import NodeSelector, Term
+from sharing_affinity.api.parsing.selectors import NodeSelector, Term
 
 T = TypeVar("T")
 _Label = tuple[str, str] | None

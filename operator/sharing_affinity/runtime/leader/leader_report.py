@@ -17,12 +17,12 @@ from typing import Any, Final
 from sharing_affinity import __version__
 from sharing_affinity.api import BadObject, names
 from sharing_affinity.api.keys import cut
-from sharing_affinity.api.reader import Reader, parse_time
+from sharing_affinity.api.parsing.reader import Reader, parse_time
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.types import LockPreemption
-from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.kinds import LEASES
+from sharing_affinity.kube import snapshot
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import LEASES
 from sharing_affinity.runtime.leader import lease
 
 ANNOTATION: Final = f"{names.GROUP}/leader"

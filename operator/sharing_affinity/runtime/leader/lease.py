@@ -34,10 +34,10 @@ from typing import Any
 
 import structlog
 
-from sharing_affinity.runtime.kube.client import AccessError, Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError, RestoredError
-from sharing_affinity.runtime.kube.kinds import LEASES
-from sharing_affinity.runtime.process.clock import elapsed, micro_time
+from sharing_affinity.kube.client import AccessError, Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError, RestoredError
+from sharing_affinity.kube.kinds import LEASES
+from sharing_affinity.process.clock import elapsed, micro_time
 
 log = structlog.get_logger("lease")
 

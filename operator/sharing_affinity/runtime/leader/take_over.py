@@ -18,8 +18,8 @@ from typing import Protocol
 import structlog
 
 from sharing_affinity.engine import Engine, PoolId
-from sharing_affinity.runtime.kube.kinds import CLAIMS
-from sharing_affinity.runtime.kube.reflector import Reflector
+from sharing_affinity.kube.kinds import CLAIMS
+from sharing_affinity.kube.reflector import Reflector
 from sharing_affinity.runtime.leader.last_settings import LastSettings
 from sharing_affinity.runtime.reporting.reporter import Reporting
 from sharing_affinity.runtime.writes.claim_writes import ClaimWrites

@@ -14,7 +14,7 @@ from prometheus_client import Gauge, Histogram
 
 from sharing_affinity.api import KeyMap
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.api.quantity import NANO
+from sharing_affinity.api.parsing.quantity import NANO
 from sharing_affinity.engine import PoolId
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.engine.reports.capacity import (

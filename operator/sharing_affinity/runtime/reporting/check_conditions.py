@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, Final, NamedTuple
 
-from sharing_affinity.analysis.catalog import mistakes
-from sharing_affinity.analysis.findings import Finding, title
-from sharing_affinity.analysis.snapshot import Snapshot
 from sharing_affinity.api.keys import cut, some
 from sharing_affinity.api.reasons import CHECKS_PASSED, KEYS_EFFECTIVE, DriverReason
+from sharing_affinity.checks.catalog import mistakes
+from sharing_affinity.checks.findings import Finding, title
+from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.engine.adoption.trial import OutOfTime
 from sharing_affinity.runtime.reporting.statuses import make_condition
 

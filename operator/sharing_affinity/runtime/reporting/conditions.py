@@ -23,13 +23,13 @@ from typing import Any, Final
 import structlog
 
 from sharing_affinity.api.keys import cut
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.engine import PodKey
-from sharing_affinity.runtime.kube.client import APPLY, STRATEGIC_PATCH, Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import PODS
-from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.kube.client import APPLY, STRATEGIC_PATCH, Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import PODS
+from sharing_affinity.process.pacing import Pacer
 
 FIELD_MANAGER: Final = "sharing-affinity-pod-conditions"
 MESSAGE_LIMIT: Final = 1024

@@ -21,11 +21,11 @@ from sharing_affinity.api import names, reasons
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.reasons import DriverReason, NoticeReason, PoolState
 from sharing_affinity.engine import DriverStatus, Engine
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, DRIVERS, METADATA, SLICES, TAINT_RULES
-from sharing_affinity.runtime.process.pacing import Pacer
-from sharing_affinity.runtime.process.revisions import UNSEEN, Revisions, Topic
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import CLAIMS, DRIVERS, METADATA, SLICES, TAINT_RULES
+from sharing_affinity.process.pacing import Pacer
+from sharing_affinity.process.revisions import UNSEEN, Revisions, Topic
 from sharing_affinity.runtime.reporting.live_status import LiveStatus
 from sharing_affinity.runtime.reporting.statuses import extractors_healthy, make_condition
 

@@ -20,11 +20,11 @@ import structlog
 
 from sharing_affinity.api import names
 from sharing_affinity.api.reasons import NoticeReason
-from sharing_affinity.runtime.kube.client import MERGE_PATCH, Client
-from sharing_affinity.runtime.kube.errors import THROTTLED, ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import EVENTS, FEEDS
-from sharing_affinity.runtime.process.clock import micro_time
-from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.kube.client import MERGE_PATCH, Client
+from sharing_affinity.kube.errors import THROTTLED, ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import EVENTS, FEEDS
+from sharing_affinity.process.clock import micro_time
+from sharing_affinity.process.pacing import Pacer
 
 CONTROLLER: Final = "sharingaffinity.dev/operator"
 NOTE_LIMIT: Final = 1000

@@ -17,11 +17,11 @@ import math
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Final
 
-from sharing_affinity.api.reader import format_time
-from sharing_affinity.runtime.kube import heartbeats
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import Kind
+from sharing_affinity.api.parsing.reader import format_time
+from sharing_affinity.kube import heartbeats
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import Kind
 from sharing_affinity.runtime.reporting.statuses import keep_times
 from sharing_affinity.runtime.reporting.views import apply_status
 

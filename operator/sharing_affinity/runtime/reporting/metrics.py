@@ -22,8 +22,8 @@ from sharing_affinity import __version__
 from sharing_affinity.engine import DeviceState, Excluded, PoolId, PoolLocks, Reason
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.engine.types import Ending, Review
-from sharing_affinity.runtime.kube.kinds import FEEDS
-from sharing_affinity.runtime.kube.outcome import Outcome
+from sharing_affinity.kube.kinds import FEEDS
+from sharing_affinity.kube.outcome import Outcome
 from sharing_affinity.runtime.reporting.capacity_metrics import CapacityMetrics
 from sharing_affinity.runtime.reporting.series import Series
 

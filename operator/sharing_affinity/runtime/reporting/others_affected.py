@@ -16,20 +16,20 @@ from typing import Any, Final, NamedTuple
 
 import structlog
 
-from sharing_affinity.analysis.keys import history
-from sharing_affinity.analysis.snapshot import OPERATOR_LACKS, Snapshot
-from sharing_affinity.api.claim_templates import parse_templates
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.dra.claim_templates import parse_templates
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.reasons import OTHERS_AFFECTED, DriverReason
+from sharing_affinity.checks.keys import history
+from sharing_affinity.checks.snapshot import OPERATOR_LACKS, Snapshot
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.adoption.effects import summary, unconverted
 from sharing_affinity.engine.adoption.replay import Outlook, controllers_to_read, replay
-from sharing_affinity.runtime.kube import snapshot, workloads
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import DRIVERS, TEMPLATES
-from sharing_affinity.runtime.process.revisions import UNSEEN, Revisions, Topic
-from sharing_affinity.runtime.process.spare_time import SpareTime
+from sharing_affinity.kube import snapshot, workloads
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import DRIVERS, TEMPLATES
+from sharing_affinity.process.revisions import UNSEEN, Revisions, Topic
+from sharing_affinity.process.spare_time import SpareTime
 from sharing_affinity.runtime.reporting import check_conditions
 from sharing_affinity.runtime.reporting.check_conditions import Checked
 from sharing_affinity.runtime.reporting.driver_conditions import INTERVAL

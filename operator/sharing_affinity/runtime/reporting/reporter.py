@@ -32,8 +32,8 @@ from sharing_affinity.engine import (
     Unplaced,
 )
 from sharing_affinity.engine.reports.capacity import DeviceUse
-from sharing_affinity.runtime.kube.kinds import CLAIMS, METADATA, NODES, PODS, Kind
-from sharing_affinity.runtime.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
+from sharing_affinity.kube.kinds import CLAIMS, METADATA, NODES, PODS, Kind
+from sharing_affinity.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
 from sharing_affinity.runtime.reporting.capacity_metrics import WaitingPods
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 from sharing_affinity.runtime.reporting.events import About, Recorder

@@ -6,14 +6,15 @@ import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from sharing_affinity.api import quantity, reasons
+from sharing_affinity.affinity.extraction import Failure
+from sharing_affinity.api import reasons
 from sharing_affinity.api.keys import KeyMap, cut
-from sharing_affinity.api.last_settings import VALUE
 from sharing_affinity.api.name_order import natural_order
+from sharing_affinity.api.parsing import quantity
 from sharing_affinity.api.reasons import ExtractorReason
+from sharing_affinity.api.sharing.last_settings import VALUE
 from sharing_affinity.engine import DeviceLock, DeviceState, PoolLocks, SliceStatus
 from sharing_affinity.engine.types import NODE_DOWN, WITHDRAWN
-from sharing_affinity.extraction import Failure
 
 HOLDERS: Final = 16
 DEVICES: Final = 1024

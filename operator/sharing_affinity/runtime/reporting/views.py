@@ -19,13 +19,13 @@ from typing import Any, Final, Protocol
 import structlog
 
 from sharing_affinity.api import names, reasons
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import PoolId, PoolLocks, SliceStatus
-from sharing_affinity.runtime.kube.client import APPLY, Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import METADATA, POOL_VIEWS, Kind
-from sharing_affinity.runtime.kube.snapshot import pages
-from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.kube.client import APPLY, Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import METADATA, POOL_VIEWS, Kind
+from sharing_affinity.kube.snapshot import pages
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.reporting import view_settings
 from sharing_affinity.runtime.reporting.statuses import keep_times, pool_status, slice_conditions, untimed
 

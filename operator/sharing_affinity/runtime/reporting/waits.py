@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from math import inf
 from typing import Any, Final
 
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import Decided, Engine, Placed, PodKey, Reason
 from sharing_affinity.engine.reports.waiting import Waiting
 from sharing_affinity.runtime.reporting.capacity_metrics import WaitingPods

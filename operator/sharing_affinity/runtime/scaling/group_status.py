@@ -7,9 +7,9 @@ from typing import Any
 
 from sharing_affinity.api import reasons
 from sharing_affinity.api.keys import some
-from sharing_affinity.api.node_groups import NodeGroup, Pause
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.reasons import GroupReason
+from sharing_affinity.api.sharing.node_groups import NodeGroup, Pause
 from sharing_affinity.engine.features.node_groups.fleet import Fleet
 from sharing_affinity.engine.features.node_groups.steering import Orders, Rest
 from sharing_affinity.runtime.reporting.statuses import make_condition

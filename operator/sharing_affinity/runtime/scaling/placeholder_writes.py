@@ -13,8 +13,9 @@ from itertools import count, islice
 from typing import Any, Final
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.node_groups import NodeGroup
-from sharing_affinity.api.placeholders import (
+from sharing_affinity.api.reasons import GroupReason
+from sharing_affinity.api.sharing.node_groups import NodeGroup
+from sharing_affinity.api.sharing.placeholders import (
     ASK,
     BLOCK,
     GROUP_LABEL,
@@ -24,14 +25,13 @@ from sharing_affinity.api.placeholders import (
     Wish,
     ask_name,
 )
-from sharing_affinity.api.reasons import GroupReason
 from sharing_affinity.engine.features.node_groups.fleet import Fleet
 from sharing_affinity.engine.features.node_groups.steering import Orders
-from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.access import is_allowed
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import NODE_GROUPS, PODS
+from sharing_affinity.kube import snapshot
+from sharing_affinity.kube.access import is_allowed
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.kinds import NODE_GROUPS, PODS
 
 REMEDY: Final = "set the Helm value autoscaling.enabled=true, or apply manifests/components/autoscaling"
 GATES_REMEDY: Final = "exempt the namespace from the webhook (Kueue: managedJobsNamespaceSelector)"

@@ -14,12 +14,12 @@ from typing import Final
 
 import structlog
 
-from sharing_affinity.api.placeholders import NAMESPACE
+from sharing_affinity.api.sharing.placeholders import NAMESPACE
 from sharing_affinity.engine import Engine, durations
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
+from sharing_affinity.kube.kinds import NODE_GROUPS
+from sharing_affinity.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.kube.kinds import NODE_GROUPS
-from sharing_affinity.runtime.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 
 SLICE: Final = 0.010

@@ -15,17 +15,17 @@ from typing import Final
 import structlog
 
 from sharing_affinity.api import names
-from sharing_affinity.api.node_groups import NodeGroup
 from sharing_affinity.api.reasons import GroupReason
+from sharing_affinity.api.sharing.node_groups import NodeGroup
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.features.node_groups.fleet import Fleet
 from sharing_affinity.engine.features.node_groups.steering import Orders, Steering
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import NODE_GROUPS, PODS
+from sharing_affinity.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import NODE_GROUPS, PODS
 from sharing_affinity.runtime.leader.take_over import Lead
-from sharing_affinity.runtime.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.reporting.events import About, Recorder
 from sharing_affinity.runtime.reporting.live_status import LiveStatus
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner

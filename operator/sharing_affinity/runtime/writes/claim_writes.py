@@ -20,7 +20,7 @@ import structlog
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import ClaimWrite, Engine, Placed, Release
 from sharing_affinity.engine.types import FollowUp, PlanOrder
-from sharing_affinity.runtime.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import Outcome
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.reporter import Reporting
 from sharing_affinity.runtime.writes import plan_orders

@@ -19,13 +19,13 @@ import asyncio
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
-from sharing_affinity.runtime.kube import wire
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import NoAnswerError, RestoredError
-from sharing_affinity.runtime.kube.kinds import CLAIMS
-from sharing_affinity.runtime.kube.login import Login
-from sharing_affinity.runtime.kube.reflector import Reflector
-from sharing_affinity.runtime.process.clock import elapsed
+from sharing_affinity.kube import wire
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import NoAnswerError, RestoredError
+from sharing_affinity.kube.kinds import CLAIMS
+from sharing_affinity.kube.login import Login
+from sharing_affinity.kube.reflector import Reflector
+from sharing_affinity.process.clock import elapsed
 
 
 class Lease(Protocol):

@@ -11,11 +11,11 @@ from typing import Any
 
 import structlog
 
-from sharing_affinity.api import marks
+from sharing_affinity.api.stored import marks
 from sharing_affinity.engine.types import FollowUp, Step
-from sharing_affinity.runtime.kube.client import MERGE_PATCH
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS, Kind
+from sharing_affinity.kube.client import MERGE_PATCH
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import CLAIMS, PODS, Kind
 from sharing_affinity.runtime.writes.lost_writes import Ask
 from sharing_affinity.runtime.writes.writer import Writer, may_be_bound
 

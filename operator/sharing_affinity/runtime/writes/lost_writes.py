@@ -23,8 +23,8 @@ from typing import Any, Final, Protocol
 import structlog
 
 from sharing_affinity.engine import Engine
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.process.pacing import backoff
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.process.pacing import backoff
 from sharing_affinity.runtime.writes.writer import Writer
 
 OLD: Final = 5.0

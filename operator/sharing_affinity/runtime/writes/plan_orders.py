@@ -10,12 +10,12 @@ from collections.abc import Callable
 
 import structlog
 
-from sharing_affinity.api import plans
+from sharing_affinity.api.stored import plans
 from sharing_affinity.engine.types import Evict, PlanOrder, StorePlan
-from sharing_affinity.runtime.kube.client import STRATEGIC_PATCH
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.evictions import DRY_RUN, eviction
-from sharing_affinity.runtime.kube.kinds import PODS
+from sharing_affinity.kube.client import STRATEGIC_PATCH
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.evictions import DRY_RUN, eviction
+from sharing_affinity.kube.kinds import PODS
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.writes.writer import Writer
 

@@ -16,17 +16,18 @@ from typing import Any, Final, NamedTuple
 
 import structlog
 
-from sharing_affinity.api import DeviceClass, names, policy_parameter
+from sharing_affinity.affinity.pools import Pool
+from sharing_affinity.api import DeviceClass, names
+from sharing_affinity.api.sharing import policy_parameter
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.reports import fenced_drivers
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
 from sharing_affinity.engine.reports.fenced_drivers import Declarations
-from sharing_affinity.pools import Pool
-from sharing_affinity.runtime.kube import snapshot
-from sharing_affinity.runtime.kube.client import APPLY, MERGE_PATCH, Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import CLASSES, CONFIG_MAPS, DRIVERS, METADATA, SLICES, TAINT_RULES
-from sharing_affinity.runtime.process.revisions import UNSEEN, Revisions
+from sharing_affinity.kube import snapshot
+from sharing_affinity.kube.client import APPLY, MERGE_PATCH, Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import CLASSES, CONFIG_MAPS, DRIVERS, METADATA, SLICES, TAINT_RULES
+from sharing_affinity.process.revisions import UNSEEN, Revisions
 
 NAME: Final = "sharing-affinity-fenced-classes"
 """The ConfigMap of earlier versions."""

@@ -32,15 +32,17 @@ from weakref import WeakValueDictionary
 
 import structlog
 
-from sharing_affinity.api import marks, names, quantity
-from sharing_affinity.api import record as records
+from sharing_affinity.api import names
+from sharing_affinity.api.parsing import quantity
+from sharing_affinity.api.stored import marks
+from sharing_affinity.api.stored import record as records
 from sharing_affinity.engine import ClaimWrite, Release
-from sharing_affinity.runtime.kube import wire
-from sharing_affinity.runtime.kube.client import MERGE_PATCH, STRATEGIC_PATCH, Client
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS
-from sharing_affinity.runtime.kube.outcome import Outcome
-from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.kube import wire
+from sharing_affinity.kube.client import MERGE_PATCH, STRATEGIC_PATCH, Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import CLAIMS, PODS
+from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.writes.slots import Slots
 
 BINDING_HINT: Final = "resourceclaims/binding"

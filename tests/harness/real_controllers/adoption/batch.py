@@ -22,8 +22,8 @@ from harness.real_controllers.steps import namespace_of
 from harness.real_controllers.timeline import timeline
 from harness.week.feed import Change, follow
 from sharing_affinity.engine import Options
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.login import Login
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.login import Login
 
 
 @dataclass

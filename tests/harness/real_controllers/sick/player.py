@@ -33,7 +33,7 @@ from harness.real_controllers.sick.steps import KUBELET
 from harness.real_controllers.steps import Step
 from harness.real_controllers.together.player import TogetherPlayer
 from harness.week.feed import insist
-from sharing_affinity.runtime.kube.errors import ApiError
+from sharing_affinity.kube.errors import ApiError
 
 _LEAVING = 8
 """Seconds after which the pods of a lost node have been deleted, and their grace period is over."""

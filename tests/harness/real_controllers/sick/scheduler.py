@@ -27,7 +27,7 @@ from harness.real_controllers.sick.steps import (
     QUEUE_PRIORITY,
 )
 from harness.week.feed import insist
-from sharing_affinity.runtime.kube.client import Client
+from sharing_affinity.kube.client import Client
 
 Json = dict[str, Any]
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from affinity_driver.cli import main
-from sharing_affinity.manifests.documents import read
+from sharing_affinity.simulator.files.documents import read
 
 EXAMPLES = Path(__file__).parents[4] / "examples"
 PROFILE = """\

@@ -5,7 +5,7 @@ from harness import objects as o
 from harness.placements import HOST, Zones, prefers_node
 from harness.worlds import devices
 
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine.placement.ranking import avoidance, node_choice
 from sharing_affinity.engine.state.never_started import starts_no_pod
 

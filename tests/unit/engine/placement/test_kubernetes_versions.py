@@ -7,7 +7,7 @@ from harness import objects as o
 from harness.worlds import World, nics
 
 from sharing_affinity.api import BadObject, KubernetesVersion, parse_pod, parse_slice
-from sharing_affinity.api.pods import counted_by
+from sharing_affinity.api.core.pods import counted_by
 from sharing_affinity.engine import Placed
 
 OLD, NEW = KubernetesVersion(1, 37), KubernetesVersion(1, 38)

@@ -11,8 +11,8 @@ from harness.spreading import CARD, HALF, SPREAD, WHOLE, Cards, Gpus, asks, node
 from harness.warm import Warm
 from harness.worlds import devices
 
-from sharing_affinity.api.node_groups import parse_node_group
-from sharing_affinity.api.placeholders import Placeholders
+from sharing_affinity.api.sharing.node_groups import parse_node_group
+from sharing_affinity.api.sharing.placeholders import Placeholders
 from sharing_affinity.engine import Placed, Unplaced
 
 PREFERRED = o.SUBNET | {"preferred": True}

@@ -8,7 +8,7 @@ import pytest
 from harness import objects as o
 from harness.worlds import World, devices, nics
 
-from sharing_affinity.api.selectors import Requirement
+from sharing_affinity.api.parsing.selectors import Requirement
 from sharing_affinity.engine import Decision, NotServed, Placed, Reason, Unplaced
 from sharing_affinity.nodes import topology
 from sharing_affinity.nodes.census import Census

@@ -10,7 +10,7 @@ from harness.placements import HOST, REQUIRED, ZONE, Zones, prefers_node
 
 from sharing_affinity.cli._printing import rankings
 from sharing_affinity.engine import Applied, Engine
-from sharing_affinity.engine.state.scarcity import Pressures
+from sharing_affinity.engine.state.devices.scarcity import Pressures
 from sharing_affinity.engine.state.what_if import WhatIf
 
 LABEL = "example.com/gpu"
@@ -309,7 +309,7 @@ def test_a_decision_does_not_look_at_more_nodes_in_a_larger_cluster(monkeypatch)
         asked, on = [], Pressures.on
         with monkeypatch.context() as patch:
             patch.setattr(Pressures, "on", lambda *given: asked.append(1) or on(*given))
-            patch.setattr("sharing_affinity.engine.state.models.model_of", None)
+            patch.setattr("sharing_affinity.engine.state.devices.models.model_of", None)
             assert w.run(selects("T4")) + w.run() == ["T4", "V100"]
         return len(asked)
 

@@ -8,7 +8,7 @@ from harness import objects as o
 from harness.outages import set_taints, taints
 from harness.placements import HOST, ZONE, Zones, prefers_node, prefers_pod, spreads
 
-from sharing_affinity.engine.state.node_index import NodeRooms
+from sharing_affinity.engine.state.devices.node_index import NodeRooms
 
 OTHER = "other.example.com"
 

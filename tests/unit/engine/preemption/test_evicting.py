@@ -7,8 +7,8 @@ from harness import objects as o
 from harness.preempting import Preempting, budget
 
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.api.plans import StoredPlan, storing
-from sharing_affinity.api.unseen import marker
+from sharing_affinity.api.parsing.unseen import marker
+from sharing_affinity.api.stored.plans import StoredPlan, storing
 from sharing_affinity.engine.types import Evict, StorePlan
 
 GUARDED = {"labels": {"guard": "pdb"}}

@@ -4,7 +4,7 @@ from harness import objects as o
 from harness.closed_loop import workloads
 from harness.preempting import Preempting
 
-from sharing_affinity.api.plans import StoredPlan, storing
+from sharing_affinity.api.stored.plans import StoredPlan, storing
 
 
 def two_holders(mode):

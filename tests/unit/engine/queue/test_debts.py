@@ -10,11 +10,11 @@ from harness.large_pods import large_pod, newcomer
 from harness.worlds import World
 
 from kubernetes_cel import Environment
+from sharing_affinity.affinity.extraction import CelEvaluator
 from sharing_affinity.allocator.search import Search
 from sharing_affinity.allocator.selectors import Selectors
 from sharing_affinity.engine import Applied, Placed
 from sharing_affinity.engine.core import pods_go_first
-from sharing_affinity.extraction import CelEvaluator
 
 
 class Loop(World):

@@ -13,11 +13,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kubernetes_cel.memory import Memory
-from sharing_affinity import locks
-from sharing_affinity.api import DeviceConfig, Extractor, names
-from sharing_affinity.engine import Applied, Placed, Reason, Unplaced
-from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
-from sharing_affinity.extraction import (
+from sharing_affinity.affinity import locks
+from sharing_affinity.affinity.extraction import (
     NO_CONFIG,
     CelEvaluator,
     ClaimError,
@@ -29,7 +26,10 @@ from sharing_affinity.extraction import (
     extract,
     in_scope_configs,
 )
-from sharing_affinity.locks import Hold, Occupancy, derive
+from sharing_affinity.affinity.locks import Hold, Occupancy, derive
+from sharing_affinity.api import DeviceConfig, Extractor, names
+from sharing_affinity.engine import Applied, Placed, Reason, Unplaced
+from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 
 
 def config(parameters: object, *requests: str, source: str = "FromClaim", driver: str = "d") -> DeviceConfig:

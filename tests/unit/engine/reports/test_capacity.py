@@ -5,7 +5,7 @@ from harness import objects as o
 from harness.capacity import holder
 from harness.worlds import World, nics
 
-from sharing_affinity.api.cordons import DeviceName, cordon_of
+from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 from sharing_affinity.engine.reports.capacity import Use, tally
 
 

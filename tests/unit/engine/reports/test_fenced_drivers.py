@@ -3,7 +3,7 @@
 from harness import objects as o
 from harness.worlds import World
 
-from sharing_affinity.api import policy_parameter
+from sharing_affinity.api.sharing import policy_parameter
 from sharing_affinity.engine.reports import fenced_drivers
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from harness import objects as o
 from harness.worlds import announced, nics
 
-from sharing_affinity.inspection.odd_holders import mixed_with
+from sharing_affinity.commands.explain.odd_holders import mixed_with
 
 
 def foreign(name, subnet, when=o.EPOCH):

@@ -4,7 +4,7 @@ from harness import objects as o
 from harness.rollout_dumps import rolling
 from harness.rollouts import Rolling, annotate, full, nodes, recreate, remedies, unavailable
 
-from sharing_affinity.api.cordons import DeviceName, cordon_of
+from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 
 
 def cordon_node(world, name):

@@ -3,7 +3,7 @@
 import pytest
 from harness.rollouts import BY_DEVICE, Rolling, nodes
 
-from sharing_affinity.api.replicas import DELETION_COST
+from sharing_affinity.api.core.replicas import DELETION_COST
 
 
 def world_with(kind="Deployment", **pods_by_node):

@@ -5,7 +5,7 @@ from harness import objects as o
 from harness.apps import workload
 from harness.rollouts import Rolling, nodes
 
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.engine.workloads.objects import Answers
 
 TRAIN = {"apiVersion": "jobset.x-k8s.io/v1alpha2", "kind": "JobSet", "name": "train", "controller": True}

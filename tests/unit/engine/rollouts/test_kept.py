@@ -3,7 +3,7 @@
 import pytest
 from harness.rollouts import Rolling, nodes
 
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.engine.workloads.objects import Answers
 
 

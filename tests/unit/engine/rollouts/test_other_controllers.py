@@ -6,7 +6,7 @@ from harness.apps import workload
 from harness.rollouts import Rolling
 
 from sharing_affinity.api import parse_pod
-from sharing_affinity.api.controllers import Ref, top_of
+from sharing_affinity.api.apps.controllers import Ref, top_of
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.workloads.objects import Answers, service_of
 from sharing_affinity.engine.workloads.reader import Stay

@@ -9,8 +9,8 @@ from harness.rollouts import Rolling, WithWorkloads, annotate, down, full, nodes
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.kubernetes_version import KubernetesVersion
-from sharing_affinity.api.placeholders import ASK, GROUP_LABEL, ROLE_LABEL
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
+from sharing_affinity.api.sharing.placeholders import ASK, GROUP_LABEL, ROLE_LABEL
 
 
 def cause(world, pod="web-new"):

@@ -7,7 +7,7 @@ import pytest
 from harness.rollout_dumps import rolling
 from harness.rollouts import Rolling, nodes
 
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.engine.features.rollouts import rehearsal
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.runtime.plan_turns import REVIEWS, PlanTurns

@@ -18,8 +18,8 @@ from harness.rollouts import (
     unavailable,
 )
 
+from sharing_affinity.api.core.replicas import DELETION_COST
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
-from sharing_affinity.api.replicas import DELETION_COST
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 
 

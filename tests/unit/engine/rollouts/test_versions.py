@@ -6,8 +6,8 @@ from harness.apps import workload
 from harness.rollouts import Rolling, nodes
 
 from sharing_affinity.api import KubernetesVersion
-from sharing_affinity.api.added_labels import DAEMON_GENERATION, GENERATION_LABEL
-from sharing_affinity.api.controllers import REVISION_HASH, Ref
+from sharing_affinity.api.apps.added_labels import DAEMON_GENERATION, GENERATION_LABEL
+from sharing_affinity.api.apps.controllers import REVISION_HASH, Ref
 from sharing_affinity.engine.features.rollouts.course import Course, Courses
 
 

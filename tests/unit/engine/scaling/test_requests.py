@@ -6,7 +6,7 @@ from harness.node_groups import Scaling, machine, node_group
 
 from sharing_affinity.cli._live import of_objects
 from sharing_affinity.cli._printing import explanations
-from sharing_affinity.inspection.explanation import explanation
+from sharing_affinity.commands.explain.explanation import explanation
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ from harness import objects as o
 from harness.apps import makers_of, template
 from harness.node_groups import POOL, ZONE, Scaling, finish, node_group
 
-from sharing_affinity.api.placeholders import NAMESPACE
+from sharing_affinity.api.sharing.placeholders import NAMESPACE
 from sharing_affinity.engine import durations
 
 GROUP = {"autoscaler": "ClusterAutoscaler", "consolidate": True}

@@ -3,9 +3,9 @@
 from harness import objects as o
 from harness.node_groups import ZONE, Scaling, machine, node_group
 
-from sharing_affinity.api.node_groups import Pause
-from sharing_affinity.api.placeholders import NAMESPACE
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
+from sharing_affinity.api.sharing.node_groups import Pause
+from sharing_affinity.api.sharing.placeholders import NAMESPACE
 
 
 def asking(subnets, *, pod=None, **spec):

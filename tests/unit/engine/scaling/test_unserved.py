@@ -6,7 +6,7 @@ import pytest
 from harness import objects as o
 from harness.node_groups import ZONE, Scaling, node_group
 
-from sharing_affinity.api.placeholders import ASK, GROUP_LABEL, NAMESPACE
+from sharing_affinity.api.sharing.placeholders import ASK, GROUP_LABEL, NAMESPACE
 from sharing_affinity.engine.features.node_groups.steering import Steering
 
 TIMEOUT = 100

@@ -4,7 +4,7 @@ import pytest
 from harness import objects as o
 from harness.node_groups import POOL, Scaling, node_group
 
-from sharing_affinity.api.placeholders import NAMESPACE
+from sharing_affinity.api.sharing.placeholders import NAMESPACE
 
 OLD, GPU = "2025-01-01T00:00:00Z", "gpu.example.com"
 NIC = {"requests": [o.request()]}

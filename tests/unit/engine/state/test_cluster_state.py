@@ -8,7 +8,7 @@ import pytest
 from harness import objects as o
 from harness.worlds import World, devices, nics
 
-from sharing_affinity.api.cordons import DeviceName, cordon_of
+from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 from sharing_affinity.engine import Applied, DeviceState, Gone, Placed
 
 JSON = dict[str, Any]

@@ -11,13 +11,13 @@ import pytest
 from harness import objects as o
 from harness.worlds import World, nics, written
 
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import Device
 from sharing_affinity.engine import Applied, Engine, Options, Placed, Reason, Unplaced
-from sharing_affinity.engine.state import device_index
-from sharing_affinity.engine.state.device_index import AT_ONCE
-from sharing_affinity.engine.state.node_index import Place, place_of
-from sharing_affinity.pools import Pool
+from sharing_affinity.engine.state.devices import device_index
+from sharing_affinity.engine.state.devices.device_index import AT_ONCE
+from sharing_affinity.engine.state.devices.node_index import Place, place_of
 
 NODES = 200
 JSON = dict[str, Any]

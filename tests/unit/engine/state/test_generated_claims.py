@@ -9,7 +9,7 @@ from harness.worlds import nics
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.cli._live import of_objects
 from sharing_affinity.engine.core import is_decided
-from sharing_affinity.inspection import offline
+from sharing_affinity.simulator import offline
 
 
 def pod(*entries, uid="uid-web", **named):

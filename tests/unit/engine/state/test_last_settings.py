@@ -4,7 +4,7 @@ import pytest
 from harness import objects as o
 from harness.warm import Warm
 
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import Unplaced
 
 OTHER = {**o.SUBNET, "expression": f'({o.SUBNET["expression"]}) + ""'}

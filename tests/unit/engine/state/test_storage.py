@@ -15,8 +15,8 @@ from harness import volumes as v
 from harness.volumes import CSI, HOST, ZONE
 from harness.worlds import World
 
-from sharing_affinity.api import unseen
 from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.parsing import unseen
 from sharing_affinity.engine import Gone, Placed, hints
 
 ZONES = {"a1": "a", "a2": "a", "b1": "b"}

@@ -10,7 +10,7 @@ from harness.rollouts import Rolling, nodes
 from harness.worlds import World
 
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.api.placeholders import NAMESPACE
+from sharing_affinity.api.sharing.placeholders import NAMESPACE
 from sharing_affinity.engine.placement.placer import DETAIL
 from sharing_affinity.runtime.reporting.statuses import pool_status
 

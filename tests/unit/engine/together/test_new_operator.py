@@ -7,8 +7,8 @@ from harness import objects as o
 from harness.apps import workload
 from harness.rollouts import Rolling, nodes
 
-from sharing_affinity.api.controllers import Ref
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine.workloads.objects import Answers
 
 REPLICAS = 8

@@ -4,7 +4,7 @@ import pytest
 from harness.rollout_dumps import rolling
 from harness.rollouts import BY_DEVICE, Rolling, nodes, unavailable
 
-from sharing_affinity.api.replicas import DELETION_COST
+from sharing_affinity.api.core.replicas import DELETION_COST
 
 COSTS = {"n1": -2, "n2": -1}
 

@@ -5,7 +5,7 @@ from harness.bounds import OTHER, Bounded, bounded
 from harness.rollouts import Rolling, nodes
 from harness.volumes import HOST
 
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 
 
 def close(world, node):

@@ -7,7 +7,7 @@ from harness import objects as o
 from harness.rollout_dumps import rolling
 from harness.rollouts import Rolling, nodes
 
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import Placed
 
 BOUND = 15 * 60

@@ -9,7 +9,7 @@ from harness.rollout_dumps import rolling
 from harness.rollouts import Rolling, nodes, unavailable
 from harness.worlds import World
 
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 
 
 def finish(world, pod, ago):

@@ -8,10 +8,10 @@ from typing import Any, cast
 import pytest
 
 from sharing_affinity import kubeconfig
-from sharing_affinity.runtime.kube import client
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import NoAnswerError
-from sharing_affinity.runtime.kube.login import Credentials
+from sharing_affinity.kube import client
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import NoAnswerError
+from sharing_affinity.kube.login import Credentials
 
 pytestmark = pytest.mark.real_time
 

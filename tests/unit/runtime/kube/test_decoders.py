@@ -18,15 +18,16 @@ from harness.background import in_background
 from harness.controllers import controller
 from harness.objects import EPOCH, JSON
 
-from sharing_affinity.api import BadObject, Pod, names, parse_pod, pods
-from sharing_affinity.api.decoding import _leniently, decode
-from sharing_affinity.api.pod_fields import POD_FIELDS
-from sharing_affinity.api.reader import Fields, Reader, _pick
+from sharing_affinity.api import BadObject, Pod, names, parse_pod
+from sharing_affinity.api.core import pods
+from sharing_affinity.api.core.pod_fields import POD_FIELDS
+from sharing_affinity.api.core.replicas import DELETION_COST, INDEX_FAILURES
+from sharing_affinity.api.parsing.decoding import _leniently, decode
+from sharing_affinity.api.parsing.reader import Fields, Reader, _pick
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, PREEMPTION
-from sharing_affinity.api.replicas import DELETION_COST, INDEX_FAILURES
-from sharing_affinity.runtime.kube.decoders import decoders
-from sharing_affinity.runtime.kube.kinds import FEEDS, PODS
-from sharing_affinity.runtime.kube.reflector import Known
+from sharing_affinity.kube.decoders import decoders
+from sharing_affinity.kube.kinds import FEEDS, PODS
+from sharing_affinity.kube.reflector import Known
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 
 Path = tuple[str, ...]
@@ -220,7 +221,7 @@ async def test_the_operator_reads_only_fields_that_are_decoded() -> None:
     dropped = {path for path in reads if not is_listed(path, POD_FIELDS)} - {
         ("spec", "volumes", "(its names)")
     }
-    assert not dropped, "add these fields to api/pod_fields.py, and to with_everything"
+    assert not dropped, "add these fields to api/core/pod_fields.py, and to with_everything"
 
 
 def test_the_samples_are_valid() -> None:

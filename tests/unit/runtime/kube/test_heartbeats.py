@@ -4,9 +4,9 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from sharing_affinity import driver_handlers
-from sharing_affinity.runtime.kube.kinds import DRIVERS, NODE_GROUPS, TAINT_RULES
-from sharing_affinity.runtime.kube.reflector import Known, Removal, Upsert
+from sharing_affinity.kube.kinds import DRIVERS, NODE_GROUPS, TAINT_RULES
+from sharing_affinity.kube.reflector import Known, Removal, Upsert
+from sharing_affinity.runtime.app import driver_handlers
 
 CHANGES = [
     {"spec": {"maxNodes": 2}},

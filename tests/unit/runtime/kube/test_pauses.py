@@ -8,12 +8,12 @@ import pytest
 from harness.background import in_background
 from harness.virtual_time import now
 
-from sharing_affinity.api.controllers import Ref
-from sharing_affinity.runtime.kube import workloads
-from sharing_affinity.runtime.kube.client import Client
-from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import CLAIMS
-from sharing_affinity.runtime.kube.reflector import Reflector
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.kube import workloads
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.kinds import CLAIMS
+from sharing_affinity.kube.reflector import Reflector
 
 
 def throttled(seconds):

@@ -17,9 +17,9 @@ from harness.virtual_time import now
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sharing_affinity.runtime.kube.errors import ApiError, RestoredError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, TAINT_RULES
-from sharing_affinity.runtime.kube.reflector import Known, ListBegun, ListEnded, Reflector, Removal, Upsert
+from sharing_affinity.kube.errors import ApiError, RestoredError
+from sharing_affinity.kube.kinds import CLAIMS, TAINT_RULES
+from sharing_affinity.kube.reflector import Known, ListBegun, ListEnded, Reflector, Removal, Upsert
 
 
 def obj(name: str, uid: str, version: int) -> dict[str, Any]:

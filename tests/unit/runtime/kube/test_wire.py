@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sharing_affinity.runtime.kube.wire import read_metadata, with_metadata
+from sharing_affinity.kube.wire import read_metadata, with_metadata
 
 
 def varint(value: int) -> bytes:

@@ -11,9 +11,9 @@ from harness.stored_settings import keeping, views, views_of
 from harness.worlds import World, announced
 
 from sharing_affinity.engine import Applied
-from sharing_affinity.runtime.kube.kinds import CLAIMS
-from sharing_affinity.runtime.kube.outcome import Outcome
-from sharing_affinity.runtime.kube.reflector import FeedStatus
+from sharing_affinity.kube.kinds import CLAIMS
+from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.reflector import FeedStatus
 from sharing_affinity.runtime.leader import last_settings
 from sharing_affinity.runtime.writes.writer import Result
 

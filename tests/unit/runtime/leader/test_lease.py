@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from sharing_affinity.process.clock import micro_time
 from sharing_affinity.runtime.leader.lease import Act, Seen, Timing, decide, missing, observe, spec
-from sharing_affinity.runtime.process.clock import micro_time
 
 
 def lease(version: str, holder: str, duration: int = 15, transitions: int = 3) -> dict[str, Any]:

@@ -10,8 +10,8 @@ from harness.background import in_background
 from harness.controllers import until
 from harness.virtual_time import now
 
-from sharing_affinity.runtime.kube.client import AccessError, Client
-from sharing_affinity.runtime.kube.errors import ApiError, RestoredError
+from sharing_affinity.kube.client import AccessError, Client
+from sharing_affinity.kube.errors import ApiError, RestoredError
 from sharing_affinity.runtime.leader.lease import Elector, Timing
 
 

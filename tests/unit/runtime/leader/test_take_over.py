@@ -12,12 +12,12 @@ from harness.controllers import Lead, controller, until
 from structlog.testing import capture_logs
 
 from sharing_affinity.api import Record, RecordedResult
-from sharing_affinity.api.record import encode
+from sharing_affinity.api.stored.record import encode
 from sharing_affinity.engine import Applied, ClaimWrite, Engine, Options
-from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import CLAIMS
-from sharing_affinity.runtime.kube.outcome import Outcome
-from sharing_affinity.runtime.kube.reflector import FeedStatus, Upsert
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.kinds import CLAIMS
+from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.reflector import FeedStatus, Upsert
 from sharing_affinity.runtime.writes import lost_writes
 from sharing_affinity.runtime.writes.writer import Result
 

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from sharing_affinity.runtime.process.clock import Budget, elapsed, epoch_clock
+from sharing_affinity.process.clock import Budget, elapsed, epoch_clock
 
 
 @pytest.mark.parametrize("step", [-3600.0, 3600.0])

@@ -9,8 +9,8 @@ from unittest.mock import Mock
 import pytest
 from harness.background import in_background
 
-from sharing_affinity.api.reader import Reader, once
-from sharing_affinity.runtime.process import memory
+from sharing_affinity.api.parsing.reader import Reader, once
+from sharing_affinity.process import memory
 
 MIB = 1 << 20
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import random
 
-from sharing_affinity.runtime.process.pacing import TokenBucket, backoff
+from sharing_affinity.process.pacing import TokenBucket, backoff
 
 
 def test_a_token_bucket_allows_its_burst_and_then_its_rate() -> None:

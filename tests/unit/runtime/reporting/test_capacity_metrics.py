@@ -8,10 +8,10 @@ from harness.outages import set_taints, taints
 from harness.worlds import World, nics
 from prometheus_client import generate_latest
 
-from sharing_affinity.api.reader import format_time
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import Changes, Decided
-from sharing_affinity.runtime.kube.kinds import NODES, PODS
-from sharing_affinity.runtime.kube.reflector import Upsert
+from sharing_affinity.kube.kinds import NODES, PODS
+from sharing_affinity.kube.reflector import Upsert
 from sharing_affinity.runtime.reporting import capacity_metrics, reporter, waits
 from sharing_affinity.runtime.reporting.metrics import Metrics
 

@@ -11,8 +11,8 @@ from harness import objects as o
 from harness.background import in_background
 from harness.virtual_time import now
 
-from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.reporting.conditions import FORBIDDEN_PAUSE, PodConditions
 
 POD = ("default", "pod")

@@ -11,8 +11,8 @@ import pytest
 from harness import virtual_time
 from harness.background import in_background
 
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.reporting.events import About, Recorder
 
 POD = About("Pod", "default", "pod", "uid")

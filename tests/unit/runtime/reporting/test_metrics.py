@@ -10,8 +10,8 @@ from prometheus_client import generate_latest
 from sharing_affinity import __version__
 from sharing_affinity.engine import Reason
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
-from sharing_affinity.runtime.kube.kinds import FEEDS
-from sharing_affinity.runtime.kube.outcome import Outcome
+from sharing_affinity.kube.kinds import FEEDS
+from sharing_affinity.kube.outcome import Outcome
 from sharing_affinity.runtime.reporting.metrics import Metrics
 
 

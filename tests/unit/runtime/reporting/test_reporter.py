@@ -14,8 +14,8 @@ from harness.worlds import nics
 from structlog.testing import capture_logs
 
 from sharing_affinity.engine import Applied, Changes, Decided, Engine, Options
-from sharing_affinity.runtime.kube.kinds import FEEDS, METADATA
-from sharing_affinity.runtime.kube.reflector import Removal, Upsert
+from sharing_affinity.kube.kinds import FEEDS, METADATA
+from sharing_affinity.kube.reflector import Removal, Upsert
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.reporter import Shown
 

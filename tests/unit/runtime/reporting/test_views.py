@@ -15,8 +15,8 @@ from harness.controllers import until
 from harness.virtual_time import now, spend
 
 from sharing_affinity.engine import DeviceLock, DeviceState, Holder, PoolId, PoolLocks, SliceStatus
-from sharing_affinity.runtime.kube import client, errors
-from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.kube import client, errors
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.reporting import statuses, views
 from sharing_affinity.runtime.reporting.views import Views, view_name
 

@@ -16,10 +16,10 @@ from harness.stored_settings import keeping, use
 from harness.worlds import World
 
 from sharing_affinity.engine import Applied, ClaimWrite, Decision, Engine, Options, PodKey
+from sharing_affinity.kube.kinds import FEEDS, PODS
+from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.reflector import Removal, Upsert
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.kube.kinds import FEEDS, PODS
-from sharing_affinity.runtime.kube.outcome import Outcome
-from sharing_affinity.runtime.kube.reflector import Removal, Upsert
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.writes.writer import Result
 

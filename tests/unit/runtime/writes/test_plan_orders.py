@@ -4,7 +4,7 @@ import pytest
 from structlog.testing import capture_logs
 
 from sharing_affinity.engine.types import Evict, Victim
-from sharing_affinity.runtime.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.writes import plan_orders
 

@@ -12,10 +12,10 @@ from harness.virtual_time import now
 from harness.worlds import nics
 
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.kinds import CLAIMS, PODS
-from sharing_affinity.runtime.kube.reflector import Upsert
-from sharing_affinity.runtime.process.pacing import Pacer
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.kinds import CLAIMS, PODS
+from sharing_affinity.kube.reflector import Upsert
+from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.writes.slots import Slots
 from sharing_affinity.runtime.writes.writer import Writer
 

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from sharing_affinity.runtime.kube.errors import ApiError
-from sharing_affinity.runtime.kube.outcome import Outcome
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.outcome import Outcome
 from sharing_affinity.runtime.writes.writer import classify, missing_fields, same_devices
 
 ALLOCATION: dict[str, Any] = {

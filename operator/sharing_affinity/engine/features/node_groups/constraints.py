@@ -7,7 +7,7 @@ from itertools import islice, product
 from typing import Final
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.selectors import NodeSelector, Requirement, Term
+from sharing_affinity.api.parsing.selectors import NodeSelector, Requirement, Term
 from sharing_affinity.nodes.domains import HOSTNAME
 
 Required = frozenset[Requirement]

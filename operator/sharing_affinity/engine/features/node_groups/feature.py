@@ -7,8 +7,8 @@ from math import inf
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.api.node_groups import NodeGroup, parse_node_group
-from sharing_affinity.api.placeholders import BLOCK, GROUP_LABEL, KEEP, ROLE_LABEL
+from sharing_affinity.api.sharing.node_groups import NodeGroup, parse_node_group
+from sharing_affinity.api.sharing.placeholders import BLOCK, GROUP_LABEL, KEEP, ROLE_LABEL
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.features.node_groups.node_holders import has_holder
 from sharing_affinity.engine.handle import Handle

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from math import inf
 
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.node_groups import NodeGroup
-from sharing_affinity.api.placeholders import ASK, BLOCK, KEEP
+from sharing_affinity.api.sharing.node_groups import NodeGroup
+from sharing_affinity.api.sharing.placeholders import ASK, BLOCK, KEEP
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.group_nodes import Unused, as_unused, members
 from sharing_affinity.engine.features.node_groups.node_holders import has_holder

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import Node
-from sharing_affinity.api.cordons import CORDON
-from sharing_affinity.api.node_groups import NodeGroup
-from sharing_affinity.api.nodes import DOWN_TAINTS, NOT_READY, REMOVAL_TAINTS
-from sharing_affinity.api.placeholders import ASK, KEEP
-from sharing_affinity.api.resources import Amounts
+from sharing_affinity.api.core.nodes import DOWN_TAINTS, NOT_READY, REMOVAL_TAINTS
+from sharing_affinity.api.core.resources import Amounts
+from sharing_affinity.api.dra.cordons import CORDON
+from sharing_affinity.api.sharing.node_groups import NodeGroup
+from sharing_affinity.api.sharing.placeholders import ASK, KEEP
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups, is_placeholder
 from sharing_affinity.engine.features.node_groups.node_holders import is_overhead
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.nodes import Load
-from sharing_affinity.pools import Pool
 
 
 def members(state: Handle, group: NodeGroup) -> list[Node]:

@@ -10,9 +10,9 @@ from collections import deque
 from collections.abc import Hashable, Iterable, Sequence
 
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.placeholders import WISH_LABEL
-from sharing_affinity.api.resources import Amounts
-from sharing_affinity.api.selectors import NodeSelector
+from sharing_affinity.api.core.resources import Amounts
+from sharing_affinity.api.parsing.selectors import NodeSelector
+from sharing_affinity.api.sharing.placeholders import WISH_LABEL
 from sharing_affinity.engine.features.node_groups.scale_up import Need
 
 

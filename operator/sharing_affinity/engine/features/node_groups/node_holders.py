@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.node_groups import NodeGroup
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.api.sharing.node_groups import NodeGroup
 from sharing_affinity.engine.handle import Handle
 
 

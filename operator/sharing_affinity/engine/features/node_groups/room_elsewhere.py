@@ -19,6 +19,7 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.allocator import Abort
 from sharing_affinity.api import Pod
 from sharing_affinity.engine.evaluations import Steps, until_ready
@@ -26,7 +27,6 @@ from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
 from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes.topology import looks_beyond_host
 
 _NODES: Final = 50

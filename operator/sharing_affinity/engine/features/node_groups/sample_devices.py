@@ -7,6 +7,8 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.extraction import ClaimError, Extracted, SliceError
+from sharing_affinity.affinity.locks import DeviceId, Hold, Ledger
 from sharing_affinity.allocator import Abort, NodeError, Problem, Search
 from sharing_affinity.api import Claim, KeyMap, Node, Pod, names
 from sharing_affinity.engine import hints
@@ -16,9 +18,7 @@ from sharing_affinity.engine.placement.candidates.devices import affinity_proble
 from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims, shape_of
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
 from sharing_affinity.engine.queue.extraction_queue import Awaited
-from sharing_affinity.engine.state.device_index import NotReady
-from sharing_affinity.extraction import ClaimError, Extracted, SliceError
-from sharing_affinity.locks import DeviceId, Hold, Ledger
+from sharing_affinity.engine.state.devices.device_index import NotReady
 
 _MAX_STEPS: Final = 10_000
 """Maximum number of devices to try on one planned node."""

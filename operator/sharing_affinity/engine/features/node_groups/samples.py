@@ -17,11 +17,12 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final, TypeVar
 
+from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import MetadataSlice, Node, Pod, ResourceSlice
-from sharing_affinity.api.meta import ObjectMeta
-from sharing_affinity.api.node_groups import NodeGroup
-from sharing_affinity.api.resources import Amounts
-from sharing_affinity.api.storage import CSINode
+from sharing_affinity.api.core.resources import Amounts
+from sharing_affinity.api.core.storage import CSINode
+from sharing_affinity.api.parsing.meta import ObjectMeta
+from sharing_affinity.api.sharing.node_groups import NodeGroup
 from sharing_affinity.engine.features.node_groups.constraints import Constraints, first_met
 from sharing_affinity.engine.features.node_groups.group_nodes import (
     is_leaving,
@@ -32,8 +33,7 @@ from sharing_affinity.engine.features.node_groups.group_nodes import (
 )
 from sharing_affinity.engine.features.node_groups.node_holders import is_overhead
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.engine.state.withdrawals import unpublished
-from sharing_affinity.locks import DeviceId, Hold
+from sharing_affinity.engine.state.devices.withdrawals import unpublished
 from sharing_affinity.nodes import Load
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
 

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.placeholders import Wish
-from sharing_affinity.api.resources import Amounts
-from sharing_affinity.api.selectors import NodeSelector
+from sharing_affinity.api.core.resources import Amounts
+from sharing_affinity.api.parsing.selectors import NodeSelector
+from sharing_affinity.api.sharing.placeholders import Wish
 from sharing_affinity.engine.state.pod_groups import GroupKey
 from sharing_affinity.engine.types import PodKey
 

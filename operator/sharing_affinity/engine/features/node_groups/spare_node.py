@@ -21,7 +21,7 @@ from math import inf
 from typing import Final
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.node_groups import NodeGroup
+from sharing_affinity.api.sharing.node_groups import NodeGroup
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.node_groups.group_nodes import is_being_removed, is_leaving, members

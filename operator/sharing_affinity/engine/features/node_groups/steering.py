@@ -50,9 +50,9 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.node_groups import Pause
-from sharing_affinity.api.placeholders import Wish
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.api.sharing.node_groups import Pause
+from sharing_affinity.api.sharing.placeholders import Wish
 from sharing_affinity.engine.features.node_groups.fleet import Fleet
 from sharing_affinity.engine.features.node_groups.group_nodes import is_leaving
 from sharing_affinity.engine.features.node_groups.missing import Missing, fits

@@ -27,10 +27,11 @@ from functools import partial
 from math import inf
 from typing import Final, TypeVar
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
-from sharing_affinity.api.plans import StoredPlan
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.api.stored.plans import StoredPlan
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.holders import Allowance, has_evicted
@@ -40,9 +41,8 @@ from sharing_affinity.engine.features.preemption.plans import DOUBLINGS, Plan, P
 from sharing_affinity.engine.features.preemption.victims import NODES, Option, Progress, UnfinishedError
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.queue.backoff import Backoff
-from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.types import Changes, LockPreemption, PodKey
-from sharing_affinity.locks import DeviceId
 
 T = TypeVar("T")
 OUTRANKED: Final = "a pod of higher priority has taken the place"

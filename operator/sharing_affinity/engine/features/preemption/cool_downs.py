@@ -11,8 +11,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Pod
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine.features.preemption.plans import awaited_by, rank
 from sharing_affinity.engine.handle import Handle
@@ -23,7 +24,6 @@ from sharing_affinity.engine.reservations.exemptions import KEPT
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.types import Changes, PodKey
-from sharing_affinity.locks import DeviceId, Hold
 
 _Holds = tuple[tuple[DeviceId, Hold], ...]
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from math import inf
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.surroundings import DisruptionBudget
+from sharing_affinity.api.core.surroundings import DisruptionBudget
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay

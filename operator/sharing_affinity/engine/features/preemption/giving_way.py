@@ -26,11 +26,12 @@ from functools import partial
 from math import inf
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, KeyMap, Pod
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.marks import is_only_guard
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.api.stored.marks import is_only_guard
 from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.features.preemption import unbound
@@ -44,9 +45,8 @@ from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.queue.backoff import Backoff
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import View
-from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.types import Changes, PodKey, Reason, Release, Unplaced
-from sharing_affinity.locks import DeviceId
 
 DOUBLINGS: Final = 5
 """How often a preemptor's back-off doubles while its victims lose their devices in vain."""

@@ -7,12 +7,12 @@ from collections.abc import Collection, Iterable, Iterator
 from itertools import chain
 from typing import NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.api.marks import without_guard
-from sharing_affinity.api.surroundings import DisruptionBudget
+from sharing_affinity.api.core.surroundings import DisruptionBudget
+from sharing_affinity.api.stored.marks import without_guard
 from sharing_affinity.engine.features.preemption.plans import Plan, Plans
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.locks import DeviceId
 
 
 class Holder(NamedTuple):

@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable
 from itertools import chain
 from typing import NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Solution
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.findings import Finding
@@ -19,10 +20,9 @@ from sharing_affinity.engine.features.preemption.plans import Plan
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
-from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.state.what_if import any_share
 from sharing_affinity.engine.types import Reason, Unplaced
-from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes.preemption import Victims
 
 

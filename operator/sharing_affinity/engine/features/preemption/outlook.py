@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Container, Iterable
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
@@ -11,7 +12,6 @@ from sharing_affinity.engine.features.preemption.plans import Plan, device_names
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.view import View, expires
 from sharing_affinity.engine.types import LockPreemption, Preempting
-from sharing_affinity.locks import DeviceId
 
 
 def describe(state: Handle, plan: Plan) -> Preempting:

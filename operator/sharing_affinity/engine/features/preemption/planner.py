@@ -20,9 +20,11 @@ from itertools import chain, combinations, islice
 from math import comb
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.extraction import Extracted
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.kubernetes_version import V1_38
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine.features.preemption.holders import Allowance, Holder, holders_of
 from sharing_affinity.engine.features.preemption.outcome import Outcome, carried_out, devices_of
 from sharing_affinity.engine.features.preemption.plans import Plan, Plans
@@ -31,8 +33,6 @@ from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires
 from sharing_affinity.engine.workloads.objects import service_of
-from sharing_affinity.extraction import Extracted
-from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes import Load
 from sharing_affinity.nodes.preemption import ranked, victims_of
 

@@ -32,12 +32,13 @@ from collections.abc import Collection, Hashable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import KeyMap, Pod
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.plans import StoredPlan
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.api.stored.plans import StoredPlan
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.services import Services
 from sharing_affinity.engine.handle import Handle
@@ -47,7 +48,6 @@ from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.types import Changes, PodKey, makes_plans
 from sharing_affinity.engine.workloads.job_owners import job_of
-from sharing_affinity.locks import DeviceId, Hold
 
 NEVER: Final = float("-inf")
 DOUBLINGS: Final = 4

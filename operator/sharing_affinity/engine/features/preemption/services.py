@@ -14,8 +14,8 @@ from __future__ import annotations
 from collections import Counter
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.controllers import Ref
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.workloads.objects import family_of
 

@@ -37,10 +37,11 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.controllers import controller_of
-from sharing_affinity.api.plans import StoredPlan
+from sharing_affinity.api.apps.controllers import controller_of
 from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.api.stored.plans import StoredPlan
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.admission import OUTRANKED, Admission
 from sharing_affinity.engine.features.preemption.holders import (
@@ -56,7 +57,7 @@ from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.reservations.view import expires
-from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.types import (
     Changes,
     Ending,
@@ -69,7 +70,6 @@ from sharing_affinity.engine.types import (
     Victim,
 )
 from sharing_affinity.engine.workloads.objects import service_of
-from sharing_affinity.locks import DeviceId
 
 _CHECKS: Final = 20
 _STORES: Final = 2

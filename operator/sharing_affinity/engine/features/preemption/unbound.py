@@ -21,6 +21,7 @@ from collections.abc import Container, Iterable
 from itertools import chain
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Node, Pod
 from sharing_affinity.engine.features.preemption.holders import Holder
 from sharing_affinity.engine.features.preemption.outcome import Outcome, devices_of
@@ -28,7 +29,6 @@ from sharing_affinity.engine.features.preemption.plans import Plan, rank
 from sharing_affinity.engine.features.preemption.victims import NODES, Cost, Option, Progress, VictimSearch
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.objects import service_of
-from sharing_affinity.locks import DeviceId
 
 _FEW: Final = 8
 Candidates = dict[str | None, list[tuple[Pod, tuple[str, str]]]]

@@ -17,13 +17,13 @@ from itertools import chain
 from math import inf
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.features.preemption.holders import Holder
 from sharing_affinity.engine.features.preemption.outcome import Outcome, without
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.relocation import Move
-from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes.preemption import Victims, ranked
 
 NODES: Final = 200

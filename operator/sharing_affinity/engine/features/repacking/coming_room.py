@@ -5,7 +5,7 @@ from __future__ import annotations
 from math import inf
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine.features.preemption.holders import Holder, holders_of
 from sharing_affinity.engine.features.preemption.outcome import is_served_soon, without
 from sharing_affinity.engine.handle import Handle

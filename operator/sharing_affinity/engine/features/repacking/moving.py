@@ -17,7 +17,7 @@ from math import inf
 from typing import Final
 
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.controllers import workload_of
+from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.holders import live_victims
@@ -30,7 +30,7 @@ from sharing_affinity.engine.features.repacking.repacker import Repacker
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.relocation import Mover
 from sharing_affinity.engine.reservations.table import Place
-from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.types import Ending
 from sharing_affinity.engine.workloads.reader import Replicas
 

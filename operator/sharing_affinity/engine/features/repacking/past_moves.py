@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections import deque
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.engine import durations
-from sharing_affinity.locks import DeviceId
 
 
 class PastMoves:

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from enum import Enum, auto
 
-from sharing_affinity.api.plans import StoredPlan
+from sharing_affinity.api.stored.plans import StoredPlan
 from sharing_affinity.engine.workloads.reader import Replicas
 
 

@@ -9,12 +9,12 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node
 from sharing_affinity.engine.features.preemption.holders import Holder
 from sharing_affinity.engine.features.preemption.planner import Planner
 from sharing_affinity.engine.features.preemption.victims import FULL, Cost, Option
 from sharing_affinity.engine.features.repacking.repacker import Repacker, Survey
-from sharing_affinity.locks import DeviceId
 
 _READS: Final = 60
 """Controllers and templates to ask for in one search."""

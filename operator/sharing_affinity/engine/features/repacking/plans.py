@@ -17,10 +17,11 @@ from collections.abc import Collection, Hashable, Sequence
 from dataclasses import dataclass, field
 from math import inf
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Pod
-from sharing_affinity.api.controllers import Ref, workload_of
+from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.plans import StoredPlan
+from sharing_affinity.api.stored.plans import StoredPlan
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.plans import NEVER, Plan, Plans
 from sharing_affinity.engine.features.repacking import phases
@@ -34,7 +35,6 @@ from sharing_affinity.engine.reservations.table import Place, Reservation
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.types import Changes, PodKey
 from sharing_affinity.engine.workloads.reader import Lineage, Replicas
-from sharing_affinity.locks import DeviceId
 
 
 @dataclass(eq=False)

@@ -23,8 +23,9 @@ from functools import cached_property, partial
 from itertools import islice
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Claim, KeyMap, Node, Pod
-from sharing_affinity.api.controllers import workload_of
+from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Steps, at_once
 from sharing_affinity.engine.features.preemption.holders import (
@@ -48,7 +49,6 @@ from sharing_affinity.engine.relocation import Lock, Move, Mover, Relocation
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.workloads.reader import Stay
-from sharing_affinity.locks import DeviceId, Hold
 from sharing_affinity.nodes import static_reason
 
 _COMPARED: Final = 8

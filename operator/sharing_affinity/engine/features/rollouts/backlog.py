@@ -25,8 +25,8 @@ from math import inf
 from typing import Final
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.controllers import Ref
-from sharing_affinity.api.reader import format_time, parse_time
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.parsing.reader import format_time, parse_time
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.objects import service_of

@@ -11,6 +11,7 @@ from itertools import islice
 from math import inf
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.features.rollouts.course import Rollout
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
@@ -18,7 +19,6 @@ from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.objects import service_of
-from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes.fit import selects
 
 RIVALS: Final = 16

@@ -6,12 +6,12 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod, RequestSpec
-from sharing_affinity.api.cordons import CORDON
-from sharing_affinity.api.nodes import PodToleration
-from sharing_affinity.api.taints import Toleration
+from sharing_affinity.api.core.nodes import PodToleration
+from sharing_affinity.api.dra.cordons import CORDON
+from sharing_affinity.api.dra.taints import Toleration
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes.fit import UNSCHEDULABLE_TAINT
 
 

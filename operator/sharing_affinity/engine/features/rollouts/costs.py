@@ -13,11 +13,11 @@ from collections.abc import Iterable
 from itertools import chain
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.objects import lacks_cost
-from sharing_affinity.locks import DeviceId
 
 _LOWEST: Final = -1_000_000
 """A cost below this is somebody's wish that the pod goes first. New costs stay above it."""

@@ -7,10 +7,10 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.controllers import Controller, Ref, controller_of
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.apps.controllers import Controller, Ref, controller_of
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.workloads.objects import revision_of
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.keys import some
 from sharing_affinity.engine.evaluations import Steps
@@ -15,7 +16,6 @@ from sharing_affinity.engine.features.rollouts.course import Rollout, targets
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.features.rollouts.wording import Remedy
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.locks import DeviceId
 
 
 class DaemonSetRemedies:

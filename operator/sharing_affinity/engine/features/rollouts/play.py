@@ -16,15 +16,15 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.rollouts.costs import cost_of, device_of
 from sharing_affinity.engine.features.rollouts.course import Rollout, ordinal
 from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.removal_order import removal_key
-from sharing_affinity.locks import DeviceId
 
 ANY_NODE: Final = ""
 ROUNDS: Final = 4

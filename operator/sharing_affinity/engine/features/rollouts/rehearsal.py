@@ -14,8 +14,9 @@ from functools import partial
 from itertools import takewhile
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Claim, Node, Pod
-from sharing_affinity.api.storage import NO_STORAGE
+from sharing_affinity.api.core.storage import NO_STORAGE
 from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.rollouts.cordons import Uncordoned, tolerating_cordons
 from sharing_affinity.engine.features.rollouts.course import Rollout
@@ -31,7 +32,6 @@ from sharing_affinity.engine.reservations.view import expires
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey, PoolId
 from sharing_affinity.engine.workloads.objects import service_of
-from sharing_affinity.locks import DeviceId, Hold
 
 STEP: Final = 40
 """Pods that leave or arrive between two pauses."""

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.engine.features.rollouts.clean_devices import CleanDevices
 from sharing_affinity.engine.features.rollouts.cordons import Uncordoned
 from sharing_affinity.engine.features.rollouts.play import ANY_NODE, Part, Relief

@@ -21,8 +21,9 @@ from functools import cached_property
 from math import inf
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.engine.evaluations import Steps, coarser
 from sharing_affinity.engine.features.rollouts import wording
 from sharing_affinity.engine.features.rollouts.clean_devices import (
@@ -44,7 +45,6 @@ from sharing_affinity.engine.features.rollouts.reliefs import (
 )
 from sharing_affinity.engine.features.rollouts.wording import Remedy
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.locks import DeviceId
 
 PLAYED: Final = 8
 """The most other rollouts in a play. Of further ones, only the pending pods count."""

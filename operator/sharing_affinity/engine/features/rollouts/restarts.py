@@ -29,10 +29,11 @@ from dataclasses import dataclass, field, replace
 from math import inf
 from typing import NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Claim, KeyMap, Pod
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.rollouts.course import waits
 from sharing_affinity.engine.handle import Handle
@@ -42,7 +43,6 @@ from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.types import Changes, PodKey, Reason
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import Revision, revision_of, service_of
-from sharing_affinity.locks import DeviceId, Hold
 
 
 class Share(NamedTuple):

@@ -18,14 +18,14 @@ from math import inf
 from typing import Final
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Steps, at_once
 from sharing_affinity.engine.features.rollouts.course import Courses, waits
 from sharing_affinity.engine.features.rollouts.verdict import Advised, Verdict
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.workloads.objects import service_of
 
 CROWD: Final = 200

@@ -22,9 +22,9 @@ from typing import Final
 
 from sharing_affinity.allocator import Abort, NodeError
 from sharing_affinity.api import Pod
-from sharing_affinity.api.controllers import Ref
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Cause, Finding, Variant
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.rollouts.clean_devices import need_on

@@ -10,18 +10,18 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.affinity.pools import Pool, PoolState, for_scheduler
 from sharing_affinity.allocator import Candidate, Leaf, NodeError, NodePool, Problem, capacity, pools_on_node
 from sharing_affinity.allocator.budget import MAX_STEPS
 from sharing_affinity.allocator.capacity import CapacityError
 from sharing_affinity.allocator.model import Requests
 from sharing_affinity.api import Claim, DeviceClass, Node, RequestSpec
+from sharing_affinity.api.dra.lenient import lenient_device
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.api.lenient import lenient_device
 from sharing_affinity.engine.placement.candidates.reserve import keeps_clean
 from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.locks import DeviceId
-from sharing_affinity.pools import Pool, PoolState, for_scheduler
 
 _ONLY_WITHHELD: Final = (
     PoolState.UNFENCED,

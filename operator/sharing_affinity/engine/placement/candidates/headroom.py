@@ -22,6 +22,8 @@ from dataclasses import replace
 from math import inf
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.allocator import Problem, Solution
 from sharing_affinity.allocator.new_locks import fewest_new_locks
 from sharing_affinity.api import Node
@@ -32,8 +34,6 @@ from sharing_affinity.engine.reservations.exemptions import is_out_of_service
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
-from sharing_affinity.locks import DeviceId
-from sharing_affinity.pools import Pool
 
 _TAKEN: Final = (Cause.LOCKED, Cause.IN_USE, Cause.UNKNOWN_LOCK)
 """Reasons that end when a device becomes clean."""

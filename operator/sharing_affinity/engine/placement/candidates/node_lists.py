@@ -11,7 +11,7 @@ from operator import ne
 from typing import Final
 
 from sharing_affinity.allocator.sieve import Sieve
-from sharing_affinity.engine.state.node_index import NodeRooms, Wanted
+from sharing_affinity.engine.state.devices.node_index import NodeRooms, Wanted
 
 _FEW: Final = 100
 _SHORT: Final = 8

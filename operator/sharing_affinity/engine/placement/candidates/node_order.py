@@ -16,19 +16,19 @@ from itertools import chain
 from math import inf
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.extraction import Extracted
+from sharing_affinity.affinity.pools import PoolDevice
 from sharing_affinity.allocator.sieve import Sieve, Wish
 from sharing_affinity.api import Claim, KeyMap, Node, Pod
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.api.selectors import NodeSelector
+from sharing_affinity.api.parsing.selectors import NodeSelector
 from sharing_affinity.engine.placement.candidates.headroom import limit_on
 from sharing_affinity.engine.placement.candidates.node_lists import Fitting, Names, Narrowed, Tier
 from sharing_affinity.engine.placement.claims.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import Matches
-from sharing_affinity.engine.state.node_index import has_room, with_preferred
-from sharing_affinity.extraction import Extracted
+from sharing_affinity.engine.state.devices.device_index import Matches
+from sharing_affinity.engine.state.devices.node_index import has_room, with_preferred
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
-from sharing_affinity.pools import PoolDevice
 
 _NOT_SELECTED: Final = Cause.NODE_AFFINITY()
 _BACKOFF_TOPOLOGY: Final = (ZONE, HOSTNAME)

@@ -18,12 +18,12 @@ from itertools import chain
 from typing import Final
 
 from sharing_affinity.api import Node, Pod, RequestSpec
-from sharing_affinity.api.nodes import PodToleration
-from sharing_affinity.api.selectors import NodeSelector
-from sharing_affinity.api.taints import Taint
+from sharing_affinity.api.core.nodes import PodToleration
+from sharing_affinity.api.dra.taints import Taint
+from sharing_affinity.api.parsing.selectors import NodeSelector
 from sharing_affinity.engine.placement.candidates.node_order import allowed_nodes
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.node_index import NodeIndex, Place, has_room
+from sharing_affinity.engine.state.devices.node_index import NodeIndex, Place, has_room
 from sharing_affinity.nodes import static_reason
 from sharing_affinity.nodes.node_fit import NodeFit
 

@@ -10,26 +10,7 @@ from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import Final, NamedTuple
 
-from sharing_affinity.allocator.progress import Progress
-from sharing_affinity.api import Claim, DeviceClass, KeyMap, Pod, RequestSpec, names
-from sharing_affinity.api.extractors import label_keys
-from sharing_affinity.api.findings import Cause, Finding, Variant
-from sharing_affinity.api.key_inputs import KeyInputs, Pending, key_inputs, key_likeness
-from sharing_affinity.api.keys import with_namespace
-from sharing_affinity.api.lenient import lenient_claim
-from sharing_affinity.api.limits import excess
-from sharing_affinity.api.pod_labels import MAX_CONFIGS
-from sharing_affinity.api.spelling import meant
-from sharing_affinity.api.taints import FENCE
-from sharing_affinity.engine import hints
-from sharing_affinity.engine.queue import debts
-from sharing_affinity.engine.queue.extraction_queue import Awaited, weight
-from sharing_affinity.engine.state.acceptance import accept
-from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import Matches, NotReady, Signature, signature
-from sharing_affinity.engine.state.lasting import are_held_for_good
-from sharing_affinity.engine.types import NotServed, PodKey, PoolId, Reason, Unplaced
-from sharing_affinity.extraction import (
+from sharing_affinity.affinity.extraction import (
     ClaimError,
     Extracted,
     Extraction,
@@ -38,8 +19,27 @@ from sharing_affinity.extraction import (
     Unsatisfied,
     Withheld,
 )
+from sharing_affinity.affinity.key_inputs import KeyInputs, Pending, key_inputs, key_likeness
+from sharing_affinity.affinity.pools import Pool
+from sharing_affinity.allocator.progress import Progress
+from sharing_affinity.api import Claim, DeviceClass, KeyMap, Pod, RequestSpec, names
+from sharing_affinity.api.dra.lenient import lenient_claim
+from sharing_affinity.api.dra.pod_labels import MAX_CONFIGS
+from sharing_affinity.api.dra.taints import FENCE
+from sharing_affinity.api.extractors import label_keys
+from sharing_affinity.api.findings import Cause, Finding, Variant
+from sharing_affinity.api.keys import with_namespace
+from sharing_affinity.api.limits import excess
+from sharing_affinity.api.parsing.spelling import meant
+from sharing_affinity.engine import hints
+from sharing_affinity.engine.queue import debts
+from sharing_affinity.engine.queue.extraction_queue import Awaited, weight
+from sharing_affinity.engine.state.acceptance import accept
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.devices.device_index import Matches, NotReady, Signature, signature
+from sharing_affinity.engine.state.lasting import are_held_for_good
+from sharing_affinity.engine.types import NotServed, PodKey, PoolId, Reason, Unplaced
 from sharing_affinity.nodes import label_names, static_reason
-from sharing_affinity.pools import Pool
 
 _ANY: Final = RequestSpec("", (), "ExactCount", 1, False, (), {})
 _ABSENT: Final = (Cause.NO_DEVICES, Cause.WITHDRAWN)

@@ -7,6 +7,7 @@ from contextlib import suppress
 from functools import cached_property
 from math import inf
 
+from sharing_affinity.affinity.locks import DeviceId, Ledger
 from sharing_affinity.allocator import NodeError, Problem, Solution
 from sharing_affinity.allocator.budget import Budget, TrialBudget
 from sharing_affinity.api import Node, Pod
@@ -28,7 +29,6 @@ from sharing_affinity.engine.reservations.view import Override, View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import NodeVerdict
-from sharing_affinity.locks import DeviceId, Ledger
 from sharing_affinity.nodes.node_fit import NodeFit
 from sharing_affinity.nodes.population import Population
 from sharing_affinity.nodes.preemption import Unit, Victims

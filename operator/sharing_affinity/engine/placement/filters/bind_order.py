@@ -11,7 +11,7 @@ from math import inf
 
 from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.types import NotServed, PodKey, Reason

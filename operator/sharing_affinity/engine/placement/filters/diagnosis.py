@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
+from sharing_affinity.affinity.extraction import Extracted, SliceError, Unsatisfied, Withheld
+from sharing_affinity.affinity.locks import DeviceId, LockState
+from sharing_affinity.affinity.pools import REMEDIES, PoolState
 from sharing_affinity.allocator import Candidate, Leaf, Problem, capacity
 from sharing_affinity.allocator.capacity import CapacityError
 from sharing_affinity.allocator.impossible import impossible_constraint
 from sharing_affinity.api import Node
+from sharing_affinity.api.dra.pod_labels import Labels
 from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.keys import NAMESPACE_KEY, render
-from sharing_affinity.api.pod_labels import Labels
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
-from sharing_affinity.extraction import Extracted, SliceError, Unsatisfied, Withheld
-from sharing_affinity.locks import DeviceId, LockState
-from sharing_affinity.pools import REMEDIES, PoolState
 
 
 def judge_node(

@@ -16,7 +16,7 @@ from sharing_affinity.engine.placement.candidates.node_order import choose
 from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims, likeness
 from sharing_affinity.engine.placement.filters.attempt import LiveAttempt
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
+from sharing_affinity.engine.state.devices.device_index import NotReady, TooManySignatures
 
 
 def can_run(state: ClusterState, answers: dict[Hashable, bool], pod: Pod) -> bool:

@@ -12,12 +12,12 @@ from itertools import takewhile
 from typing import Final
 
 from sharing_affinity.api import Node
-from sharing_affinity.api.reader import parse_time
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.placement.claims.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.node_index import is_used_up
+from sharing_affinity.engine.state.devices.node_index import is_used_up
 
 MAX_ORDINARY: Final = 64
 """Maximum number of nodes to search for free ordinary devices."""

@@ -13,16 +13,16 @@ from contextlib import suppress
 from itertools import islice
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.allocator import NodeError, Problem, Search, Solution
 from sharing_affinity.allocator.budget import Budget
 from sharing_affinity.allocator.impossible import impossible_constraint
 from sharing_affinity.api import Claim, Node, Pod
-from sharing_affinity.api.extended_resources import claim_for_resource
-from sharing_affinity.api.lenient import lenient_claim
+from sharing_affinity.api.dra.lenient import lenient_claim
+from sharing_affinity.api.sharing.extended_resources import claim_for_resource
 from sharing_affinity.engine.placement.candidates.devices import ordinary_problem
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.locks import DeviceId, Hold
 
 _MAX_RIVALS: Final = 256
 _RIVAL_STEPS: Final = 1000

@@ -16,15 +16,15 @@ from collections.abc import Collection
 from functools import cache, partial
 from typing import Final
 
+from sharing_affinity.affinity.locks import LockState
 from sharing_affinity.allocator import Solution
 from sharing_affinity.allocator.model import Chosen
 from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking import packing
 from sharing_affinity.engine.placement.ranking.contest import Winner
+from sharing_affinity.engine.state.devices.node_index import is_used_up
 from sharing_affinity.engine.state.never_started import starts_no_pod
-from sharing_affinity.engine.state.node_index import is_used_up
-from sharing_affinity.locks import LockState
 
 _TRIES: Final = 3
 """The number of devices after which the setting is suspected, by rule 4."""

@@ -16,15 +16,15 @@ from functools import cached_property
 from itertools import filterfalse, islice
 from typing import Any, Final
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Candidate, Solution, capacity, device_use
 from sharing_affinity.allocator.model import Chosen
 from sharing_affinity.api import Node, Pod, RequestSpec
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking.packing import newly_locked
-from sharing_affinity.engine.state.device_index import Matches
+from sharing_affinity.engine.state.devices.device_index import Matches
 from sharing_affinity.engine.state.wishes import Reach, Setting
 from sharing_affinity.engine.types import PodKey
-from sharing_affinity.locks import DeviceId
 from sharing_affinity.nodes import static_reason
 
 REACHES: Final = 64

@@ -22,18 +22,18 @@ from itertools import chain
 from operator import itemgetter
 from typing import Final
 
+from sharing_affinity.affinity.extraction import Extracted
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Solution, device_use, preference
 from sharing_affinity.allocator.model import Use
 from sharing_affinity.api import Node
+from sharing_affinity.api.core.nodes import REMOVAL_MARKS
 from sharing_affinity.api.extractors import LabelExtractor
-from sharing_affinity.api.nodes import REMOVAL_MARKS
 from sharing_affinity.engine.placement.candidates.node_lists import Fitting, Tier
 from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply
 from sharing_affinity.engine.placement.candidates.reserve import usable_devices
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.state.node_index import with_preferred
-from sharing_affinity.extraction import Extracted
-from sharing_affinity.locks import DeviceId
+from sharing_affinity.engine.state.devices.node_index import with_preferred
 
 _IN_USE_PER_IDLE: Final = 4
 """With this many devices in use for each idle one, an idle device counts as one claim."""

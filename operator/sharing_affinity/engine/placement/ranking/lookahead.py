@@ -19,13 +19,13 @@ from operator import or_
 from typing import Final
 
 from sharing_affinity.allocator import device_use
-from sharing_affinity.api.resources import Amounts
+from sharing_affinity.api.core.resources import Amounts
 from sharing_affinity.engine.placement.claims.pod_claims import Alternative, PodClaims
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.placement.ranking.demand import IdleDemand
 from sharing_affinity.engine.placement.ranking.trials import Best, Loss, TooCostlyError, Trial, Trials
-from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
+from sharing_affinity.engine.state.devices.device_index import NotReady, TooManySignatures
 from sharing_affinity.engine.types import PodKey, Reason
 
 _PODS: Final = 16

@@ -23,7 +23,7 @@ from typing import Final, NamedTuple
 from zlib import crc32
 
 from sharing_affinity.api import Node
-from sharing_affinity.api.selectors import Term
+from sharing_affinity.api.parsing.selectors import Term
 from sharing_affinity.engine.placement.candidates.node_lists import Tier, listed, rotated
 from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply, ordered, setbacks
 from sharing_affinity.engine.placement.claims.pod_claims import Alternative

@@ -12,8 +12,8 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from sharing_affinity.api import Node
-from sharing_affinity.api.affinity import Spread
-from sharing_affinity.api.selectors import LabelSelector
+from sharing_affinity.api.core.affinity import Spread
+from sharing_affinity.api.parsing.selectors import LabelSelector
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking import waste
 from sharing_affinity.nodes import scores

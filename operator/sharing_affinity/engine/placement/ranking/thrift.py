@@ -18,6 +18,7 @@ from collections import Counter
 from collections.abc import Callable, Collection
 from functools import cache
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Solution
 from sharing_affinity.allocator.model import alternatives_of
 from sharing_affinity.engine.placement.candidates.headroom import Headroom
@@ -27,7 +28,6 @@ from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking.avoidance import is_to_avoid
 from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.placement.ranking.demand import Demand
-from sharing_affinity.locks import DeviceId
 
 Best = Callable[[Attempt, Choice], Winner | None]
 

@@ -12,6 +12,7 @@ from contextlib import contextmanager, suppress
 from itertools import islice
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Abort, device_use
 from sharing_affinity.allocator.partitions import overlapped
 from sharing_affinity.api import Node, Pod
@@ -25,7 +26,6 @@ from sharing_affinity.engine.state.lasting import outlast
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.state.wishes import Wish
 from sharing_affinity.engine.types import PodKey
-from sharing_affinity.locks import DeviceId
 
 Best = Callable[[Attempt, Choice], Winner | None]
 _Awaited = dict[DeviceId, int]

@@ -30,9 +30,11 @@ from functools import cached_property
 from itertools import islice
 from typing import Final
 
+from sharing_affinity.affinity.extraction import Extracted
+from sharing_affinity.affinity.pools import PoolId
 from sharing_affinity.allocator import Solution
 from sharing_affinity.api import KeyMap, Node
-from sharing_affinity.api.last_settings import setting_of
+from sharing_affinity.api.sharing.last_settings import setting_of
 from sharing_affinity.engine.placement.candidates.node_order import Supply, reaching
 from sharing_affinity.engine.placement.candidates.reserve import repel
 from sharing_affinity.engine.placement.claims.pod_claims import Alternative
@@ -42,10 +44,8 @@ from sharing_affinity.engine.placement.ranking.packing import newly_locked
 from sharing_affinity.engine.placement.ranking.rank import Rank
 from sharing_affinity.engine.placement.ranking.room import Room
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.devices.scarcity import Pressures
 from sharing_affinity.engine.state.large_pods import ALL
-from sharing_affinity.engine.state.scarcity import Pressures
-from sharing_affinity.extraction import Extracted
-from sharing_affinity.pools import PoolId
 
 _WARM: Final = 0.1
 _LARGE_NODE: Final = 0.2

@@ -35,8 +35,8 @@ from sharing_affinity.api import Node
 from sharing_affinity.engine.placement.candidates.node_order import Supply, is_local
 from sharing_affinity.engine.placement.claims.pod_claims import Alternative
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.state.fill import Devices, NodeType
-from sharing_affinity.engine.state.node_index import Place
+from sharing_affinity.engine.state.devices.fill import Devices, NodeType
+from sharing_affinity.engine.state.devices.node_index import Place
 from sharing_affinity.engine.types import Waste
 
 _Need = tuple[str, float | None, int]

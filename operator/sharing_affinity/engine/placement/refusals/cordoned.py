@@ -10,12 +10,12 @@ from typing import Final
 
 from sharing_affinity.allocator import Abort, Candidate, Leaf, Problem, Solution
 from sharing_affinity.api import Node
-from sharing_affinity.api.cordons import CORDON
+from sharing_affinity.api.dra.cordons import CORDON
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.keys import some
 from sharing_affinity.engine.placement.filters.attempt import Attempt, LiveAttempt
 from sharing_affinity.engine.placement.refusals.outages import device_of
-from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.types import NodeVerdict
 from sharing_affinity.nodes.fit import UNSCHEDULABLE_TAINT
 

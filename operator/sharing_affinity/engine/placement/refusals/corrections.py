@@ -13,20 +13,27 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.extraction import (
+    Extracted,
+    RequestKeys,
+    SliceError,
+    Unsatisfied,
+    in_scope_configs,
+)
+from sharing_affinity.affinity.unread import unread
 from sharing_affinity.allocator import capacity
-from sharing_affinity.api import Device, Quantity, config_fields
-from sharing_affinity.api.extended_resources import shape_of
+from sharing_affinity.api import Device, Quantity
+from sharing_affinity.api.dra.slices import Capacity
 from sharing_affinity.api.extractors import FieldExtractor, label_keys
 from sharing_affinity.api.findings import CORRECTABLE, Cause, Correction, Finding, Variant
 from sharing_affinity.api.keys import shorten, some
-from sharing_affinity.api.slices import Capacity
-from sharing_affinity.api.unread import unread
+from sharing_affinity.api.sharing import config_fields
+from sharing_affinity.api.sharing.extended_resources import shape_of
 from sharing_affinity.engine.placement.candidates.headroom import limit_on
 from sharing_affinity.engine.placement.claims.pod_claims import Alternative, ClaimReader, PodClaims
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.device_index import NotReady, TooManySignatures
+from sharing_affinity.engine.state.devices.device_index import NotReady, TooManySignatures
 from sharing_affinity.engine.types import Decision, DeviceVerdict, PodKey, Unplaced
-from sharing_affinity.extraction import Extracted, RequestKeys, SliceError, Unsatisfied, in_scope_configs
 
 _RECREATE: Final = "recreate the claim or its template with"
 _OF_KEYS: Final = (Cause.NO_KEYS, Cause.WITHHELD, Cause.FAILED_EXTRACTOR)

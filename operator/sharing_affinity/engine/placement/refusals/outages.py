@@ -20,16 +20,16 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from typing import Final
 
+from sharing_affinity.affinity.extraction import SliceError
+from sharing_affinity.affinity.locks import DeviceId, Occupancy
 from sharing_affinity.allocator import Abort
 from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Actor, Cause, Finding
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.state.device_index import NotReady
+from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.state.stuck import Stuck, stuck_on, suspect_devices
 from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
-from sharing_affinity.extraction import SliceError
-from sharing_affinity.locks import DeviceId, Occupancy
 
 _DOWN: Final = Cause.NODE_DOWN()
 _STUCK: Final = Cause.STUCK_HOLDER()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from sharing_affinity.affinity.extraction import Extracted
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints
@@ -14,7 +15,6 @@ from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.refusals import outages
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Diagnosis, Reason, Unplaced
-from sharing_affinity.extraction import Extracted
 from sharing_affinity.nodes import namespaces_around
 
 MANY_NODES: Final = 64

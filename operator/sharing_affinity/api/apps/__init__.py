@@ -1,0 +1,1 @@
+"""The controllers of workloads: Deployments, StatefulSets, Jobs and the like."""

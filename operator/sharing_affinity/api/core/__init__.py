@@ -1,0 +1,1 @@
+"""Pods, nodes, volumes, and the objects that group pods."""

@@ -1,0 +1,1 @@
+"""Kubernetes' objects for devices: claims, classes, slices and taints."""

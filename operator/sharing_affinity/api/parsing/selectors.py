@@ -1,0 +1,114 @@
+"""Node selectors and label selectors, with the semantics of upstream."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+from sharing_affinity.api.parsing.reader import Reader
+
+
+@dataclass(frozen=True, slots=True)
+class Requirement:
+    """``key operator values``, for nodes (In, NotIn, Exists, DoesNotExist, Gt, Lt) or other objects."""
+
+    key: str
+    operator: str
+    values: tuple[str, ...]
+
+    def matches(self, labels: Mapping[str, str]) -> bool:
+        """Whether labels satisfy the requirement. An unknown operator never matches."""
+        present = self.key in labels
+        value = labels.get(self.key, "")
+        match self.operator:
+            case "In":
+                return present and value in self.values
+            case "NotIn":
+                return not present or value not in self.values
+            case "Exists":
+                return present
+            case "DoesNotExist":
+                return not present
+            case "Gt" | "Lt":
+                return present and self._compares(value)
+        return False
+
+    def _compares(self, value: str) -> bool:
+        if len(self.values) != 1:
+            return False
+        try:
+            left, right = int(value), int(self.values[0])
+        except ValueError:
+            return False
+        return left > right if self.operator == "Gt" else left < right
+
+
+@dataclass(frozen=True, slots=True)
+class Term:
+    """A term of a node selector. All expressions and fields have to match. An empty term matches nothing."""
+
+    expressions: tuple[Requirement, ...]
+    fields: tuple[Requirement, ...]
+
+    def matches(self, name: str, labels: Mapping[str, str]) -> bool:
+        if not self.expressions and not self.fields:
+            return False
+        return all(r.matches(labels) for r in self.expressions) and all(
+            r.key == "metadata.name" and r.matches({"metadata.name": name}) for r in self.fields
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class NodeSelector:
+    """A node selector. One matching term is enough."""
+
+    terms: tuple[Term, ...]
+
+    def matches(self, name: str, labels: Mapping[str, str]) -> bool:
+        return any(term.matches(name, labels) for term in self.terms)
+
+    def single_node(self) -> str | None:
+        """The node, if the selector names exactly one, otherwise ``None``."""
+        if len(self.terms) == 1 and not self.terms[0].expressions and len(self.terms[0].fields) == 1:
+            only = self.terms[0].fields[0]
+            if only.key == "metadata.name" and only.operator == "In" and len(only.values) == 1:
+                return only.values[0]
+        return None
+
+
+def read_node_selector(reader: Reader) -> NodeSelector:
+    return NodeSelector(reader.many("nodeSelectorTerms", read_term))
+
+
+def unknown_in_node_selector(reader: Reader) -> Iterator[str]:
+    """Find the fields of a node selector that `read_node_selector` does not read."""
+    yield from reader.unknown("nodeSelectorTerms")
+    for term in reader.each("nodeSelectorTerms"):
+        yield from term.unknown("matchExpressions", "matchFields")
+        for requirement in (*term.each("matchExpressions"), *term.each("matchFields")):
+            yield from requirement.unknown("key", "operator", "values")
+
+
+def read_term(reader: Reader) -> Term:
+    return Term(
+        reader.many("matchExpressions", read_requirement), reader.many("matchFields", read_requirement)
+    )
+
+
+def read_requirement(reader: Reader) -> Requirement:
+    return Requirement(reader.text("key"), reader.text("operator"), reader.texts("values"))
+
+
+@dataclass(frozen=True, slots=True)
+class LabelSelector:
+    """A label selector. Empty selects everything."""
+
+    requirements: tuple[Requirement, ...]
+
+    def matches(self, labels: Mapping[str, str]) -> bool:
+        return all(requirement.matches(labels) for requirement in self.requirements)
+
+
+def read_label_selector(reader: Reader) -> LabelSelector:
+    exact = tuple(Requirement(k, "In", (v,)) for k, v in sorted(reader.text_map("matchLabels").items()))
+    return LabelSelector(exact + reader.many("matchExpressions", read_requirement))

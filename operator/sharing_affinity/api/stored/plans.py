@@ -1,0 +1,86 @@
+"""The plan of a pod that waits for devices, as its condition ``sharingaffinity.dev/Preemption`` stores it.
+
+The condition's time is the start of the plan, and its message is JSON::
+
+    {"version":1,"node":"a","devices":[["DRIVER","POOL","DEVICE"]],"victims":["UID"],"evicted":false}
+
+Victims are named by UID alone, because they may be in other namespaces. ``evicted``: an earlier plan has
+evicted pods for this one, and no evictions are under way. A condition without devices says only that.
+
+A plan that repacks also has ``"replicas":{"UID":3}``: the controllers of its victims, each with the number of
+its pods. A version without repacking takes it for a plan that evicts, and ends it unless it would evict too.
+``"together":["UID"]`` are the controllers whose pods were all on one node, and need not end up on two.
+With ``evicted``, such a plan has failed, and keeps its devices for a replacement. Version 0.2.0 ends it.
+
+A condition is deleted with its pod, tenants cannot usually write it, and the resourceVersion orders the
+writes of two leaders. kube-scheduler would clear a `nominatedNodeName`, and a separate object could outlive
+the pod.
+
+A plan names each device whose holders have to go, also if its pod does not get it. A list of claims would be
+outdated after the first replacement.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Any, Final, NamedTuple
+
+from sharing_affinity.api.parsing.errors import BadObject
+from sharing_affinity.api.parsing.reader import Reader, format_time, parse_time
+from sharing_affinity.api.reasons import PREEMPTION, PlanReason
+
+_VERSION: Final = 1
+
+
+class StoredPlan(NamedTuple):
+    since: float
+    node: str = ""
+    devices: tuple[tuple[str, str, str], ...] = ()
+    victims: tuple[str, ...] = ()
+    evicted: bool = False
+    replicas: tuple[tuple[str, int], ...] = ()
+    together: tuple[str, ...] = ()
+
+    @property
+    def has_failed(self) -> bool:
+        return self.evicted and bool(self.replicas)
+
+
+def read_plan(condition: Reader) -> StoredPlan:
+    """A plan that cannot be read may have evicted, and closes nothing."""
+    since = parse_time(condition.text("lastTransitionTime")) or 0.0
+    try:
+        return _decode(since, Reader.document_of(json.loads(condition.text("message")), "Pod"))
+    except (BadObject, ValueError, TypeError, RecursionError):
+        return StoredPlan(since, evicted=True)
+
+
+def _decode(since: float, content: Reader) -> StoredPlan:
+    if content.integer("version") != _VERSION:
+        raise ValueError("unknown version")
+    devices = tuple((str(a), str(b), str(c)) for a, b, c in content.data.get("devices") or ())
+    victims, counts = content.texts("victims"), content.obj("replicas")
+    replicas = tuple(sorted((uid, counts.integer(uid)) for uid in counts.data)) if victims else ()
+    node, evicted = content.text("node"), content.flag("evicted")
+    return StoredPlan(since, node, devices, victims, evicted, replicas, content.texts("together"))
+
+
+def storing(plan: StoredPlan | None, resource_version: str) -> dict[str, Any]:
+    """The strategic merge patch of a pod's status that stores a plan, or removes it."""
+    condition: dict[str, Any] = {"type": PREEMPTION, "$patch": "delete"}
+    if plan is not None:
+        content = {"version": _VERSION, **plan._asdict()}
+        del content["since"], content["replicas"]
+        if not plan.together:
+            del content["together"]
+        reason = PlanReason.EVICTING if plan.victims else PlanReason.CLOSING
+        if plan.replicas:
+            content["replicas"], reason = dict(plan.replicas), PlanReason.REPACKING
+        condition = {
+            "type": PREEMPTION,
+            "status": "True" if plan.devices else "False",
+            "reason": reason if plan.devices and not plan.has_failed else PlanReason.EVICTED,
+            "message": json.dumps(content, separators=(",", ":")),
+            "lastTransitionTime": format_time(plan.since),
+        }
+    return {"metadata": {"resourceVersion": resource_version}, "status": {"conditions": [condition]}}

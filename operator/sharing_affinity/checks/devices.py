@@ -1,0 +1,112 @@
+"""Finds devices that are mixed, or that new pods cannot get."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from sharing_affinity.affinity.locks import several
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.dra.cordons import cordoned_device
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.keys import NAMESPACE_KEY, some
+from sharing_affinity.checks import named_holders
+from sharing_affinity.checks.findings import WARNING, WRONG, Finding, driver_ref
+from sharing_affinity.checks.snapshot import Snapshot
+from sharing_affinity.engine import DeviceLock, DeviceState, PoolLocks
+from sharing_affinity.engine.adoption.effects import SEPARATE, way_apart
+
+MIXED: Final = "mixed"
+
+
+def mixed(snapshot: Snapshot) -> Iterator[Finding]:
+    return _mixed(snapshot, in_required_key=True)
+
+
+def mixed_preferences(snapshot: Snapshot) -> Iterator[Finding]:
+    return _mixed(snapshot, in_required_key=False)
+
+
+def _mixed(snapshot: Snapshot, *, in_required_key: bool) -> Iterator[Finding]:
+    """Count the mixed devices of each driver, and name the emptiest ones."""
+    for driver, table in snapshot.locks.items():
+        devices = {f"{pool.pool}/{one.device}": one for pool in table for one in pool.devices}
+        names = sorted(
+            (name for name in devices if devices[name].mixed), key=lambda n: len(devices[n].holders)
+        )
+        keys = sorted({one.key for name in names for one in devices[name].mixed})
+        required = {NAMESPACE_KEY, *(key for pool in table for key, _ in pool.extractors)}
+        if not names or required.isdisjoint(keys) == in_required_key:
+            continue
+        found = f"{len(names)} of {len(devices)} devices are mixed in key {', '.join(keys)}: {some(names)}"
+        if closed := sum(bool(several(devices[name].keys)) for name in names):
+            found += f". {closed} device(s) take no new pod until one value is left"
+        remedy = _way_apart([devices[name] for name in names])
+        yield Finding(MIXED, WARNING, f"driver {driver}: {found}", remedy, driver_ref(driver))
+
+
+def _way_apart(mixed: Sequence[DeviceLock]) -> str:
+    remedy = SEPARATE
+    if keys := {key for device in mixed for key in several(device.keys)}:
+        remedy = way_apart(keys)
+    elif any(device.keys and one.key not in dict(device.keys) for device in mixed for one in device.mixed):
+        remedy += ", while the operator runs with --clean-reserve=0"
+    values = {(claim, one.key, one.value) for device in mixed for one in device.mixed for claim in one.claims}
+    shared = {claim for (claim, _), count in Counter(one[:2] for one in values).items() if count > 1}
+    if shared := shared.union(*(one.kept for device in mixed for one in device.mixed)):
+        return f"give each value its own claim in place of {some(sorted(shared))}; then {remedy}"
+    return remedy
+
+
+def without_lock(snapshot: Snapshot) -> Iterator[tuple[PoolLocks, DeviceLock]]:
+    return (
+        (pool, one)
+        for pool, one in _devices(snapshot)
+        if pool.status and one.state is DeviceState.UNRECONSTRUCTABLE
+    )
+
+
+def unreconstructable(snapshot: Snapshot) -> Iterator[Finding]:
+    for pool, device in without_lock(snapshot):
+        name = f"{pool.driver}/{pool.pool}/{device.device}"
+        found = f"{name}: {device.reason} ({named_holders.by_keys(device)})"
+        remedy = (
+            "undo a recent change of extractors, or give a new key a default; "
+            f"else delete the pods of the {named_holders.named_first(device)} claim(s) named first"
+        )
+        odd = next((Ref("ResourceClaim", one.namespace, one.name) for one in device.holders), None)
+        yield Finding("devices", WRONG, found, remedy, odd)
+
+
+def on_down_nodes(snapshot: Snapshot) -> Iterator[Finding]:
+    if lost := [pool for pool, device in _devices(snapshot) if device.node_down]:
+        places = some(sorted({pool.node or f"of pool {pool.pool}" for pool in lost}))
+        found = f"{len(lost)} device(s) are unusable, because their node is down: node {places}"
+        yield Finding("nodes", WARNING, found, Cause.NODE_DOWN.advice, _node(lost[0].node))
+
+
+def with_stuck_holders(snapshot: Snapshot) -> Iterator[Finding]:
+    by_node: dict[str, list[dict[str, object]]] = {}
+    for device, entries in named_holders.stuck(snapshot.engine, snapshot.now).items():
+        for entry in entries if device[0] in snapshot.drivers else ():
+            by_node.setdefault(entry["node"] or "", []).append(entry)
+    for node, entries in sorted(by_node.items()):
+        found = f"holders do not end: {named_holders.listing(entries)}"
+        yield Finding("holders", WARNING, found, Cause.HOLDERS_STUCK.advice, _node(node))
+
+
+def cordoned(snapshot: Snapshot) -> Iterator[Finding]:
+    """Find cordons. They outlast their drain, and are easily forgotten."""
+    devices = filter(None, map(cordoned_device, snapshot.rules))
+    if found := sorted(str(one) for one in devices if one.driver in snapshot.drivers):
+        remedy = "when the maintenance is over, run `sharing-affinity uncordon device POOL/DEVICE`"
+        yield Finding("cordons", WARNING, f"cordoned devices get no new pods: {some(found)}", remedy)
+
+
+def _devices(snapshot: Snapshot) -> Iterator[tuple[PoolLocks, DeviceLock]]:
+    return ((pool, device) for table in snapshot.locks.values() for pool in table for device in pool.devices)
+
+
+def _node(name: str) -> Ref | None:
+    return Ref("Node", "", name) if name else None

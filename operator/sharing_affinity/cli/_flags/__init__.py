@@ -1,0 +1,1 @@
+"""The flags that several commands have, and the layout of ``--help``."""

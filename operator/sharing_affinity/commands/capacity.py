@@ -1,0 +1,179 @@
+"""The answer of ``sharing-affinity capacity`` as data. `docs/schemas/capacity.schema.json` has the fields."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Container, Iterable, Iterator, Sequence
+
+from sharing_affinity.api.findings import Actor, Cause, Variant
+from sharing_affinity.commands import bounds
+from sharing_affinity.commands.cluster import unstarted_holders
+from sharing_affinity.engine import Placed, PodKey
+from sharing_affinity.engine.core import pods_short_of_room
+from sharing_affinity.engine.features.drains import Drain
+from sharing_affinity.engine.reports.capacity import (
+    Availability,
+    DeviceUse,
+    Obstacle,
+    Use,
+    by_lock,
+    reported_as,
+    tally,
+)
+from sharing_affinity.engine.reports.waiting import OUTAGES, Category, Waiting
+from sharing_affinity.engine.state.what_if import any_share
+from sharing_affinity.simulator.preemption import pod_fields
+from sharing_affinity.simulator.simulation import JSON, Simulation
+
+
+def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
+    """Describe each driver. The pending pods of the simulation have their decisions already."""
+    engine, now = simulation.engine, simulation.now
+    waiting = [*engine.waiting_pods(), *_misfits(simulation)]
+    plan = engine.scale_up_at_once(now)
+    served = Counter(plan.served.values())
+    search = engine.drains(now, any_share)
+    repacking = engine.drains(now, any_share, repacking=True)
+    names = (
+        {driver for driver, _ in engine.affinity_pools()}
+        | {group.driver for group in waiting}
+        | plan.nodes.keys()
+    )
+    drivers = []
+    for name in sorted(names, key=lambda name: (not name, name)):
+        emptied = [drain for drain in repacking.drains if drain.device.id[0] == name]
+        own = [device for device in devices if device.id[0] == name]
+        drivers.append(
+            {
+                "driver": name or None,
+                **_devices(own),
+                **_never_started(simulation, own),
+                **_short_of_room(simulation, name),
+                **bounds.describe(simulation, name, own),
+                "waiting": _waiting(group for group in waiting if group.driver == name),
+                **_not_shareable(group for group in waiting if group.driver == name),
+                "scaleUp": {"nodes": plan.nodes[name], "pods": served[name]},
+                "drains": [_drain(drain) for drain in search.drains if drain.device.id[0] == name],
+                "repacking": _won(len(emptied), sum(len(drain.moves) for drain in emptied)),
+            }
+        )
+    placed = sum(isinstance(decision, Placed) for decision in simulation.decisions.values())
+    placed += sum(1 for key in simulation.joined if _driver_of(simulation, key, names))
+    complete = search.complete and repacking.complete
+    won = {"repacked": _won(*simulation.repacked)} if simulation.repacked else {}
+    return {"drivers": drivers, "fittingPods": placed, "drainsComplete": complete, **won}
+
+
+def devices_only(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
+    """As `report`, without all that needs a decision."""
+    empty = {"waiting": [], "scaleUp": {"nodes": 0, "pods": 0}, "drains": [], "repacking": _won(0, 0)}
+    drivers = []
+    for name in sorted({driver for driver, _ in simulation.engine.affinity_pools()}):
+        own = [device for device in devices if device.id[0] == name]
+        drivers.append({"driver": name, **_devices(own), **_never_started(simulation, own), **empty})
+    return {"drivers": drivers, "fittingPods": 0, "drainsComplete": False, "devicesOnly": True}
+
+
+def _not_shareable(groups: Iterable[Waiting]) -> JSON:
+    found = any(group.finding.variant is Variant.NOT_SHAREABLE for group in groups)
+    return {"notShareable": True} if found else {}
+
+
+def _short_of_room(simulation: Simulation, driver: str) -> JSON:
+    """List the pods with several devices for whose sake smaller pods are packed, and may start cold."""
+    engine = simulation.engine
+    if not any(pool.keeps_setting for pool in engine.driver_pools(driver)):
+        return {}
+    options = engine.inventory().options
+    pods = pods_short_of_room(engine, driver) if options.scoring and options.packing else []
+    return {"shortOfRoom": [*map(pod_fields, pods)]} if pods else {}
+
+
+def _won(devices: int, moves: int) -> JSON:
+    return {"devices": devices, "moves": moves}
+
+
+def _driver_of(simulation: Simulation, key: PodKey, drivers: Container[str]) -> str:
+    """The first of these drivers on which the claims of a pod are allocated."""
+    claims = (simulation.claims.get((key[0], entry.claim), {}) for entry in simulation.pods[key].claims)
+    allocations = filter(None, ((claim.get("status") or {}).get("allocation") for claim in claims))
+    results = (
+        result for found in allocations for result in (found.get("devices") or {}).get("results") or ()
+    )
+    return next((result["driver"] for result in results if result["driver"] in drivers), "")
+
+
+def _misfits(simulation: Simulation) -> Iterator[Waiting]:
+    """The pods that wait for room on the node of their claims."""
+    ours = {driver for driver, _ in simulation.engine.affinity_pools()}
+    for key, finding in simulation.misfits.items():
+        if driver := _driver_of(simulation, key, ours):
+            is_shortage = finding.cause.actor is Actor.NOBODY or finding.cause in OUTAGES
+            category = Category.SHORTAGE if is_shortage else Category.USER
+            yield Waiting(driver, category, finding, 1, key)
+
+
+def _devices(devices: Sequence[DeviceUse]) -> JSON:
+    sums = tally(devices)
+    consumed = {name for device in devices for name in device.consumed}
+    locks = sorted(by_lock(devices).items(), key=lambda entry: (-len(entry[1]), entry[0]))
+    return {
+        "devices": {state.value: sums.devices[state] for state in Availability},
+        "unusable": {why.value: sums.obstacles[why] for why in Obstacle if sums.obstacles[why]},
+        "capacity": _capacity(devices, Use, consumed),
+        "locks": [
+            {
+                "lock": dict(keys),
+                "devices": len(locked),
+                "claims": len({hold.uid for device in locked for hold in device.occupancy.holds}),
+                "capacity": _capacity(locked, (Use.USED, Use.STRANDED), consumed),
+            }
+            for (_, keys), locked in locks
+        ],
+    }
+
+
+def _never_started(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
+    found = unstarted_holders.among(simulation, devices)
+    pods = unstarted_holders.pods_on(found, (device.id for device in devices))
+    alone = sum(unstarted_holders.hold_alone(found, device) for device in devices)
+    return {"neverStarted": {"pods": [*map(pod_fields, pods)], "devices": alone}} if pods else {}
+
+
+def _capacity(devices: Iterable[DeviceUse], uses: Iterable[Use], consumed: Container[str]) -> JSON:
+    sums = tally(devices)
+
+    def amount(name: str, use: Use) -> str:
+        return str(sums.amount(name, *reported_as(use, is_consumed=name in consumed)))
+
+    return {
+        name: {"total": str(sums.amount(name, *Use))} | {use.value: amount(name, use) for use in uses}
+        for name in sorted(sums.forms)
+    }
+
+
+def _waiting(groups: Iterable[Waiting]) -> list[JSON]:
+    """One entry for each cause. Its text is that of one pod."""
+    found: dict[tuple[Category, Cause], JSON] = {}
+    for group in sorted(groups, key=lambda group: group.pod):
+        entry = {
+            "category": group.category.value,
+            "cause": group.finding.cause.name,
+            "pods": 0,
+            "example": pod_fields(group.pod),
+            "reason": str(group.finding),
+        }
+        found.setdefault((group.category, group.finding.cause), entry)["pods"] += group.pods
+    order = list(Category)
+    return sorted(found.values(), key=lambda e: (order.index(e["category"]), -e["pods"], e["cause"]))
+
+
+def _drain(drain: Drain) -> JSON:
+    driver, pool, device = drain.device.id
+    return {
+        "pool": pool,
+        "device": device,
+        "lock": dict(drain.device.occupancy.keys),
+        "pods": [{**pod_fields(move.pod), "newNode": move.node} for move in drain.moves],
+        "command": f"sharing-affinity drain device {pool}/{device} --driver {driver}",
+    }

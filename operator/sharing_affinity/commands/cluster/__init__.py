@@ -1,0 +1,1 @@
+"""Reads a cluster with the caller's rights, and says what these rights hide."""

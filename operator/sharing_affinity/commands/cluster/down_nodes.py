@@ -1,0 +1,45 @@
+"""Finds out which nodes are down, also for callers who may not list nodes.
+
+Such callers learn it from the SharingAffinityPools. That needs a running operator, and works only for pools
+of one node.
+"""
+
+from __future__ import annotations
+
+from sharing_affinity.api.core.nodes import UNREACHABLE
+from sharing_affinity.engine.types import NODE_DOWN
+from sharing_affinity.kube import kinds, snapshot
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.simulator.simulation import JSON
+
+
+async def nodes(client: Client) -> list[JSON]:
+    """List all nodes, or else those that the operator reports as down. Raises `ApiError`, `NoAnswerError`."""
+    sight = await snapshot.look(client, [kinds.NODES], "")
+    return await reported(client) if sight.unseen else sight.objects
+
+
+async def reported(client: Client) -> list[JSON]:
+    """Make a Node for each one that a SharingAffinityPool shows as down."""
+    try:
+        views = await snapshot.read(client, [kinds.POOL_VIEWS])
+    except ApiError as error:
+        if error.status not in (403, 404):
+            raise
+        return []
+    names = {
+        status["nodeName"]
+        for status in (view.get("status") or {} for view in views)
+        if status.get("nodeName")
+        and any(device.get("message", "").startswith(NODE_DOWN) for device in status.get("devices") or ())
+    }
+    return [
+        {
+            "apiVersion": "v1",
+            "kind": "Node",
+            "metadata": {"name": name, "uid": name, "labels": {"kubernetes.io/hostname": name}},
+            "spec": {"taints": [{"key": UNREACHABLE, "effect": "NoSchedule"}]},
+        }
+        for name in sorted(names)
+    ]

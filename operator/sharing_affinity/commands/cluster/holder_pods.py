@@ -1,0 +1,50 @@
+"""Reads the pods that hold devices, for the commands that load only pools and claims."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Final
+
+from sharing_affinity.api import Claim, Pod, parse_pod
+from sharing_affinity.api.sharing.placeholders import GROUP_LABEL
+from sharing_affinity.kube import kinds, snapshot
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import Kind
+from sharing_affinity.simulator.simulation import JSON
+from sharing_affinity.simulator.workloads.workload import valid
+
+_NOT_FINISHED: Final = "status.phase!=Succeeded,status.phase!=Failed"
+_FINISHED: Final = ("status.phase=Succeeded", "status.phase=Failed")
+
+
+async def read(
+    client: Client, namespace: str, claims: Collection[Claim]
+) -> tuple[list[Pod], tuple[Kind, ...]]:
+    """Return the pods with claims and the placeholders, and what the caller may not list.
+
+    A cluster may have many finished pods. They are read only if one of the allocated ``claims`` lacks a pod.
+    Raises `ApiError`, `NoAnswerError`.
+    """
+    sight = await snapshot.look(client, [kinds.PODS], namespace, _NOT_FINISHED)
+    wanted = (
+        raw
+        for raw in sight.objects
+        if has_claims(raw) or GROUP_LABEL in (raw["metadata"].get("labels") or ())
+    )
+    pods = list(valid(parse_pod, wanted))
+    missing = {uid for claim in claims for uid in claim.reserved_for} - {pod.meta.uid for pod in pods}
+    for fields in _FINISHED if missing else ():
+        finished = (await snapshot.look(client, [kinds.PODS], namespace, fields)).objects
+        pods += valid(parse_pod, (raw for raw in finished if raw["metadata"]["uid"] in missing))
+    return pods, sight.unseen
+
+
+async def read_all(client: Client) -> list[Pod]:
+    """Return the pods with claims of all namespaces. Raises `ApiError`, `NoAnswerError`."""
+    return list(valid(parse_pod, filter(has_claims, await snapshot.read(client, [kinds.PODS]))))
+
+
+def has_claims(raw: JSON) -> bool:
+    return bool(
+        raw["spec"].get("resourceClaims") or (raw.get("status") or {}).get("extendedResourceClaimStatus")
+    )

@@ -1,0 +1,66 @@
+"""Which answers a command may compute if the caller cannot list everything that the operator reads.
+
+Without all claims a locked device looks clean, and without nodes every pod seems to fit. A warning does not
+make such a verdict right, so it is not given.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Set
+from typing import Final
+
+from sharing_affinity.api import Pod, names
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.simulator.simulation import JSON
+
+FOR_DEVICES: Final = frozenset({
+    "ResourceSlice", names.SLICE_KIND, names.DRIVER_KIND, "DeviceTaintRule", "DeviceClass", "ResourceClaim",
+    "Pod",
+})  # fmt: skip
+"""The kinds that say whether a claim can get a device."""
+SETTINGS: Final = "Lease"
+_FOR_VOLUMES: Final = (
+    "PersistentVolume", "PersistentVolumeClaim", "StorageClass", "CSINode", "CSIDriver", "CSIStorageCapacity",
+    "VolumeAttachment",
+)  # fmt: skip
+_OF_DEVICES: Final = (Cause.NO_DEVICE.name, Cause.CLOSED.name)
+"""Reasons of nodes that are about their devices, although they list none."""
+_OF_UNSEEN: Final = tuple(
+    cause.name
+    for cause in (
+        Cause.NODE_OPERATIONS, Cause.ORDINARY_DEVICES_FREE, Cause.EXTENDED_RESOURCE, Cause.MISSING_PVC,
+        Cause.LOST_PVC, Cause.UNBOUND_PVC, Cause.NO_VOLUME_LEFT,
+    )
+)  # fmt: skip
+"""Reasons of devices and pods that depend on nodes or volumes."""
+
+
+def for_placing(*pods: Pod) -> set[str]:
+    """Return the further kinds that say whether these pods fit. Others only choose among the nodes."""
+    needed = {"Node"}
+    for pod in pods:
+        if pod.volumes or any(pod.storage):
+            needed.update(_FOR_VOLUMES)
+        if any(term.namespace_labels for term in (*pod.pod_affinity, *pod.pod_anti_affinity)):
+            needed.add("Namespace")
+        if pod.group:
+            needed.add("PodGroup")
+    return needed
+
+
+def can_decide(unseen: Set[str]) -> bool:
+    return SETTINGS not in unseen and unseen.isdisjoint(FOR_DEVICES)
+
+
+def holds(answer: JSON, pod: Pod, unseen: Set[str]) -> bool:
+    """Whether an explanation is right whatever the unseen objects are. A refusal by all devices is."""
+    if pod.node_name or unseen.isdisjoint(for_placing(pod)):
+        return True
+    if answer["node"] is not None or answer["reason"] == "AlreadyAllocated":
+        return False
+    if not (reasons := [*answer["nodes"], *answer["rest"]]):
+        return answer["finding"] is not None and answer["finding"]["cause"] not in _OF_UNSEEN
+    return bool(answer["nodes"]) and all(
+        entry["cause"] not in _OF_UNSEEN if entry.get("devices") else entry["cause"] in _OF_DEVICES
+        for entry in reasons
+    )

@@ -1,0 +1,138 @@
+"""Reads the objects of a cluster for the checks of ``doctor`` and ``preflight -f``.
+
+Some kinds need more rights than most callers have. The checks go on without them, and a finding names them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any, Final
+
+from sharing_affinity.api.apps.controllers import VERSIONS
+from sharing_affinity.checks import kueue
+from sharing_affinity.checks.autoscaling import autoscalers, scaling
+from sharing_affinity.checks.findings import UNKNOWN, Finding
+from sharing_affinity.checks.snapshot import KUEUE
+from sharing_affinity.commands.cluster import leadership
+from sharing_affinity.commands.explain.workload_pods import CRON_JOBS
+from sharing_affinity.kube import kinds, snapshot, workloads
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.kinds import Kind
+
+JSON = dict[str, Any]
+
+WORKLOADS: Final = (*map(workloads.KINDS.__getitem__, VERSIONS), CRON_JOBS)
+_NODE_POOLS: Final = Kind("NodePool", "karpenter.sh/v1", "nodepools", optional=True)
+QUOTAS: Final = Kind("ResourceQuota", "v1", "resourcequotas", namespaced=True)
+_KUEUE: Final = (
+    Kind("ResourceFlavor", "kueue.x-k8s.io/v1beta2", "resourceflavors"),
+    Kind("Topology", "kueue.x-k8s.io/v1beta2", "topologies", optional=True),
+)
+_KUEUE_WORKLOADS: Final = Kind("Workload", "kueue.x-k8s.io/v1beta2", "workloads", namespaced=True)
+_DEFINITIONS: Final = Kind("CustomResourceDefinition", "apiextensions.k8s.io/v1", "customresourcedefinitions")
+_KUEUE_SERVICE: Final = {"namespace": "kueue-system", "name": "kueue-webhook-service"}
+
+
+class Reading:
+    """Lists each kind once. ``lacks`` has the kinds that the API server refuses."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._lists: dict[str, list[JSON] | None] = {}
+        self._refused: dict[str, None] = {}
+        self.objects: list[JSON] = []
+        self.lacks = {KUEUE}
+        self.operator_namespace = ""
+
+    async def require(self, needed: Iterable[Kind]) -> None:
+        """Read kinds without which nothing can be checked. Raises `ApiError`, `NoAnswerError`."""
+        for kind in needed:
+            self._lists[kind.kind] = found = await snapshot.read(self._client, [replace(kind, optional=True)])
+            self.objects += found
+
+    async def workloads(self) -> list[Finding]:
+        """Read who asks for devices."""
+        for kind in (kinds.CLASSES, kinds.TEMPLATES, kinds.NAMESPACES, kinds.PODS, *WORKLOADS):
+            await self.all(kind)
+        return self.gaps("workloads")
+
+    async def neighbours(self, lease: str | None) -> list[Finding]:
+        """Read the traces of autoscalers and of Kueue."""
+        deployments = workloads.KINDS["Deployment"]
+        for kind in (kinds.NODE_GROUPS, kinds.NODES, _NODE_POOLS, deployments, kinds.CLASSES, QUOTAS):
+            await self.all(kind)
+        await self.named(kinds.CONFIG_MAPS, autoscalers.STATUS.name, autoscalers.STATUS.namespace)
+        return [*self.gaps(scaling.CHECK), *await self._kueue(lease), *self.gaps(kueue.CHECK)]
+
+    async def autoscaler(self) -> str:
+        """Return the title of an autoscaler, by the traces that are quick to read. For ``explain``."""
+        status = await self.named(kinds.CONFIG_MAPS, autoscalers.STATUS.name, autoscalers.STATUS.namespace)
+        found = autoscalers.detect((), await self.all(_NODE_POOLS), (), bool(status)).found
+        return autoscalers.TITLES[min(found)] if found else ""
+
+    async def _kueue(self, lease: str | None) -> list[Finding]:
+        with suppress(ApiError):
+            if await snapshot.serves(self._client, _KUEUE[0]):
+                self.lacks.remove(KUEUE)
+        if KUEUE in self.lacks:
+            return []
+        try:  # Helm gives this namespace no label
+            self.operator_namespace, _ = await leadership.locate(self._client, lease)
+        except ApiError:
+            self._refused["the operator's ClusterRoleBinding"] = None
+        has_waiters = kueue.waiting(await self.all(kinds.PODS) or ())
+        for kind in (kinds.NAMESPACES, *_KUEUE, *([_KUEUE_WORKLOADS] if has_waiters else ())):
+            await self.all(kind)
+        # A search by name would also find a tenant's ConfigMap. Kueue's definitions name its Service.
+        for definition in await self.named(_DEFINITIONS, "localqueues.kueue.x-k8s.io") or ():
+            webhook = definition["spec"]["conversion"].get("webhook") or {}
+            service = (webhook.get("clientConfig") or {}).get("service") or _KUEUE_SERVICE
+            name = service["name"].removesuffix("-webhook-service") + kueue.CONFIG_SUFFIX
+            if await self.named(kinds.CONFIG_MAPS, name, namespace := service["namespace"]) == []:
+                missing = f"Kueue's configuration was not checked: there is no ConfigMap {namespace}/{name}"
+                return [Finding(kueue.CHECK, UNKNOWN, missing, kueue.COMPARE)]
+        return []
+
+    async def all(self, kind: Kind) -> list[JSON] | None:
+        """List a kind. None: that is refused."""
+        if kind.kind not in self._lists:
+            try:
+                # A caller without the right gets 403 also for a kind that does not exist.
+                is_absent = (
+                    kind.optional
+                    and not kind.other_versions
+                    and not await snapshot.serves(self._client, kind)
+                )
+                self._lists[kind.kind] = found = (
+                    [] if is_absent else await snapshot.read(self._client, [kind])
+                )
+                self.objects += found
+            except ApiError:
+                self._lists[kind.kind] = None
+                self.lacks.add(kind.kind)
+        if kind.kind in self.lacks:
+            self._refused[kind.resource] = None
+        return self._lists[kind.kind]
+
+    async def named(self, kind: Kind, name: str, namespace: str = "") -> list[JSON] | None:
+        """Read one object into a list. None: that is refused."""
+        try:
+            found = await snapshot.get(self._client, kind.item(namespace, name))
+        except ApiError:
+            self._refused[f"{kind.resource}/{name}"] = None
+            return None
+        self.objects += (listed := [found] if found else [])
+        return listed
+
+    def gaps(self, check: str) -> list[Finding]:
+        """Name what was refused since the last call, if anything."""
+        refused, self._refused = ", ".join(self._refused), {}
+        remedy = "ask an administrator who has ClusterRole sharing-affinity-admin"
+        return (
+            [Finding(check, UNKNOWN, f"not all was checked: cannot read {refused}", remedy)]
+            if refused
+            else []
+        )

@@ -1,0 +1,59 @@
+"""The reservations that a command can know of: those of stored plans, and of pods that are still ending.
+
+A device is reserved for a pod that has closed it, for the next pods of a restarting workload, or for the
+replacement of a pod that repacking moves. The replacement has both its target and, in case the move fails,
+its old device. In a cluster, ``locks`` does not show the target.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Any
+
+from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine import Engine, Options
+from sharing_affinity.engine.reports.reservations import Reserved
+from sharing_affinity.engine.types import Diagnosis
+
+
+def with_pods(
+    engine: Engine, options: Options, pods: Iterable[Pod], now: float, nodes: Iterable[Node] = ()
+) -> Engine:
+    """Make an engine that knows these pods and nodes too, as a new operator with these ``options`` would."""
+    options = replace(
+        engine.options,
+        lock_preemption=options.lock_preemption,
+        repack=options.repack,
+        reopen_after=options.reopen_after,
+    )
+    inventory, informed = engine.inventory(), Engine(options, engine.extractions)
+    informed.workloads.objects.on_demand = True
+    for kind, views in (
+        ("Node", nodes),
+        *inventory.setting,
+        ("ResourceClaim", inventory.claims),
+        ("Pod", pods),
+    ):
+        for view in views:
+            informed.take(kind, view, now)
+    informed.resume_plans(now)
+    return informed
+
+
+def in_the_way(reserved: Iterable[Reserved], pod: Pod, diagnosis: Diagnosis) -> list[Reserved]:
+    """Select the reservations on the devices that a pod matches, and those that use up its lock limit."""
+    devices = {(one.driver, one.pool, one.device) for node in diagnosis.nodes for one in node.devices}
+    is_limited = any(reason.cause is Cause.LOCK_LIMIT for reason in diagnosis.counts())
+    return [
+        one
+        for one in reserved
+        if one.owner != Ref("Pod", *pod.key)
+        and (one.device in devices or (is_limited and one.owner.namespace == pod.meta.namespace))
+    ]
+
+
+def fields(reserved: Reserved) -> dict[str, Any]:
+    return {"for": reserved.owner._asdict(), "reason": reserved.reason}

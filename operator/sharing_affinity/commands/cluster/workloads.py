@@ -1,0 +1,70 @@
+"""Gets the controllers and templates that a command needs to say which pods can leave their devices."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator
+from typing import TYPE_CHECKING
+
+from sharing_affinity.api.apps.controllers import Ref, controller_of
+from sharing_affinity.api.keys import some
+from sharing_affinity.api.sharing.extended_resources import shape_of
+from sharing_affinity.engine.relocation import loose_among
+from sharing_affinity.engine.workloads.reader import references
+from sharing_affinity.simulator.simulation import Simulation
+
+if TYPE_CHECKING:
+    from sharing_affinity.kube.client import Client
+    from sharing_affinity.kube.kinds import Kind
+
+
+async def read(client: Client, simulation: Simulation) -> list[Kind]:
+    """Read those of stored plans, of the devices that could be emptied, and of the pods that wait or may be
+    their victims.
+
+    Returns the kinds that cannot be read.
+    """
+    # Commands on files would pay 20 MiB for the HTTP client.
+    from sharing_affinity.kube import workloads
+
+    engine, reader = simulation.engine, simulation.engine.workloads
+    await read_owners(client, simulation, {namespace for namespace, _ in simulation.pods})
+    locks = loose_among(engine.device_uses(engine.affinity_pools()))
+    holds = (hold for lock in locks for device in lock.emptiable for hold in device.occupancy.holds)
+    holders = [key for hold in holds for key in simulation.users.get((hold.namespace, hold.claim), ())]
+    pods = [simulation.every_pod[key] for key in (*holders, *simulation.pods)] if holders else []
+    # Whether a rollout can finish depends on its strategy, and on those of other rollouts.
+    objects = reader.objects
+    if any(key[0] in objects.rolling for key in simulation.pods):
+        pods += (pod for one in set[Ref]().union(*objects.rolling.values()) for pod in objects.pods_of(one))
+    ending = (pod for pod in simulation.every_pod.values() if pod.meta.deleting)
+    pods += (pod for pod in ending if pod.controller.startswith(("StatefulSet/", "DaemonSet/")))
+    refs = [*reader.objects.wanted, *(ref for pod in pods if pod.claims for ref in references(pod))]
+    answers = await workloads.read(client, [*refs, *_of_named_claims(simulation)])
+    reader.objects.note(answers, float("inf"))  # a command reads once
+    return workloads.unread(answers)
+
+
+def _of_named_claims(simulation: Simulation) -> Iterator[Ref]:
+    """Yield the controllers that show whether a possible victim has its claim from a webhook."""
+    highest = max((pod.priority for pod in simulation.pods.values()), default=float("-inf"))
+    for pod in simulation.every_pod.values():
+        is_named = not pod.finished and not all(entry.generated for entry in pod.claims)
+        if is_named and pod.priority < highest and (ref := controller_of(pod)):
+            yield ref
+
+
+async def read_owners(client: Client, simulation: Simulation, namespaces: Container[str]) -> None:
+    """Read what leads to the topmost controllers of the pods in these namespaces."""
+    from sharing_affinity.kube import workloads
+
+    objects = simulation.engine.workloads.objects
+    while refs := [ref for ref in objects.owners.wanted if ref.namespace in namespaces]:
+        objects.note(await workloads.read(client, refs), float("inf"))
+
+
+def missing(simulation: Simulation) -> Iterator[str]:
+    """Warn of the objects that the answer has lacked."""
+    objects = simulation.engine.workloads.objects
+    # The operator makes the templates of extended resources itself.
+    if names := sorted(str(ref) for ref in objects.wanted if not shape_of(ref.name)):
+        yield f"pods stay on their devices, because these objects are not known: {some(names)}"

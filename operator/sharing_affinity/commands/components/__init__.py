@@ -1,0 +1,1 @@
+"""Checks the optional parts in manifests/components, for ``doctor`` and ``preflight``."""

@@ -1,0 +1,44 @@
+"""Names the validating policies that mention a converted resource. Dry runs can miss them."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from typing import Any, Final
+
+from sharing_affinity.checks.findings import UNKNOWN, WARNING, Finding
+from sharing_affinity.commands.components.conversion import CHECK, EXTEND_RULE
+from sharing_affinity.kube import kinds, snapshot
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import Kind
+
+_KINDS: Final = (
+    kinds.POLICIES,
+    Kind("ConstraintTemplate", "templates.gatekeeper.sh/v1", "constrainttemplates"),
+    Kind("ClusterPolicy", "kyverno.io/v1", "clusterpolicies"),
+    Kind("Policy", "kyverno.io/v1", "policies", namespaced=True),
+    Kind("ValidatingPolicy", "policies.kyverno.io/v1", "validatingpolicies"),
+)
+
+
+async def check(client: Client, resources: Sequence[str]) -> AsyncIterator[Finding]:
+    # Without the right, the list of a kind that does not exist is refused too.
+    sight = await snapshot.look(client, [kind for kind in _KINDS if await snapshot.serves(client, kind)], "")
+    for finding in findings(sight.objects, resources):
+        yield finding
+    if unseen := ", ".join(kind.resource for kind in sight.unseen):
+        yield Finding(
+            CHECK, UNKNOWN, f"cannot list {unseen}: permission denied", "ask a cluster administrator"
+        )
+
+
+def findings(policies: Iterable[dict[str, Any]], resources: Sequence[str]) -> Iterator[Finding]:
+    """A policy that also mentions the claims of pods counts as adapted."""
+    for raw in policies:
+        text, metadata = json.dumps(raw.get("spec")), raw["metadata"]
+        name = "/".join(filter(None, (metadata.get("namespace"), metadata["name"])))
+        for resource in resources:
+            if re.search(rf"{re.escape(resource)}(?![-.]?\w)", text) and "resourceClaims" not in text:
+                found = f"{raw['kind']} {name} mentions {resource}, which converted pods do not name"
+                yield Finding(CHECK, WARNING, found, EXTEND_RULE)

@@ -1,0 +1,30 @@
+"""Asks the API server what its admission makes of a pod. Nothing is stored."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+
+#: The status does not tell refusals apart, only the message does.
+_NO_PERMISSION: Final = 'cannot create resource "pods"'
+CLASS_NEEDS_QUOTA: Final = "insufficient quota to match these scopes"
+WEBHOOK_FAILED: Final = "failed calling webhook"
+
+
+async def dry_run(client: Client, namespace: str, pod: dict[str, Any]) -> tuple[dict[str, Any] | None, str]:
+    """Return the admitted pod, or why it is refused. Raises `ApiError`, `NoAnswerError`."""
+    try:
+        answer = await client.request(
+            "POST", f"/api/v1/namespaces/{namespace}/pods", params={"dryRun": "All"}, body=pod
+        )
+    except ApiError as error:
+        if error.status in (401, 429) or _NO_PERMISSION in error.message:
+            raise
+        return None, " ".join(error.message.split())
+    except NoAnswerError as error:  # these two refusals have status 500
+        if CLASS_NEEDS_QUOTA not in str(error) and WEBHOOK_FAILED not in str(error):
+            raise
+        return None, str(error).split(": 500 ", 1)[-1]
+    return answer, ""

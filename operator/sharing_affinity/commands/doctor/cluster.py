@@ -1,0 +1,187 @@
+"""The order of the checks of ``sharing-affinity doctor``, and those of Kubernetes itself."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import AsyncIterator
+from typing import TYPE_CHECKING
+
+from sharing_affinity.api import names
+from sharing_affinity.api.keys import some
+from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding
+from sharing_affinity.commands.cluster.rights import seen
+
+if TYPE_CHECKING:
+    from sharing_affinity.kube.client import Client
+
+REVIEWS = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
+GATES = {"allowMultipleAllocations": "DRAConsumableCapacity", "taints": "DRADeviceTaints"}
+"""Fields of a device that an API server drops if the feature gate is off."""
+_ADOPTED_RIGHTS = (
+    ("resource.k8s.io", "resourceclaims", ("get",)),
+    ("resource.k8s.io", "resourceslices", ("list", "watch", "create", "update", "delete")),
+    ("", "nodes", ("get",)),
+)
+"""What Kubernetes' package kubeletplugin needs."""
+_DRIVER_RIGHTS = (
+    ("resource.k8s.io", "resourceclaims", ("get",)),
+    ("resource.k8s.io", "resourceslices", ("get", "list", "watch", "create", "update", "delete")),
+    (names.GROUP, names.SLICE_PLURAL, ("get", "list", "watch", "create", "update", "delete")),
+    (names.GROUP, f"{names.SLICE_PLURAL}/status", ("patch",)),
+    ("", "nodes", ("get",)),
+    ("", "events", ("create",)),
+    ("resource.k8s.io", "resourceclaims/status", ("patch",)),
+)
+
+
+async def check(
+    client: Client, driver: str | None, account: str | None, lease: str | None = None
+) -> list[Finding]:
+    """All findings, good and bad, for one driver or for all. ``account``: the driver's ServiceAccount, if its
+    rights matter."""
+    from sharing_affinity.commands.cluster import leadership
+    from sharing_affinity.commands.components import extended_resources
+    from sharing_affinity.commands.doctor import guards, installation, objects, pod_webhook, pods, policies
+    from sharing_affinity.engine import Options
+
+    findings = [await version(client)]
+    findings += await seen("fields", _fields(client, driver or f"doctor.{names.GROUP}"))
+    leader = await leadership.find(client, lease)
+    findings += installation.operator(leader)
+    findings += await pods.check(client)
+    options = await leadership.for_server(client, leader.options if leader and leader.options else Options())
+    findings += await seen("policies", policies.check(client, options))
+    findings += await seen("webhook", installation.webhook(client))
+    findings += await seen(pod_webhook.CHECK, pod_webhook.check(client))
+    if driver and account:
+        findings.append(await _rights(client, driver, account))
+    findings += await seen("drivers", objects.check(client, driver, lease, options))
+    findings += await seen("guards", guards.check(client))
+    findings += await seen(extended_resources.CHECK, extended_resources.check(client))
+    findings += await extended_resources.lost_labels(client)
+    return findings + await seen("runtime", runtimes(client))
+
+
+async def version(client: Client) -> Finding:
+    """Whether the API server is new enough."""
+    from sharing_affinity.runtime.preflight import version_problems
+
+    found = await client.request("GET", "/version")
+    for problem in version_problems(found):
+        return Finding("API server", WRONG, problem, "upgrade the control plane")
+    return Finding("API server", OK, f"Kubernetes {found.get('gitVersion')}")
+
+
+async def _fields(client: Client, driver: str) -> AsyncIterator[Finding]:
+    """Create both kinds of slices as a dry run, and look for fields that the API server dropped."""
+    from sharing_affinity.kube.errors import ApiError
+    from sharing_affinity.kube.kinds import METADATA, SLICES
+
+    device = {
+        "name": "doctor",
+        "allowMultipleAllocations": True,
+        "capacity": {"slots": {"value": "2", "requestPolicy": {"default": "1"}}},
+        "taints": [{"key": names.FENCE_KEY, "effect": names.FENCE_EFFECT}],
+    }
+    extractor = {"name": "doctor", "expression": '"doctor"'}
+    pool = {"name": "doctor", "generation": 1, "resourceSliceCount": 2}
+    for kind, content in ((SLICES, {"devices": [device]}), (METADATA, {"sharingAffinity": [extractor]})):
+        body = {
+            "apiVersion": kind.group_version,
+            "kind": kind.kind,
+            "metadata": {"generateName": "doctor-"},
+            "spec": {"driver": driver, "pool": pool, "allNodes": True, **content},
+        }
+        try:
+            stored = await client.request("POST", kind.path, params={"dryRun": "All"}, body=body)
+        except ApiError as error:
+            absent = error.status == 404
+            remedy = "install the custom resource definitions" if absent else "see the message"
+            verdict = UNKNOWN if error.status == 403 else WRONG
+            why = "the cluster does not know this kind" if absent else error
+            yield Finding("fields", verdict, f"{kind.kind} cannot be created: {why}", remedy)
+            continue
+        kept = (stored["spec"].get("devices") or [device])[0]
+        dropped = [gate for field, gate in GATES.items() if field not in kept]
+        if dropped:
+            found = f"the API server drops fields of a {kind.kind}"
+            yield Finding("fields", WRONG, found, f"enable feature gate {', '.join(dropped)}")
+        else:
+            yield Finding("fields", OK, f"the API server stores all fields of a {kind.kind}")
+
+
+def rights(driver: str, *, adopted: bool = False) -> list[tuple[str, str, str, str]]:
+    """The permissions that a driver needs: (verb, API group, resource, name)."""
+    rules = _ADOPTED_RIGHTS if adopted else _DRIVER_RIGHTS
+    plain = [(verb, group, resource, "") for group, resource, verbs in rules for verb in verbs]
+    if adopted:
+        return plain
+    return [*plain, ("associated-node:patch", "resource.k8s.io", "resourceclaims/driver", driver)]
+
+
+async def _is_adopted(client: Client, driver: str) -> bool:
+    """Whether a SharingAffinityDriver has the extractors, so that the driver need not publish them."""
+    from sharing_affinity.kube.errors import ApiError
+    from sharing_affinity.kube.kinds import DRIVERS
+
+    try:
+        declared = await client.request("GET", DRIVERS.item("", driver))
+    except ApiError:
+        return False
+    return bool(declared["spec"].get("sharingAffinity"))
+
+
+async def _rights(client: Client, driver: str, account: str) -> Finding:
+    from sharing_affinity.kube.errors import ApiError
+
+    missing = []
+    for verb, group, path, name in rights(driver, adopted=await _is_adopted(client, driver)):
+        resource, _, subresource = path.partition("/")
+        asked = {"verb": verb, "group": group, "resource": resource, "subresource": subresource, "name": name}
+        user = f"system:serviceaccount:{account.replace('/', ':')}"
+        body = {
+            "apiVersion": "authorization.k8s.io/v1",
+            "kind": "SubjectAccessReview",
+            "spec": {"user": user, "resourceAttributes": asked},
+        }
+        try:
+            answer = await client.request("POST", REVIEWS, body=body)
+        except ApiError as error:
+            return Finding("rights", UNKNOWN, f"cannot be checked: {error}", "ask a cluster administrator")
+        if not answer["status"].get("allowed"):
+            missing.append(f"{verb} {path}{'.' + group if group else ''}")
+    if missing:
+        remedy = "apply the ClusterRole and ClusterRoleBinding of the driver's manifests"
+        return Finding("rights", WRONG, f"{account} may not: {', '.join(missing)}", remedy)
+    return Finding("rights", OK, f"{account} has all rights that a driver needs")
+
+
+async def runtimes(client: Client) -> AsyncIterator[Finding]:
+    """Whether the nodes can give devices to containers."""
+    from sharing_affinity.kube import snapshot
+    from sharing_affinity.kube.kinds import NODES
+
+    nodes: dict[str, list[str]] = defaultdict(list)
+    for node in await snapshot.read(client, (NODES,)):
+        info = (node.get("status") or {}).get("nodeInfo") or {}
+        nodes[str(info.get("containerRuntimeVersion") or "")].append(node["metadata"]["name"])
+    for version, hosts in sorted(nodes.items()):
+        yield runtime(version, some(sorted(hosts)))
+
+
+def runtime(version: str, nodes: str) -> Finding:
+    """Whether a container runtime (``containerd://2.1.4``) supports CDI."""
+    name, _, number = version.partition("://")
+    found = tuple(map(int, re.findall(r"\d+", number)[:2]))
+    oldest = {"containerd": (1, 7), "cri-o": (1, 23)}.get(name)
+    if oldest is None or not found:
+        return Finding("runtime", UNKNOWN, f"{version or 'unknown'} on {nodes}", "check that it supports CDI")
+    if found < oldest:
+        remedy = "upgrade to containerd 1.7 or CRI-O 1.23"
+        return Finding("runtime", WRONG, f"{version} on {nodes} does not support CDI", remedy)
+    if name == "containerd" and found < (2, 0):
+        return Finding(
+            "runtime", WARNING, f"{version} on {nodes}: CDI is off by default", "set enable_cdi = true"
+        )
+    return Finding("runtime", OK, f"{version} on {nodes} supports CDI")

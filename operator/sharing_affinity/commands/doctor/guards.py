@@ -1,0 +1,50 @@
+"""The check of ``sharing-affinity doctor`` for guards that the operator cannot remove.
+
+A guard may stand for a long time, and only the operator knows when it has to go. So its Events decide.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Mapping
+from typing import Any
+
+from sharing_affinity.api.keys import some
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.api.stored.marks import GUARD
+from sharing_affinity.checks.findings import UNKNOWN, WRONG, Finding
+from sharing_affinity.commands.explain.claim_creation import EVENTS, listed
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import CLAIMS
+
+
+async def check(client: Client) -> AsyncIterator[Finding]:
+    """Says nothing unless the user sees a claim with a guard."""
+    guarded = {
+        claim["metadata"]["uid"]: claim
+        for claim in await listed(client, CLAIMS, "") or ()
+        if any(entry["uid"] == GUARD for entry in claim["status"].get("reservedFor") or ())
+    }
+    if not guarded:
+        return
+    events = await listed(client, EVENTS, "", f"reason={NoticeReason.ALLOCATION_REJECTED}")
+    if events is None:
+        found = "cannot be checked without the permission to list Events"
+        yield Finding("guards", UNKNOWN, found, "ask a cluster administrator")
+        return
+    stuck = sorted(
+        {
+            "{namespace}/{name}".format_map(claim["metadata"])
+            for event in events
+            if (claim := guarded.get(event["involvedObject"].get("uid"))) and _reports_guard(event, claim)
+        }
+    )
+    if stuck:
+        found = f"the operator cannot remove {GUARD} from claims, so they keep their devices: {some(stuck)}"
+        yield Finding("guards", WRONG, found, 'look for "follow-up failed" in the log of the operator')
+
+
+def _reports_guard(event: Mapping[str, Any], claim: Mapping[str, Any]) -> bool:
+    """An Event may be about an earlier allocation of the claim."""
+    last = (event.get("series") or {}).get("lastObservedTime") or event.get("eventTime") or ""
+    since = (claim["status"].get("allocation") or {}).get("allocationTimestamp") or ""
+    return GUARD in event.get("message", "") and last >= since

@@ -1,0 +1,59 @@
+"""The check of ``sharing-affinity doctor`` for pods of this project that do not start.
+
+While a rollout is stuck, the old pods go on working, so all other checks pass.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, Final
+
+from sharing_affinity.api.keys import some
+from sharing_affinity.checks.findings import WARNING, Finding
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.kinds import PODS
+
+OURS: Final = "app.kubernetes.io/part-of=sharing-affinity"
+_NO_IMAGE: Final = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
+_CRASHES: Final = "the container ends again and again"
+
+
+async def check(client: Client) -> list[Finding]:
+    """Says nothing to a user who may not list pods, because the other checks show the outcome."""
+    try:
+        listed = await client.request("GET", PODS.path, params={"labelSelector": OURS})
+    except ApiError as error:
+        if error.status != 403:
+            raise
+        return []
+    return list(not_started(listed.get("items") or ()))
+
+
+def not_started(pods: Iterable[Mapping[str, Any]]) -> Iterator[Finding]:
+    """Yield one finding for all pods of a namespace that have the same problem."""
+    found: dict[tuple[str, str], list[str]] = {}
+    for pod in pods:
+        statuses = (pod.get("status") or {}).get("containerStatuses") or ()
+        problem = next(filter(None, map(_problem, statuses)), "")
+        if problem and not pod["metadata"].get("deletionTimestamp"):
+            found.setdefault((pod["metadata"]["namespace"], problem), []).append(pod["metadata"]["name"])
+    for (namespace, problem), names in sorted(found.items()):
+        command = "logs" if problem == _CRASHES else "describe pod"
+        remedy = f"see `kubectl -n {namespace} {command} {min(names)}`"
+        yield Finding("pods", WARNING, f"{some(sorted(names))}: {problem}", remedy)
+
+
+def _problem(container: Mapping[str, Any]) -> str:
+    state = container.get("state") or {}
+    reason = (state.get("waiting") or {}).get("reason", "")
+    if reason in _NO_IMAGE:
+        return f"cannot pull image {container.get('image')}"
+    if reason == "CreateContainerConfigError":
+        return "cannot create the container"
+    # Between two crashes, a container is briefly running or terminated.
+    has_failed = ((container.get("lastState") or {}).get("terminated") or {}).get("exitCode")
+    is_down = not container.get("ready") and (
+        reason or state.get("terminated") or not container.get("started")
+    )
+    return _CRASHES if has_failed and is_down and container["restartCount"] > 1 else ""

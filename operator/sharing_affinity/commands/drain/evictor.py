@@ -1,0 +1,74 @@
+"""Evicts the pods of a drain, and repeats what a PodDisruptionBudget refuses. It never deletes a pod."""
+
+from __future__ import annotations
+
+import math
+import sys
+import time
+from typing import Final
+
+from sharing_affinity.commands.drain.cordons import SERVER_DRY_RUN
+from sharing_affinity.commands.drain.holders import User
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.evictions import eviction
+
+RETRY: Final = 5.0
+"""Seconds between two attempts for a pod, as in kubectl."""
+
+
+class Evictor:
+    """``client`` must not repeat requests by itself, or one budget would delay all other pods."""
+
+    def __init__(self, client: Client, grace_period: int) -> None:
+        self._client, self._grace_period = client, grace_period
+        self._next_attempt: dict[str, float] = {}
+        self.refused: dict[str, str] = {}
+        """By UID, why the last attempt was refused. It is repeated."""
+        self.failed: dict[str, str] = {}
+        """By UID, why a pod cannot be evicted."""
+
+    async def evict(self, user: User, *, dry_run: bool = False) -> None:
+        """Make an attempt, if one is due."""
+        if time.monotonic() < self._next_attempt.get(user.uid, -math.inf):
+            return
+        if user.uid not in self._next_attempt:
+            print(f"evicting {user}{' (server dry run)' * dry_run}", flush=True)
+        self._next_attempt[user.uid] = math.inf
+        before = self.refused.pop(user.uid, "")
+        path, body = eviction(user.namespace, user.name, user.uid)
+        if self._grace_period >= 0:
+            body["deleteOptions"]["gracePeriodSeconds"] = self._grace_period
+        try:
+            await self._client.request("POST", path, body=body, params=SERVER_DRY_RUN if dry_run else None)
+        except (ApiError, NoAnswerError) as error:
+            problem = f"cannot evict {user}: {_reason(error)}"
+            if not _may_pass(error):
+                self.failed[user.uid] = problem
+                return
+            self._next_attempt[user.uid] = time.monotonic() + RETRY
+            if isinstance(error, ApiError) and error.status in (404, 409):
+                return  # the pod is gone, was replaced, or has just changed
+            self.refused[user.uid] = problem
+            if problem != before and not dry_run:
+                print(f"{problem}; retrying every {RETRY:.0f}s", file=sys.stderr)
+
+
+def _has_two_budgets(error: Exception) -> bool:
+    """The API server answers with a plain 500, so only the text tells."""
+    return "more than one PodDisruptionBudget" in str(error)
+
+
+def _may_pass(error: ApiError | NoAnswerError) -> bool:
+    if isinstance(error, NoAnswerError):
+        return not _has_two_budgets(error)
+    # In a terminating namespace, Kubernetes refuses evictions and deletes the pods itself.
+    return error.status in (404, 409, 429) or "because it is being terminated" in error.message
+
+
+def _reason(error: ApiError | NoAnswerError) -> str:
+    if _has_two_budgets(error):
+        return "it has more than one PodDisruptionBudget; change their selectors"
+    return ("; ".join(error.causes) or error.message if isinstance(error, ApiError) else str(error)).rstrip(
+        "."
+    )

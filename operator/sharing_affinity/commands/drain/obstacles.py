@@ -1,0 +1,64 @@
+"""Decides which pods a drain may evict, and which claims no eviction can remove.
+
+As in ``kubectl drain``, a pod without a controller needs ``--force``, and a pod with an emptyDir needs
+``--delete-emptydir-data``. Unlike there, the pod of a DaemonSet is evicted: the cordon holds for its
+replacement, too.
+
+A replacement passes the cordon if it joins a claim that is allocated already, or if its claim tolerates the
+cordon. Such a pod needs ``--force``, and its replacement is not evicted, so that no drain evicts for ever.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from sharing_affinity.commands.drain.holders import Holder, User
+from sharing_affinity.engine.releases import is_own
+
+
+@dataclass(frozen=True, slots=True)
+class Consent:
+    """The flags that allow evictions with a loss."""
+
+    force: bool = False
+    delete_emptydir_data: bool = False
+
+
+def of_pod(user: User, holder: Holder, consent: Consent, *, newcomer: bool) -> Iterator[str]:
+    """Say why a pod must not be evicted. A ``newcomer`` came to the device after the drain began."""
+    if not user.controller and not consent.force:
+        yield f"{user} has no controller, so nothing would replace it; add --force to evict it"
+    if user.has_empty_dir and not consent.delete_emptydir_data:
+        yield f"{user} would lose the data in its emptyDir; add --delete-emptydir-data to evict it"
+    if user.controller and (way := _way_back(user, holder)):
+        remedy = f"stop the pods of {user.controller}"
+        if newcomer:
+            yield f"{user} came to the device after the cordon, because {way}; {remedy}"
+        elif not consent.force:
+            yield f"a replacement of {user} can return, because {way}; {remedy}, or add --force to try once"
+
+
+def _way_back(user: User, holder: Holder) -> str:
+    if holder.claim.owner_pod != user.uid and not holder.injected:
+        return f"it uses {holder} by name"
+    return f"{holder} tolerates the cordon" if holder.tolerates_cordon else ""
+
+
+def of_claim(holder: Holder) -> Iterator[str]:
+    """Say why a claim would stay on the device without its pods."""
+    claim = holder.claim
+    for consumer in holder.other_consumers:
+        yield f"{holder} is reserved for {consumer}, which cannot be evicted; delete it"
+    if claim.allocation is None or holder.consumers or claim.meta.deleting:
+        return
+    if not claim.owner_pod and not is_own(claim):
+        yield f"{holder} is reserved for no pod, and the operator did not allocate it; delete the claim"
+
+
+def awaited(holder: Holder) -> str:
+    """Say who releases a claim that has no pods."""
+    if holder.claim.allocation is None:
+        return f"{holder}: the operator has begun to allocate it, and has to finish or undo that"
+    by_operator = is_own(holder.claim) and not holder.consumers
+    return f"{holder}: {'the operator' if by_operator else 'kube-controller-manager'} has to release it"

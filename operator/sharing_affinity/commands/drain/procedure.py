@@ -1,0 +1,208 @@
+"""The steps of a drain: check the caller's rights, cordon, evict, and wait until no claim holds the device.
+
+An allocator may not have seen the cordon yet, and its write may be under way. So all claims are listed again
+when the cordon has settled, and whenever the known ones have left. A device is drained only if such a list
+shows no holder. A claim that arrives even later has an allocator that ignores the cordon. Its pod is not
+evicted, because the replacement could arrive in the same way.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import time
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import Final
+
+from sharing_affinity.api.dra.cordons import DeviceName
+from sharing_affinity.api.dra.taints import TaintRule
+from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.commands.drain import holders, jobs, obstacles, rights
+from sharing_affinity.commands.drain.cordons import Rules, announce
+from sharing_affinity.commands.drain.evictor import Evictor
+from sharing_affinity.commands.drain.holders import Holder, User
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import CLAIMS, PODS
+from sharing_affinity.process.command_errors import FINDINGS, CommandError
+
+POLL: Final = 1.0
+REPORT_AFTER: Final = 15.0
+"""Seconds without progress, after which the drain says what it waits for."""
+
+
+@dataclass(frozen=True, slots=True)
+class Options:
+    """``dry_run`` is none, client or server. A ``timeout`` of None waits for ever."""
+
+    consent: obstacles.Consent
+    dry_run: str
+    grace_period: int
+    timeout: float | None
+    settle: float
+
+
+@dataclass(slots=True)
+class _Survey:
+    """The pods to evict, what the drain waits for, and what it cannot remove."""
+
+    victims: list[User] = field(default_factory=list)
+    awaited: list[str] = field(default_factory=list)
+    obstacles: list[str] = field(default_factory=list)
+
+
+async def drain(client: Client, name: str, driver: str | None, options: Options) -> None:
+    """Drain the device ``POOL/DEVICE``. Raises `CommandError` if it is not empty in the end."""
+    rules = await Rules.read(client)
+    device, present = await find(rules, name, driver)
+    cordon = next(iter(rules.cordons(device)), None)
+    if options.dry_run != "client":
+        needed = [("get", rules.kind, ""), ("get", CLAIMS, "")]
+        needed += [("create", rules.kind, "")] * (cordon is None)
+        for namespace in sorted({holder.claim.meta.namespace for holder in present}):
+            needed += [("get", PODS, namespace), ("create", rights.EVICTIONS, namespace)]
+        await rights.require(client, needed)
+    present = await holders.with_users(client, present)
+    state = "cordoned" if cordon is None else "already cordoned"
+    if cordon is None and options.dry_run != "client":
+        cordon = await rules.cordon(device, dry_run=options.dry_run == "server")
+    announce(device, state, options.dry_run)
+    async with Client(client.login) as without_retries:
+        run = _Drain(rules, device, options, Evictor(without_retries, options.grace_period), present)
+        if cordon is None or options.dry_run != "none":
+            await run.rehearse()
+            announce(device, "drained", options.dry_run)
+            return
+        try:
+            await run.empty(cordon)
+            announce(device, "drained", options.dry_run)
+        finally:
+            if run.cordoned:
+                command = f"sharing-affinity uncordon device {device}{f' --driver {driver}' * bool(driver)}"
+                print(f"the device stays cordoned until you run `{command}`", file=sys.stderr)
+
+
+async def find(rules: Rules, name: str, driver: str | None) -> tuple[DeviceName, list[Holder]]:
+    """Find a device and its holders, also if its driver no longer publishes it."""
+    everywhere = await holders.list_all(rules.client)
+    device = await rules.find_device(name, driver, (d for holder in everywhere for d in holder.devices))
+    return device, [holder for holder in everywhere if device in holder.devices]
+
+
+class _Drain:
+    def __init__(
+        self, rules: Rules, device: DeviceName, options: Options, evictor: Evictor, present: list[Holder]
+    ) -> None:
+        self._rules, self._client, self._device = rules, rules.client, device
+        self._options, self._evictor, self._present = options, evictor, present
+        self._first_users = {user.uid for holder in present for user in holder.users}
+        self._timely = {holder.claim.meta.uid for holder in present}
+        """The claims that came before the cordon had settled."""
+        self._settled = False
+        self._evicted: dict[str, User] = {}
+        self.cordoned = True
+
+    async def rehearse(self) -> None:
+        """Show the evictions. The server judges each one alone, so a budget may still refuse their sum."""
+        for user in (await self._first_survey()).victims:
+            if self._options.dry_run == "server":
+                await self._evictor.evict(user, dry_run=True)
+            else:
+                print(f"evicting {user} (dry run)")
+        if problems := [*self._evictor.refused.values(), *self._evictor.failed.values()]:
+            raise self._unfinished("cannot be drained now", problems)
+
+    async def empty(self, cordon: TaintRule) -> None:
+        await self._first_survey()
+        try:
+            async with asyncio.timeout(self._options.timeout):
+                await self._until_empty(cordon)
+        except TimeoutError:
+            survey = self._survey()
+            left = [*survey.obstacles, *survey.awaited] or ["the cordon has not settled yet; see --settle"]
+            raise self._unfinished(f"is not drained after {self._options.timeout:g}s", left) from None
+
+    async def _first_survey(self) -> _Survey:
+        """As kubectl does, evict nothing if it is known that the device would not become empty."""
+        survey = self._survey()
+        if survey.obstacles:
+            raise self._unfinished("cannot be drained, so no pod was evicted", survey.obstacles)
+        for user in survey.victims:
+            if user.controller.startswith("DaemonSet "):
+                print(f"warning: the replacement of {user} needs another device on its node", file=sys.stderr)
+        for line in await jobs.warnings(self._client, survey.victims):
+            print(f"warning: {line}", file=sys.stderr)
+        return survey
+
+    async def _until_empty(self, cordon: TaintRule) -> None:
+        # Both times are in whole seconds.
+        age = self._client.server_time - (parse_time(cordon.meta.created) or self._client.server_time) - 1
+        settled_at = time.monotonic() + self._options.settle - max(age, 0)
+        reported, report_at = [""], time.monotonic()
+        while True:
+            for user in self._survey().victims:
+                self._evicted[user.uid] = user
+                await self._evictor.evict(user)
+            await asyncio.sleep(POLL)
+            if not await self._rules.still_cordons(cordon):
+                self.cordoned = False
+                raise CommandError(f"device {self._device} was uncordoned during the drain", FINDINGS)
+            await self._look(settled=time.monotonic() >= settled_at)
+            survey = self._survey()
+            if survey.obstacles and not survey.awaited:
+                raise self._unfinished("is not drained", survey.obstacles)
+            if self._settled and not self._present:
+                return
+            if (left := [*survey.obstacles, *survey.awaited]) != reported:
+                reported, report_at = left, time.monotonic() + REPORT_AFTER
+            elif left and time.monotonic() >= report_at:
+                print(_listing("still waiting", left), file=sys.stderr)
+                report_at = float("inf")
+
+    async def _look(self, *, settled: bool) -> None:
+        present = self._on_device(await holders.read_again(self._client, self._present))
+        if settled and not (present and self._settled):
+            present = self._on_device(await holders.list_all(self._client))
+            if not self._settled:
+                self._timely.update(holder.claim.meta.uid for holder in present)
+        self._present, self._settled = await holders.with_users(self._client, present), settled
+        staying = {user.uid for holder in self._present for user in holder.users}
+        for uid in [uid for uid in self._evicted if uid not in staying]:
+            print(f"{self._evicted.pop(uid)} has left the device", flush=True)
+
+    def _on_device(self, found: Iterable[Holder]) -> list[Holder]:
+        return [holder for holder in found if self._device in holder.devices]
+
+    def _survey(self) -> _Survey:
+        survey = _Survey()
+        objections: dict[User, list[str]] = {}
+        for holder in self._present:
+            survey.obstacles += (stays := list(obstacles.of_claim(holder)))
+            if not stays and not holder.users:
+                survey.awaited.append(obstacles.awaited(holder))
+            for user in holder.users:
+                objections.setdefault(user, []).extend(self._objections(user, holder))
+        for user, reasons in objections.items():
+            if user.terminating:
+                survey.awaited.append(f"{user} is terminating")
+            elif reasons:
+                survey.obstacles += dict.fromkeys(reasons)
+            else:
+                survey.victims.append(user)
+                survey.awaited.append(self._evictor.refused.get(user.uid, f"{user} is being evicted"))
+        return survey
+
+    def _objections(self, user: User, holder: Holder) -> list[str]:
+        if user.uid in self._evictor.failed:
+            return [self._evictor.failed[user.uid]]
+        if holder.claim.meta.uid not in self._timely and not holder.tolerates_cordon:
+            return [f"{user} got the device in spite of the cordon; check its scheduler, and drain again"]
+        newcomer = user.uid not in self._first_users
+        return list(obstacles.of_pod(user, holder, self._options.consent, newcomer=newcomer))
+
+    def _unfinished(self, state: str, problems: Iterable[str]) -> CommandError:
+        return CommandError(_listing(f"device {self._device} {state}", problems), FINDINGS)
+
+
+def _listing(title: str, lines: Iterable[str]) -> str:
+    return "\n  ".join([f"{title}:", *lines])

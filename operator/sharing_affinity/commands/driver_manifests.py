@@ -1,0 +1,20 @@
+"""The SharingAffinityDrivers in files, for commands that ask what they would do to a cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from sharing_affinity.api import AffinityDriver, names, parse_affinity_driver
+from sharing_affinity.commands.lint.slices import lint
+from sharing_affinity.process.command_errors import CommandError
+from sharing_affinity.simulator.files.documents import Document, InputError
+
+
+def accepted(documents: Sequence[Document], files: str) -> dict[str, AffinityDriver]:
+    """Parse the objects, by name. Raises `CommandError` if there is none, or if one is invalid."""
+    found = [document for document in documents if document.raw["kind"] == names.DRIVER_KIND]
+    if not found:
+        raise CommandError(f"{files}: no {names.DRIVER_KIND} in it")
+    if findings := lint([*found, *(one for one in documents if one.raw["kind"] == names.NODE_GROUP_KIND)]):
+        raise InputError(map(str, findings))
+    return {driver.meta.name: driver for driver in (parse_affinity_driver(d.raw) for d in found)}

@@ -1,0 +1,90 @@
+"""Finds out why kube-controller-manager has not created the claims of pods in a cluster.
+
+It says so only in Events. It stops at a pod's first failure, and then names none of the claims in the pod's
+status.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.sharing.extended_resources import shape_of
+from sharing_affinity.kube import snapshot
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.kinds import TEMPLATES, Kind
+from sharing_affinity.simulator.simulation import JSON, Simulation
+
+EVENTS: Final = Kind("Event", "v1", "events", namespaced=True)
+_MESSAGE: Final = re.compile(
+    r"PodResourceClaim (\S+): (?:create ResourceClaim \S*: )?(?:.*? is forbidden: )?(.*)", re.S
+)
+_NO_TEMPLATE: Final = 'resource claim template "'
+
+
+async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> bool:
+    """Fill `Simulation.without_claim`. Returns whether the caller may read the Events that are needed."""
+    waiting: dict[str, list[Pod]] = {}
+    for pod in filter(_templates, pods):
+        waiting.setdefault(pod.meta.namespace, []).append(pod)
+    complete = True
+    for namespace, here in waiting.items():
+        templates = await listed(client, TEMPLATES, namespace)
+        events = await listed(client, EVENTS, namespace, "reason=FailedResourceClaimCreation")
+        existing = None if templates is None else {raw["metadata"]["name"] for raw in templates}
+        messages: dict[str, list[str]] = {}
+        for event in sorted(events or (), key=event_time, reverse=True):
+            messages.setdefault(event["involvedObject"].get("uid", ""), []).append(event.get("message", ""))
+        for pod in here:
+            if finding := failure(pod, existing, messages.get(pod.meta.uid, ())):
+                simulation.without_claim[pod.key] = finding
+            complete &= events is not None or finding is not None
+    return complete
+
+
+def failure(pod: Pod, existing: set[str] | None, messages: Sequence[str]) -> Finding | None:
+    """``existing`` are the templates, if they are known. ``messages`` are those of Events, newest first."""
+    templates = _templates(pod)
+    for template in templates.values():
+        if existing is not None and template not in existing:
+            return _missing(template)
+    for found in filter(None, map(_MESSAGE.search, messages)):
+        entry, problem = found.groups()
+        if entry not in templates:
+            continue
+        if not problem.startswith(_NO_TEMPLATE):
+            cause = Cause.CLAIM_OVER_QUOTA if problem.startswith("exceeded quota") else Cause.CLAIM_REFUSED
+            return cause(template=templates[entry], problem=problem)
+        if existing is None:
+            return _missing(templates[entry])
+    return None
+
+
+def _missing(template: str) -> Finding:
+    cause = Cause.MISSING_EXTENDED_TEMPLATE if shape_of(template) else Cause.MISSING_TEMPLATE
+    return cause(template=template)
+
+
+def _templates(pod: Pod) -> dict[str, str]:
+    """The templates from which a pod still needs a claim, by the pod's name for the claim."""
+    return {e.name: e.template for e in pod.claims if e.template and not e.claim and not e.not_needed}
+
+
+def event_time(event: JSON) -> tuple[str, str]:
+    """The name of an Event ends with the nanoseconds of its first occurrence."""
+    return event.get("lastTimestamp") or "", event["metadata"]["name"]
+
+
+async def listed(client: Client, kind: Kind, namespace: str, fields: str = "") -> list[JSON] | None:
+    pages = snapshot.pages(client, replace(kind, within=namespace), fields)
+    try:
+        return [raw async for page in pages for raw in page.get("items") or ()]
+    except ApiError as error:
+        if error.status != 403:
+            raise
+        return None

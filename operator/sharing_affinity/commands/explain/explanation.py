@@ -1,0 +1,247 @@
+"""The answer of ``sharing-affinity explain`` for one pod, as data."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.commands.cluster import partial_view, reservations, unstarted_holders
+from sharing_affinity.commands.explain import (
+    binding_conditions,
+    failed_starts,
+    missing_keys,
+    odd_holders,
+    pod_devices,
+    reported,
+    stuck_holders,
+    unread_configs,
+)
+from sharing_affinity.commands.explain.reported import OUTAGE as OUTAGE
+from sharing_affinity.engine import Placed, Reason, Unplaced
+from sharing_affinity.engine.core import node_request
+from sharing_affinity.engine.evaluations import final_answer
+from sharing_affinity.engine.features.advice import own_group
+from sharing_affinity.process.command_errors import CommandError, suggestion
+from sharing_affinity.simulator import kueue, offline, preemption
+from sharing_affinity.simulator.simulation import Simulation, elsewhere
+
+_REPAIRED = 60.0
+"""Seconds after which the operator surely looks at bound pods without an allocation."""
+
+
+def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = False) -> dict[str, Any]:
+    """What became of a pod in the simulation, or else the decision on it now, as data. Raises
+    `CommandError` if there is no such pod.
+
+    `docs/schemas/explain.schema.json` has the fields. `Options.ranked` adds ``ranking``, for ``-o wide``.
+    ``brief`` is far quicker: only some nodes have details, and there is no suggestion.
+    If the caller sees too little for a decision, the answer is what the cluster has reported.
+    """
+    pod = simulation.every_pod.get(key)
+    if pod is None:
+        hint = suggestion(key[1], [name for namespace, name in simulation.every_pod if namespace == key[0]])
+        if not hint:
+            others = sorted(namespace for namespace, name in simulation.every_pod if name == key[1])
+            hint = f'; namespace "{others[0]}" has one' if others else ""
+        raise CommandError(f'pod "{key[1]}" not found in namespace "{key[0]}"{hint}')
+    content: dict[str, Any] = {
+        "namespace": key[0],
+        "name": key[1],
+        "node": simulation.settled_on(pod),
+        "reason": "AlreadyAllocated",
+        "message": "",
+        "finding": None,
+        "requests": [],
+        "devices": [],
+        "nodes": [],
+        "rest": [],
+        "unseen": [],
+    }
+    if partial_view.can_decide(simulation.unseen):
+        decided = _decided(simulation, pod, dict(content), brief)
+        if partial_view.holds(decided, pod, simulation.unseen):
+            return decided
+    return content | _reported(simulation, pod) | {"reported": True}
+
+
+def _reported(simulation: Simulation, pod: Pod) -> dict[str, Any]:
+    if reported.is_settled(simulation, pod):
+        return _after_allocation(simulation, pod, None)
+    reason, finding, message = reported.why_waiting(simulation, pod)
+    content: dict[str, Any] = {"node": None, "reason": str(reason), "message": message}
+    if finding is not None:
+        content.update(message=finding.sentence, finding=finding_fields(finding))
+        content["finding"]["reason"] += _similar(simulation, pod, finding)
+    return content
+
+
+def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: bool) -> dict[str, Any]:
+    placed = simulation.decisions.get(key := pod.key)
+    if key in simulation.bound:
+        return content | {"node": simulation.bound[key][0], "reason": "Allocatable"}
+    if key not in simulation.decisions and (binding := binding_conditions.unmet(simulation, pod)):
+        return content | {
+            "node": None,
+            "message": "its claims are allocated",
+            "finding": finding_fields(binding),
+        }
+    if content["node"] is not None and not isinstance(placed, Placed):
+        return content | _with_allocation(simulation, pod, content["node"])
+    # A claim of a bound pod gets another allocation only after a while.
+    after = simulation.now - offline.EPOCH + (_REPAIRED if pod.node_name else 0.0)
+    decision = placed if isinstance(placed, Placed) else offline.decide(simulation.engine, key, after)
+    if isinstance(decision, Placed):
+        content.update(node=decision.node, reason="Allocatable")
+        if simulation.engine.options.ranked:
+            content["ranking"] = decision.ranking
+        if outage := simulation.outage:
+            content.update(reason=OUTAGE, message=outage.sentence, finding=finding_fields(outage))
+        elif decision.node in simulation.engine.down_nodes():
+            content["finding"] = finding_fields(Cause.ON_DOWN_NODE(node=decision.node))
+        content["devices"] = pod_devices.devices(simulation, pod, decision)
+        return content
+    if isinstance(decision, Unplaced) and not brief:
+        engine = simulation.engine
+        decision = final_answer(lambda: engine.explain(key, offline.EPOCH + after), engine.extract)
+    assert not isinstance(decision, Placed)
+    if isinstance(decision, Unplaced):
+        decision = stuck_holders.blamed(simulation, decision)
+    if decision.finding is not None and decision.finding.cause is Cause.NOT_GENERATED:
+        decision = replace(decision, finding=simulation.without_claim.get(key, decision.finding))
+    content.update(reason=decision.reason.value, message=decision.message or simulation.notes.get(key, ""))
+    if decision.finding is not None:
+        content["message"] = content["message"] or decision.finding.sentence
+        content["finding"] = finding_fields(decision.finding)
+        content["finding"]["reason"] += _similar(simulation, pod, decision.finding)
+    elif simulation.outage:
+        content["finding"] = finding_fields(simulation.outage)
+    if isinstance(decision, Unplaced):
+        requests = offline.claim_keys(simulation.engine, key)
+        content["requests"] = [missing_keys.as_json(found) for found in requests]
+        if not brief and (suspect := unread_configs.suspect(simulation, requests)):
+            content["extractor"] = finding_fields(suspect)
+        fields = partial(finding_fields, lasting=decision.lasting)
+        content["rest"] = [{**fields(reason), "nodes": count} for reason, count in decision.diagnosis.rest]
+        content["nodes"] = [
+            {
+                "node": node.node,
+                **fields(node.reason),
+                "devices": [
+                    {"driver": d.driver, "pool": d.pool, "device": d.device, **fields(d.reason)}
+                    for d in node.devices
+                ],
+            }
+            for node in (odd_holders.with_holders(simulation.engine, n) for n in decision.diagnosis.nodes)
+        ]
+        if reserved := reservations.in_the_way(
+            simulation.engine.reservations(simulation.now), pod, decision.diagnosis
+        ):
+            content["reservations"] = [
+                dict(zip(("driver", "pool", "device"), one.device, strict=True), **reservations.fields(one))
+                for one in reserved
+            ]
+        if decision.corrections:
+            content["corrections"] = [correction.text for correction in decision.corrections]
+        if stuck := stuck_holders.in_the_way(simulation, decision):
+            content.update(stuckHolders=finding_fields(stuck[0]), stuck=stuck[1])
+        if not brief:
+            content |= _node_group(simulation, pod, decision)
+        if decision.stall is not None:
+            found = {"rollout": decision.stall, "suggestion": decision.advice}
+            return content | {field: finding_fields(one) for field, one in found.items() if one}
+        if decision.diagnosis.cordon is not None:
+            content["cordon"] = finding_fields(decision.diagnosis.cordon)
+        plan = None
+        if decision.outlook is not None:
+            # There is no plan if unbound pods give way.
+            if plan := next((plan for plan in simulation.engine.plans() if plan.pod == key), None):
+                content["plan"] = preemption.plan_fields(plan)
+            content["outlook"] = finding_fields(decision.outlook)
+        if plan is None or not plan.evicts:
+            closed = plan.devices if plan else ()
+            if holders := unstarted_holders.in_the_way(simulation, decision.diagnosis.nodes, closed):
+                content["neverStartedHolders"] = finding_fields(holders)
+        if advice := decision.advice or own_group(pod, decision.diagnosis.nodes, simulation.engine.options):
+            content["suggestion"] = finding_fields(advice)
+        by_nodes = decision.finding is None and not brief
+        if by_nodes and (hidden := simulation.engine.hidden_device(key, offline.EPOCH + after)):
+            content["hidden"] = finding_fields(
+                kueue.blamed(pod, hidden) if key in simulation.in_topology else hidden
+            )
+    return content
+
+
+def _node_group(simulation: Simulation, pod: Pod, decision: Unplaced) -> dict[str, Any]:
+    if simulation.autoscaler is None or decision.reason is not Reason.NO_NODE or decision.outlook:
+        return {}
+    found = node_request(simulation.engine, pod.key, simulation.autoscaler, simulation.now)
+    return {"nodeGroup": finding_fields(found)} if found else {}
+
+
+def is_fine(content: Mapping[str, Any]) -> bool:
+    """Whether an answer says that the pod runs, or is about to."""
+    return content["node"] is not None and content["reason"] != OUTAGE and "neverStarted" not in content
+
+
+def _with_allocation(simulation: Simulation, pod: Pod, node: str) -> dict[str, Any]:
+    """The fields for a pod whose claims are all allocated on a node."""
+    engine = simulation.engine
+    if not pod.node_name and pod.key not in simulation.joined:
+        misfit = simulation.misfits.get(pod.key) or final_answer(
+            lambda: engine.misfit(pod.key), engine.extract
+        )
+        if misfit is not None:
+            return {"node": None, "message": elsewhere(node), "finding": finding_fields(misfit)}
+    return _after_allocation(simulation, pod, odd_holders.mixed_with(engine, pod.key))
+
+
+def _after_allocation(simulation: Simulation, pod: Pod, finding: Finding | None) -> dict[str, Any]:
+    content = {"devices": pod_devices.devices(simulation, pod)}
+    if changed := simulation.engine.workloads.changed_labels(pod):
+        content["changedLabels"] = [
+            {
+                "claim": held.claim,
+                "key": held.extractor.name,
+                "podLabel": held.extractor.label,
+                "claimValue": held.value,
+                "podValue": pod.labels.get(held.extractor.label, ""),
+            }
+            for held in changed
+        ]
+    if stuck := stuck_holders.of_pod(simulation, pod):
+        return {**content, "finding": finding_fields(finding or stuck)}
+    if failure := failed_starts.failure(simulation, pod):
+        return {**content, "finding": finding_fields(finding or failure), "neverStarted": True}
+    if finding is None and pod.phase == "Pending":
+        ordinary = Cause.BOUND() if pod.node_name else Cause.ALLOCATED()
+        finding = failed_starts.refusal(simulation, pod) or ordinary
+    return {**content, "finding": finding and finding_fields(finding)}
+
+
+def _similar(simulation: Simulation, pod: Pod, finding: Finding) -> str:
+    """The object that a misspelt name may stand for."""
+    names = dict(finding.names)
+    if finding.cause is Cause.MISSING_CLASS:
+        known = [found.meta.name for found in simulation.engine.published()[0]]
+        return suggestion(names["device_class"], known)
+    if finding.cause is Cause.MISSING_CLAIM:
+        here = [name for namespace, name in simulation.claims if namespace == pod.meta.namespace]
+        return suggestion(names["claim"], [name for name in here if name != names["claim"]])
+    return ""
+
+
+def finding_fields(finding: Finding, lasting: bool = False) -> dict[str, Any]:
+    """A reason as fields. Whoever may read the claim may see its values."""
+    finding = finding.lasts(lasting)
+    return {
+        "reason": str(finding),
+        "values": finding.values,
+        "cause": finding.cause.name,
+        "names": dict(finding.names),
+        "advice": finding.advice,
+        "actor": finding.actor.value,
+    }

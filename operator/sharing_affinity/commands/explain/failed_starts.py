@@ -1,0 +1,79 @@
+"""Finds out why a bound pod with allocated claims does not start.
+
+A driver may report its error in the claim's status. Otherwise only an Event of the kubelet has it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.commands.explain.claim_creation import EVENTS, event_time, listed
+from sharing_affinity.engine.state.never_started import is_overdue
+from sharing_affinity.kube.client import Client
+from sharing_affinity.simulator.simulation import JSON, Simulation
+
+_FAILED: Final = "FailedPrepareDynamicResources"
+
+
+def failure(simulation: Simulation, pod: Pod) -> Finding | None:
+    """Say why a pod has not started, although it should have. None: it runs, or may still start in time."""
+    if not _is_starting(pod):
+        return None
+    if found := refusal(simulation, pod) or simulation.not_prepared.get(pod.key):
+        return found
+    return Cause.NEVER_STARTED() if _is_overdue(simulation, pod) else None
+
+
+def refusal(simulation: Simulation, pod: Pod) -> Finding | None:
+    """Why a driver did not prepare a device for a pod, as it says in the claim's status."""
+    for entry in pod.claims:
+        status = simulation.claims.get((pod.meta.namespace, entry.claim), {}).get("status") or {}
+        for device in status.get("devices") or ():
+            for condition in device.get("conditions") or ():
+                if condition.get("type") == "Ready" and condition.get("status") == "False":
+                    problem = condition.get("message") or condition.get("reason") or "Ready=False"
+                    names = {"driver": device.get("driver"), "device": device.get("device")}
+                    return Cause.NOT_PREPARED(**names, claim=entry.claim, problem=problem)
+    return None
+
+
+async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> bool:
+    """Fill `Simulation.not_prepared`. Returns whether the caller may read the Events that are needed."""
+    starting: dict[str, list[Pod]] = {}
+    for pod in pods:
+        if _is_starting(pod) and refusal(simulation, pod) is None:
+            starting.setdefault(pod.meta.namespace, []).append(pod)
+    complete = True
+    for namespace, here in starting.items():
+        fields = f"involvedObject.uid={here[0].meta.uid}" if len(here) == 1 else "involvedObject.kind=Pod"
+        events = await listed(client, EVENTS, namespace, fields)
+        errors = _errors(events or ())
+        for pod in here:
+            if pod.meta.uid in errors:
+                simulation.not_prepared[pod.key] = Cause.PREPARE_FAILED(problem=errors[pod.meta.uid])
+            complete &= events is not None or not _is_overdue(simulation, pod)
+    return complete
+
+
+def _errors(events: Iterable[JSON]) -> dict[str, str]:
+    """The last error by the UID of the pod. The kubelet turns to containers only after it has prepared all
+    devices, so an Event about a container shows that the error is over."""
+    errors, prepared = {}, set()
+    for event in sorted(events, key=event_time):
+        about = event["involvedObject"]
+        if event.get("reason") == _FAILED:
+            errors[about.get("uid", "")] = event.get("message") or _FAILED
+        elif about.get("fieldPath"):
+            prepared.add(about.get("uid"))
+    return {uid: error for uid, error in errors.items() if uid not in prepared}
+
+
+def _is_starting(pod: Pod) -> bool:
+    return bool(pod.claims and pod.node_name) and pod.phase == "Pending"
+
+
+def _is_overdue(simulation: Simulation, pod: Pod) -> bool:
+    return is_overdue(pod, simulation.now, simulation.engine.options.grace)

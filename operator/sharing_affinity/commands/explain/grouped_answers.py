@@ -1,0 +1,47 @@
+"""Groups the pods that get equal answers from ``explain``.
+
+A whole answer looks at every node, and searches for victims. So each pod gets a brief answer, and only the
+first pod of a group gets a whole one.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+
+from sharing_affinity.api import Pod
+from sharing_affinity.commands.explain.explanation import explanation, is_fine
+from sharing_affinity.simulator.preemption import pod_fields
+from sharing_affinity.simulator.simulation import JSON, Simulation
+
+_COMPARED = ("reason", "message", "finding", "requests", "plan", "neverStarted", "changedLabels")
+"""The fields that make answers differ. Placed pods may have different nodes and devices."""
+
+
+def groups(simulation: Simulation, pods: Iterable[Pod]) -> list[JSON]:
+    """The groups with a problem come first, and then the larger ones."""
+    found: dict[object, JSON] = {}
+    for pod in pods:
+        brief = explanation(simulation, pod.key, brief=True)
+        if (key := _likeness(simulation, pod, brief)) not in found:
+            found[key] = {"pods": [], "answer": explanation(simulation, pod.key)}
+        found[key]["pods"].append({**pod_fields(pod.key), "node": brief["node"], "devices": brief["devices"]})
+    return sorted(found.values(), key=lambda group: (is_fine(group["answer"]), -len(group["pods"])))
+
+
+def without_own_names(simulation: Simulation, pod: Pod, text: str) -> str:
+    """Replace the names that each replica has for itself."""
+    for entry in pod.claims:
+        if entry.generated and (claim := simulation.claims.get((pod.meta.namespace, entry.claim))):
+            for own in filter(None, (claim["metadata"].get("uid"), entry.claim)):
+                text = text.replace(own, f"<{entry.name}>")
+    return text
+
+
+def _likeness(simulation: Simulation, pod: Pod, brief: JSON) -> object:
+    """A value that is equal for pods with the same answer."""
+    text = without_own_names(simulation, pod, json.dumps([brief.get(field) for field in _COMPARED]))
+    # Suggestions are not in a brief answer, and depend on these fields.
+    suggested = (pod.priority, pod.preempts, pod.group) if brief["node"] is None else None
+    # Each pod of a DaemonSet waits for the holders of another node.
+    return pod.meta.namespace, suggested, "neverStartedHolders" in brief, "stuckHolders" in brief, text

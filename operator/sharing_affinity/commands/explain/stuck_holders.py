@@ -1,0 +1,68 @@
+"""Names the holders that do not end, in the answers of ``explain``.
+
+Only callers who may read the pods get these answers.
+
+``explain`` of the holder itself exits with 0, because the pod is placed.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.keys import some
+from sharing_affinity.checks.named_holders import describe, listing, stuck_on
+from sharing_affinity.engine import Unplaced
+from sharing_affinity.engine.placement.refusals.outages import device_of, held_for_ever, with_stuck_holders
+from sharing_affinity.simulator.simulation import JSON, Simulation
+
+ADVICE: Final = Cause.HOLDERS_STUCK.advice
+_HELD: Final = (Cause.STUCK_HOLDER, Cause.NODE_DOWN, Cause.NO_CAPACITY, Cause.UNKNOWN_LOCK, Cause.LOCK_LIMIT)
+"""The reasons of a device for which its stuck holders are named."""
+
+
+def blamed(simulation: Simulation, refusal: Unplaced) -> Unplaced:
+    """Blame all stuck holders in a refusal. The operator looks only for pods that have not finished."""
+    engine, nodes = simulation.engine, refusal.diagnosis.nodes
+    devices = {device_of(one) for node in nodes for one in node.devices}
+    if not (stuck := engine.stuck_holders(simulation.now, devices)):
+        return refusal
+    uses = {use.id: use.occupancy for use in engine.device_uses({device[:2] for device, _ in stuck})}
+    held = held_for_ever(uses.__getitem__, stuck)
+    nodes = tuple(with_stuck_holders(node, held) for node in nodes)
+    return replace(refusal, diagnosis=replace(refusal.diagnosis, nodes=nodes))
+
+
+def in_the_way(simulation: Simulation, refusal: Unplaced) -> tuple[Finding, list[JSON]] | None:
+    """Name those that a refused pod waits for, in a finding and as data."""
+    verdicts = (one for node in refusal.diagnosis.nodes for one in node.devices)
+    devices = sorted({device_of(one) for one in verdicts if one.reason.cause in _HELD})
+    if not (found := stuck_on(simulation.engine, devices, simulation.now, simulation.shift)):
+        return None
+    rows = [
+        dict(zip(("driver", "pool", "device"), device, strict=True), **entry)
+        for device, entries in found.items()
+        for entry in entries
+    ]
+    finding = Cause.HOLDERS_STUCK(
+        holders=len(set(map(describe, rows))),
+        devices=some(["/".join(device[1:]) for device in found]),
+        values=listing(rows),
+    )
+    return finding, rows
+
+
+def of_pod(simulation: Simulation, pod: Pod) -> Finding | None:
+    """Say that the pod itself is a stuck holder."""
+    claims = (simulation.claims.get((pod.meta.namespace, entry.claim), {}) for entry in pod.claims)
+    allocations = ((claim.get("status") or {}).get("allocation") or {} for claim in claims)
+    results = (result for one in allocations for result in (one.get("devices") or {}).get("results") or ())
+    devices = {(result["driver"], result["pool"], result["device"]) for result in results}
+    for entries in stuck_on(simulation.engine, devices, simulation.now, simulation.shift).values():
+        for entry in (one for one in entries if (one["namespace"], one["pod"]) == pod.key):
+            if entry["state"] == "Unreachable":
+                return Cause.ON_DOWN_NODE(node=pod.node_name)
+            return Cause.DOES_NOT_END(values=describe(entry))
+    return None

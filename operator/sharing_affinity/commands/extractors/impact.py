@@ -1,0 +1,195 @@
+"""What other extractors do to claims; pure.
+
+A change is harmless to a device if all its holders still yield the same keys, which are also the keys they
+were allocated with. Otherwise the device becomes Unreconstructable: running pods keep it, and no new claim
+gets it until they are gone. The rules for holders and locks are the operator's own.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+
+from sharing_affinity.affinity.extraction import (
+    Evaluator,
+    Extracted,
+    Extraction,
+    KeysChanged,
+    Unsatisfied,
+    extract,
+    holder_keys,
+)
+from sharing_affinity.affinity.holder_labels import holder_labels, labels_by_claim
+from sharing_affinity.affinity.key_inputs import Allocated, Pending, key_inputs
+from sharing_affinity.affinity.locks import Hold, LockState, Occupancy, derive
+from sharing_affinity.api import AllocationResult, Claim, DeviceClass, Extractor, KeyMap, Pod
+from sharing_affinity.api.dra.pod_labels import NO_LABELS, Labels
+from sharing_affinity.api.extractors import LabelExtractor, label_keys, same_extractors
+from sharing_affinity.api.keys import with_namespace
+
+Extractors = tuple[Extractor, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class DeviceChange:
+    """One device and its holders, in the same order before and after the change."""
+
+    device: str
+    before: Occupancy
+    after: Occupancy
+
+    @property
+    def breaks(self) -> bool:
+        """Whether the change closes a device that accepts new claims today."""
+        closed = LockState.UNRECONSTRUCTABLE
+        return self.after.state is closed and self.before.state is not closed
+
+
+@dataclass(frozen=True, slots=True)
+class PoolChange:
+    """One pool with its extractors and devices before and after the change."""
+
+    pool: str
+    before: Extractors
+    after: Extractors
+    devices: tuple[DeviceChange, ...]
+    by_namespace: tuple[bool, bool] = (False, False)
+    """Whether the namespace is a key, before and after."""
+
+    @property
+    def same_scope(self) -> bool:
+        """Whether ``shareWithin`` stays the same."""
+        return self.by_namespace[0] == self.by_namespace[1]
+
+    @property
+    def same(self) -> bool:
+        """Whether the extractors stay the same."""
+        return same_extractors(self.before, self.after)
+
+    @property
+    def idle(self) -> bool:
+        """Whether no claim holds any device."""
+        return not any(device.before.holds for device in self.devices)
+
+    @property
+    def breaks(self) -> bool:
+        """Whether the change closes a device."""
+        return not self.same and any(device.breaks for device in self.devices)
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class StrandedClaim:
+    """A pending claim that could use the pool today, but not after the change."""
+
+    namespace: str
+    claim: str
+    request: str
+    problem: str
+
+
+def impact(
+    driver: str,
+    pools: Mapping[str, Iterable[str]],
+    before: Mapping[str, Extractors],
+    after: Mapping[str, Extractors],
+    claims: Iterable[Claim],
+    evaluator: Evaluator,
+    by_namespace: tuple[bool, bool] = (False, False),
+    pods: Iterable[Pod] = (),
+) -> tuple[PoolChange, ...]:
+    """The change of each pool in ``pools`` (name to devices), idle pools first. ``by_namespace``: whether the
+    namespace is a key, before and after."""
+    results: dict[tuple[str, str], list[tuple[Claim, AllocationResult, Labels]]] = {}
+    claims = sorted(claims, key=lambda claim: claim.key)
+    labels = labels_by_claim(claims, pods)
+    for claim in claims:
+        of_pod = labels.get(claim.meta.uid, NO_LABELS)
+        for result in claim.allocation.results if claim.allocation is not None else ():
+            if result.driver == driver and not result.admin:
+                results.setdefault((result.pool, result.device), []).append((claim, result, of_pod))
+
+    def occupancy(pool: str, device: str, extractors: Extractors, separated: bool) -> Occupancy:
+        managed = bool(extractors or before[pool])
+        holds = (_hold(*held, extractors, evaluator, managed) for held in results.get((pool, device), ()))
+        return derive(map(_with_namespace, holds) if separated else holds)
+
+    changes = []
+    for pool, listed in pools.items():
+        devices = tuple(
+            DeviceChange(
+                name,
+                occupancy(pool, name, before[pool], by_namespace[0]),
+                occupancy(pool, name, after[pool], by_namespace[1]),
+            )
+            for name in sorted({*listed, *(device for owner, device in results if owner == pool)})
+        )
+        changes.append(PoolChange(pool, before[pool], after[pool], devices, by_namespace))
+    return tuple(sorted(changes, key=lambda change: (not change.idle, change.pool)))
+
+
+def stranded(
+    driver: str,
+    before: Extractors,
+    after: Extractors,
+    claims: Iterable[Claim],
+    evaluator: Evaluator,
+    classes: Iterable[DeviceClass] = (),
+) -> tuple[StrandedClaim, ...]:
+    """Pending claims that satisfy the old extractors, but not the new ones. ``classes`` are those with
+    devices of the driver. Keys from pod labels are left out, because a claim does not show them."""
+    found = []
+    of_class = {device_class.meta.name: device_class for device_class in classes}
+    before, after = (tuple(e for e in one if not isinstance(e, LabelExtractor)) for one in (before, after))
+    for claim in claims:
+        if claim.allocation is not None:
+            continue
+        for name, spec in (way for request in claim.requests for way in request.alternatives()):
+            configs = key_inputs(claim, driver, name, Pending(of_class.get(spec.device_class))).configs
+            concerned = not spec.admin and (configs or spec.device_class in of_class)
+            if concerned and isinstance(extract(before, configs, evaluator), Extracted):
+                keys, problem = _keys(extract(after, configs, evaluator))
+                if keys is None:
+                    found.append(StrandedClaim(*claim.key, name, problem))
+    return tuple(sorted(found))
+
+
+def _hold(
+    claim: Claim,
+    result: AllocationResult,
+    of_pod: Labels,
+    extractors: Extractors,
+    evaluator: Evaluator,
+    managed: bool,
+) -> Hold:
+    allocation, record = claim.allocation, claim.record
+    assert allocation is not None
+    recorded = None
+    if managed and record is not None and allocation.fits(record):
+        recorded = next(entry.keys for entry in record.results if entry.identity == result.identity)
+
+    labels = holder_labels(claim, label_keys(extractors), of_pod)
+    inputs = key_inputs(claim, result.driver, result.request, Allocated(allocation, labels))
+    of_labels = tuple(label_keys(one for one in extractors if not one.preferred))
+    outcome = holder_keys(extract(extractors, inputs.configs, evaluator, inputs.labels), recorded, of_labels)
+    held = claim.meta.uid, *claim.key, result.request, result.share_id, result.consumed
+    return Hold(*held, *_keys(outcome), label_keys=of_labels)
+
+
+def _with_namespace(hold: Hold) -> Hold:
+    return hold if hold.keys is None else replace(hold, keys=with_namespace(hold.keys, hold.namespace))
+
+
+def _keys(outcome: Extraction | KeysChanged) -> tuple[KeyMap | None, str]:
+    match outcome:
+        case Extracted(keys):
+            return keys, ""
+        case Unsatisfied(missing):
+            return None, f"yields no value for {', '.join(missing)}"
+        case KeysChanged(allocated, extracted):
+            return None, f"was allocated with {_listed(allocated)} and would yield {_listed(extracted)}"
+        case _:
+            return None, str(getattr(outcome, "message", ""))
+
+
+def _listed(keys: KeyMap) -> str:
+    return ", ".join(f"{name}={value}" for name, value in keys) or "no keys"

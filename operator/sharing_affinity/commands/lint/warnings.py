@@ -1,0 +1,55 @@
+"""Finds the warnings of ``lint``: likely mistakes in objects that may be valid."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from sharing_affinity.checks.findings import WARNING, Finding
+from sharing_affinity.commands.lint import guards
+from sharing_affinity.commands.lint.slices import LintFinding
+from sharing_affinity.simulator import findings
+from sharing_affinity.simulator.api_server import claim_rules, fields, quoting, typos, validation
+from sharing_affinity.simulator.files.documents import Document
+from sharing_affinity.simulator.files.notes import Notes
+
+
+def check(
+    documents: Sequence[Document], refusals: Sequence[LintFinding]
+) -> tuple[list[LintFinding], list[Finding]]:
+    """Return further problems, and the warnings that repeat none of the ``refusals``."""
+    problems, reported = [], {(one.where, one.path) for one in refusals}
+    warnings = [of_spelling(line) for line in _spelling(documents, refusals)]
+    for one in findings.of_documents(documents):
+        if (one.where, one.path) in reported:
+            continue
+        if one.code == "IneffectiveBound" and one.subject:  # programs rely on this exit code
+            message = one.sentence.partition(f"{one.path}: ")[2]
+            problems.append(
+                LintFinding(
+                    one.where, one.subject.kind, one.subject.name, one.path, "pool", message, one.code
+                )
+            )
+        else:
+            warnings.append(one)
+    return problems, warnings
+
+
+def of_spelling(line: str) -> Finding:
+    """Make a finding of a warning on how a file or a single object is written."""
+    return Finding("manifest", WARNING, line)
+
+
+def _spelling(documents: Sequence[Document], refusals: Sequence[LintFinding]) -> list[str]:
+    notes = Notes()
+    for document in documents:
+        found = list(typos.find(document.raw))
+        if not any(f"unknown field {path};" in one.message for path, _ in found for one in refusals):
+            for path, problem in found:
+                notes.add(document, path, problem)
+    too_long = claim_rules.too_long([document.raw for document in documents])
+    for document in (one for one in documents if one.is_dumped):
+        for doubt in validation.judge(document, fields.version(), too_long=too_long).doubts:
+            notes.add(document, doubt.path, doubt.text)
+    for mismatch in quoting.unmatched_values(documents):
+        notes.add(*mismatch)
+    return [*notes.lines(), *guards.suggestions(documents)]

@@ -1,0 +1,135 @@
+"""Compares a cluster before and after a change: which workloads would wait, and which keys get lost."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import replace
+from typing import Any, Final
+
+from sharing_affinity.api import (
+    AffinityDriver,
+    BadObject,
+    DeviceClass,
+    parse_affinity_driver,
+)
+from sharing_affinity.api.apps.controllers import VERSIONS, Ref, workload_of
+from sharing_affinity.api.dra.claim_templates import parse_templates
+from sharing_affinity.api.keys import some
+from sharing_affinity.api.sharing.custom_objects import ALLOCATION_POLICY, PACK, SPREAD
+from sharing_affinity.api.sharing.extended_resources import is_own
+from sharing_affinity.checks.devices import without_lock
+from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding, driver_ref
+from sharing_affinity.checks.snapshot import WORKLOADS, Snapshot
+from sharing_affinity.commands.preflight import idle_workloads, key_changes, running_pods
+from sharing_affinity.engine.adoption import class_changes, lock_limits, replacements
+from sharing_affinity.engine.adoption.effects import Effect, Obstacle, unconverted
+from sharing_affinity.engine.adoption.replay import Outlook, known_objects, replay
+from sharing_affinity.engine.workloads.objects import Answers
+from sharing_affinity.kube import kinds
+
+JSON = dict[str, Any]
+
+UNLOCKED: Final = "Unreconstructable"
+"""The catalog's code for a device without a lock. A replay knows better remedies for it."""
+
+
+def findings(
+    after: Snapshot,
+    stored: Mapping[Ref, JSON],
+    drivers: Collection[str],
+    before: dict[str, DeviceClass],
+    controllers: Answers | None,
+    problems: list[str],
+) -> Iterator[Finding]:
+    """Judge the proposed ``drivers``, and the DeviceClasses that were as in ``before``."""
+    makers = {ref: raw for ref, raw in stored.items() if ref.kind in VERSIONS}
+    controllers = Answers({**makers, **(controllers.found if controllers else {})}, {})
+    listed = (raw for ref, raw in stored.items() if ref.kind in WORKLOADS)
+    idle = list(idle_workloads.next_pods(listed, after.inventory.pods))
+    problems += (str(one) for one in idle if isinstance(one, BadObject))
+    yield from (Finding("workloads", UNKNOWN, f"not replayed: {problem}") for problem in problems)
+    inventory = replace(after.inventory, idle=tuple(one for one in idle if not isinstance(one, BadObject)))
+    templates, outlook = [dict(raw) for raw in after.objects[kinds.TEMPLATES.kind]], Outlook()
+    proposed = [one for one in after.declared if one.meta.name in drivers]
+    if proposed:
+        claims = parse_templates(templates)
+        outlook = replay(inventory, claims, drivers, controllers=controllers)
+        if any(one.lock_limits for one in proposed):
+            uses = (use for name in drivers for use in after.engine.limit_uses(name, after.now))
+            above = {use.namespace for use in uses if use.devices > use.limit}
+            beyond = lock_limits.replay(inventory, claims, drivers, controllers, above)
+            outlook = _both(outlook, Outlook(tuple(beyond)))
+    if before:
+        # The operator writes its own templates again when their class changes.
+        claims = parse_templates(raw for raw in templates if not is_own(raw))
+        outlook = _both(outlook, class_changes.replay(inventory, claims, drivers, before, controllers))
+    lesser: list[Effect] = []
+    if today := [_today(one, stored) for one in proposed]:
+        known = known_objects(parse_templates(templates), controllers)
+        for old, new in zip(today, proposed, strict=True):
+            yield from (*key_changes.findings(old, new), _policy(new), *running_pods.apart(after, known, old))
+        unreplaced, lesser = replacements.unreplaceable(inventory, known, today)
+        outlook = _both(outlook, Outlook(tuple(unreplaced)))
+    for note in outlook.unconverted:
+        yield Finding("classes", OK, unconverted(*note))
+    owners = {"/".join(pod.key): str(ref) for pod in inventory.pods if (ref := workload_of(pod))}
+    unlocked = {f"device {pool.pool}/{one.device}" for pool, one in without_lock(after)}
+    yield from _workloads(outlook.effects, owners, unlocked)
+    named = {effect.name for effect in outlook.effects}
+    for one in _workloads((effect for effect in lesser if effect.name not in named), owners):
+        yield replace(one, verdict=WARNING)
+    if not (outlook.effects or lesser):
+        is_whole = after.lacks.isdisjoint(WORKLOADS) and not problems
+        subject = "no workload" if is_whole else "of those that were read, none"
+        found = (
+            f"{subject} would wait; checked {outlook.tried} object{'s' * (outlook.tried != 1)}. "
+            "Workloads of custom kinds count only with their present pods"
+        )
+        yield Finding("workloads", OK, found)
+
+
+def _today(proposed: AffinityDriver, stored: Mapping[Ref, JSON]) -> AffinityDriver:
+    """Return a proposed object as it is stored. An object without keys stands for kube-scheduler."""
+    raw = stored.get(driver_ref(proposed.meta.name))
+    return parse_affinity_driver(raw) if raw else AffinityDriver(proposed.meta, 0, ())
+
+
+def _both(adoption: Outlook, change: Outlook) -> Outlook:
+    """Add the effects of a further replay on the objects that the adoption does not list already."""
+    listed = {(effect.kind, effect.name) for effect in adoption.effects}
+    more = (effect for effect in change.effects if (effect.kind, effect.name) not in listed)
+    return replace(adoption, effects=(*adoption.effects, *more), tried=max(adoption.tried, change.tried))
+
+
+def _policy(driver: AffinityDriver) -> Finding:
+    policy = f"{PACK}: pods fill one device after the other. For time-sliced GPUs, set {SPREAD}"
+    if driver.spreads:
+        policy = f"{SPREAD}: pods get the devices with the fewest claims"
+    return Finding("placement", OK, f"driver {driver.meta.name} has {ALLOCATION_POLICY} {policy}")
+
+
+def _workloads(
+    effects: Iterable[Effect], owners: dict[str, str], unlocked: Collection[str] = ()
+) -> Iterator[Finding]:
+    """One finding for each obstacle of a workload."""
+    grouped: dict[tuple[str, str, Obstacle], list[str]] = {}
+    for effect in effects:
+        itself = f"{effect.kind} {effect.name}"
+        subject = owners.get(effect.name, itself) if effect.kind == "pod" else itself
+        pods = grouped.setdefault((subject, effect.source, effect.obstacle), [])
+        if subject != itself:
+            pods.append(effect.name.partition("/")[2])
+    for (subject, source, obstacle), pods in sorted(grouped.items()):
+        details = "; ".join(filter(None, (source, f"pods {some(pods)}" if pods else "")))
+        found = f"{subject} ({details})" if details else subject
+        code = UNLOCKED if subject in unlocked else ""
+        yield Finding(
+            "workloads", WRONG, f"{found}: {obstacle.problem}", obstacle.remedy, _ref(subject), code=code
+        )
+
+
+def _ref(subject: str) -> Ref | None:
+    kind, _, key = subject.partition(" ")
+    namespace, _, name = key.rpartition("/")
+    kind = {"pod": "Pod", "claim": "ResourceClaim", "template": kinds.TEMPLATES.kind}.get(kind, kind)
+    return None if kind == "device" else Ref(kind, namespace, name)

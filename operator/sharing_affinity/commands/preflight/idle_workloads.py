@@ -1,0 +1,31 @@
+"""Finds the workloads whose next pod no present pod stands for, such as a Deployment with 0 replicas."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from sharing_affinity.api import BadObject, Pod
+from sharing_affinity.api.apps.controllers import Ref, controller_of, parse_controller, workload_of
+from sharing_affinity.checks.snapshot import has_ended
+
+JSON = dict[str, Any]
+
+
+def next_pods(objects: Iterable[JSON], pods: Iterable[Pod]) -> Iterator[tuple[str, Pod] | BadObject]:
+    """Yield the kind and the next pod of each idle workload, or why it cannot be read.
+
+    The pods of a CronJob or of a paused Deployment may be of an earlier template, so these always count.
+    """
+    live = (pod for pod in pods if not pod.finished and not pod.meta.deleting)
+    busy = {ref for pod in live for ref in (controller_of(pod), workload_of(pod))}
+    for raw in objects:
+        try:
+            view = parse_controller(raw)
+        except BadObject as error:
+            yield error
+            continue
+        is_idle = view.paused or Ref(raw["kind"], *view.meta.key) not in busy
+        is_revision = view.parent is not None and raw["kind"] != "Job"
+        if is_idle and not (is_revision or view.meta.deleting or has_ended(raw)):
+            yield raw["kind"], view.next_pod()

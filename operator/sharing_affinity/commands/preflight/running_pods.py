@@ -1,0 +1,81 @@
+"""The checks of ``sharing-affinity preflight`` for running pods, and the locks that they give devices."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator, Sequence
+from dataclasses import replace
+
+from sharing_affinity.affinity.locks import several
+from sharing_affinity.api import AffinityDriver, KeyMap
+from sharing_affinity.api.keys import render, some
+from sharing_affinity.checks import sizes
+from sharing_affinity.checks.devices import MIXED
+from sharing_affinity.checks.findings import OK, WARNING, WRONG, Finding
+from sharing_affinity.checks.snapshot import Snapshot
+from sharing_affinity.commands.cluster import holder_pods
+from sharing_affinity.engine import Applied, DeviceState, Engine, PoolLocks
+from sharing_affinity.engine.adoption import replacements
+from sharing_affinity.engine.adoption.effects import way_apart
+from sharing_affinity.engine.workloads.objects import WorkloadObjects
+from sharing_affinity.kube import snapshot
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import CLASSES, TEMPLATES
+
+
+def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Iterator[Finding]:
+    """Say whether the pods of mixed devices fit when the proposed object keeps them apart."""
+    name, inventory = today.meta.name, after.inventory
+    driver, devices = inventory.drivers[name], [one for pool in after.locks[name] for one in pool.devices]
+    if not any(device.mixed for device in devices):
+        is_known = all(device.state is not DeviceState.UNRECONSTRUCTABLE for device in devices)
+        if is_known and (driver.extractors or driver.by_namespace):
+            yield Finding(MIXED, OK, f"driver {name}: no device is mixed")
+        return
+    needed, waiting = replacements.apart(inventory, known, name)
+    if not waiting:
+        fits = f"driver {name}: the pods fit when kept apart: they need {needed} of {len(devices)} devices"
+        yield Finding(MIXED, OK, fits)
+        return
+    is_stricter = driver.by_namespace > today.by_namespace or not {*driver.required} <= {*today.required}
+    yield Finding(
+        MIXED,
+        WRONG if is_stricter and any(several(device.keys) for device in devices) else WARNING,
+        f"driver {name}: the pods do not fit when kept apart: no room is left for {some(waiting)}",
+        "remove cordons and lock limits that are in the way, add devices, or use fewer values. "
+        "A key with preferred: true lets no pod wait",
+    )
+
+
+async def upgrade(client: Client) -> AsyncIterator[Finding]:
+    """Say what changes for the running pods of an earlier version."""
+    engine, kinds = Engine(), (*snapshot.LOCK_KINDS, CLASSES, TEMPLATES)
+    objects = await snapshot.read(client, (replace(kind, optional=True) for kind in kinds))
+    for raw in objects:
+        engine.observe(Applied(raw))
+    snapshot.settle(engine)
+    if not (before := engine.lock_table()):
+        return
+    for pod in await holder_pods.read_all(client):
+        engine.take("Pod", pod)
+    for finding in _changed_locks(before, engine):
+        yield finding
+    for finding in sizes.exceeded(Snapshot(engine, objects)):
+        yield replace(finding, code=sizes.CODE)
+
+
+def _changed_locks(before: Sequence[PoolLocks], engine: Engine) -> Iterator[Finding]:
+    """Name the locks that version 0.5.0 derives otherwise, because it never takes a label from a pod."""
+    changes: dict[tuple[str, KeyMap, KeyMap], list[str]] = {}
+    for old_pool, pool in zip(before, engine.lock_table(), strict=True):
+        for old, new in zip(old_pool.devices, pool.devices, strict=True):
+            if old.keys != new.keys:
+                changes.setdefault((pool.driver, old.keys, new.keys), []).append(f"{pool.pool}/{new.device}")
+    for (driver, old_lock, lock), devices in changes.items():
+        found = (
+            f"driver {driver}: an upgrade from 0.5.0 changes the lock of {some(devices, 10)} from "
+            f"{render(old_lock) or 'unknown'} to {render(lock)}"
+        )
+        if keys := several(lock):
+            yield Finding("locks", WARNING, f"{found}, which no new pod can join", way_apart(keys))
+        else:
+            yield Finding("locks", OK, found)

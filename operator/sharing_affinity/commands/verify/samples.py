@@ -1,0 +1,124 @@
+"""What the files of ``sharing-affinity verify`` ask of the driver, and which two of these requests differ."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import permutations
+from typing import Any
+
+from sharing_affinity.affinity.extraction import (
+    CelEvaluator,
+    Extracted,
+    Unsatisfied,
+    extract,
+    in_scope_configs,
+)
+from sharing_affinity.affinity.pools import Pool
+from sharing_affinity.api import DeviceClass, DeviceConfig, KeyMap, Quantity
+from sharing_affinity.api.dra.classes import FROM_CLAIM
+from sharing_affinity.api.dra.pod_labels import Labels
+from sharing_affinity.api.dra.taints import Toleration
+from sharing_affinity.commands.verify import labels
+from sharing_affinity.process.command_errors import FINDINGS, CommandError
+from sharing_affinity.simulator.files.documents import located, read_parameters
+from sharing_affinity.simulator.files.request_keys import CLAIM_KINDS, parse
+
+
+@dataclass(frozen=True, slots=True)
+class Sample:
+    """A request of a claim, or one of its alternatives, with the parameters that apply to it."""
+
+    configs: tuple[Any, ...]
+    device_class: str = ""
+    selectors: tuple[str, ...] = ()
+    tolerations: tuple[Toleration, ...] = ()
+    capacity: Mapping[str, Quantity] = field(default_factory=dict)
+    labels: Labels = field(default_factory=dict)
+    """The labels of its pod."""
+    other_namespace: bool = False
+
+
+Pair = tuple[Sample, Sample]
+
+
+def as_sample(config: Any) -> Sample:
+    """Take a sample, or the driver's parameters alone."""
+    return config if isinstance(config, Sample) else Sample((config,))
+
+
+def read(files: Iterable[str], driver: str) -> list[Sample]:
+    """Read the requests of claims and templates, and files that have only the driver's parameters."""
+    found = []
+    for file in files:
+        documents, parameters = read_parameters(file)
+        found += [] if documents else [as_sample(parameters)]
+        for claim in (located(one, parse) for one in documents if one.raw["kind"] in CLAIM_KINDS):
+            for name, spec in (way for request in claim.requests for way in request.alternatives()):
+                configs = tuple(config.parameters for config in in_scope_configs(claim.configs, driver, name))
+                found.append(
+                    Sample(configs, spec.device_class, spec.selectors, spec.tolerations, spec.capacity)
+                )
+    return found
+
+
+def with_classes(
+    samples: Sequence[Sample], driver: str, known: Collection[str], matching: Collection[str], wanted: str
+) -> list[Sample]:
+    """Give each sample one of the ``matching`` DeviceClasses, and drop the requests for other drivers.
+
+    If no request is left, the parameters alone count. Without any, there is one request without a config.
+    """
+    ours = [s for s in samples if s.device_class in matching or (s.configs and s.device_class not in known)]
+    found = []
+    for sample in ours or [Sample(s.configs) for s in samples if s.configs] or [Sample(())]:
+        own = sample.device_class in matching
+        choice = [wanted] if wanted else [sample.device_class] if own else [*matching]
+        if len(choice) != 1 or choice[0] not in matching:
+            listed = ", ".join(sorted(matching)) or "none"
+            raise CommandError(
+                f"set --device-class to a DeviceClass with devices of driver {driver}: {listed}"
+            )
+        found.append(replace(sample, device_class=choice[0]))
+    return found
+
+
+def pairs(samples: Sequence[Sample], classes: Mapping[str, DeviceClass], pool: Pool) -> list[Pair]:
+    """Find the pairs that the pool keeps apart. Raises `CommandError` if there is none.
+
+    A pair differs in one way only: in its settings, or else in one label, or else in its namespace.
+    """
+    driver, (usual, other) = pool.driver, labels.choose(pool)
+    samples = [replace(sample, labels=usual) for sample in samples]
+    keyed: list[tuple[KeyMap, Sample]] = []
+    problems, evaluator = [], CelEvaluator()
+    for number, sample in enumerate(samples, 1):
+        own = (DeviceConfig(FROM_CLAIM, (), driver, json.dumps(config)) for config in sample.configs)
+        scope = in_scope_configs((*classes[sample.device_class].configs, *own), driver, "")
+        match extract(pool.extractors, scope, evaluator, usual):
+            case Extracted(keys):
+                keyed += [] if (keys, sample) in keyed else [(keys, sample)]
+            case Unsatisfied(missing):
+                problems.append(f"configuration {number}: no value for {', '.join(missing)}")
+            case error:
+                problems.append(f"configuration {number}: {error.message}")
+    different = [(a, b) for (of_a, a), (of_b, b) in permutations(keyed, 2) if of_a != of_b]
+    named = ", ".join(one.name for one in pool.extractors if one.name not in pool.label_keys)
+    # Different configs with equal keys can show a wrong extractor. A test of something else would hide that.
+    if not different and not (named and (problems or any(s.configs != samples[0].configs for s in samples))):
+        if other:
+            different = [(one, replace(one, labels={**usual, **other})) for _, one in keyed]
+        elif pool.by_namespace:
+            different = [(one, replace(one, other_namespace=True)) for _, one in keyed]
+    if not different and not named:
+        problem = f"accepts fewer than two values for {', '.join(pool.label_keys)}, so no pods are kept apart"
+        raise CommandError(f"driver {driver} {problem}", FINDINGS)
+    if not different:
+        is_given = any(sample.configs or classes[sample.device_class].configs for sample in samples)
+        given = "all have the same" if keyed and is_given else f"none has one for driver {driver}"
+        first = f"give two configurations with different values for {named}: {given}"
+        raise CommandError("\n".join((first, *(problems if is_given else ()))))
+    # Claims may select one device for each setting. Then the test does without their selectors.
+    loose = [(replace(a, selectors=()), replace(b, selectors=())) for a, b in different]
+    return different + [pair for pair in loose if pair not in different]

@@ -1,0 +1,66 @@
+"""A node group during one plan: the nodes that it would add, and whether its maximum has places for them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass
+from functools import cached_property
+
+from sharing_affinity.api import Node
+from sharing_affinity.api.core.resources import Amounts
+from sharing_affinity.engine.features.node_groups.feature import NodeGroups
+from sharing_affinity.engine.features.node_groups.group_nodes import members, not_coming, room_left
+from sharing_affinity.engine.features.node_groups.missing import is_taken
+from sharing_affinity.engine.features.node_groups.planning.existing_nodes import ExistingNodes
+from sharing_affinity.engine.features.node_groups.planning.planned_nodes import PlannedNodes
+from sharing_affinity.engine.features.node_groups.planning.unseen import Unseen
+from sharing_affinity.engine.features.node_groups.samples import Samples
+from sharing_affinity.engine.features.node_groups.scale_up import GroupNeeds, ScaleUp
+from sharing_affinity.engine.types import PodKey
+
+
+@dataclass(frozen=True, eq=False)
+class PlannedGroup:
+    """``room`` is the number of nodes that it may add. A ``gang`` is always the latest pods of the plan."""
+
+    groups: NodeGroups
+    existing_nodes: ExistingNodes
+    samples: Samples
+    needs: GroupNeeds
+    room: int
+    nodes: PlannedNodes
+    unseen: Unseen
+
+    @cached_property
+    def _members(self) -> tuple[int, list[tuple[Node, Amounts]]]:
+        """The number of nodes that use up the maximum in any case, and the other nodes with their room."""
+        state, group = self.existing_nodes.state, self.samples.group
+        certain = not_coming(state, self.groups, group) | self.needs.held
+        others = (node for node in members(state, group) if node.name not in certain)
+        return len(certain), [(node, room_left(state, node)) for node in others]
+
+    def beyond_maximum(self, gang: Collection[PodKey]) -> int:
+        """Count the members for whose nodes the maximum has no place."""
+        unseen = self.unseen.count(gang)
+        planned = {key: self.nodes.of[key] for key in gang if key in self.nodes.of}
+        if not (unseen or planned):
+            return 0
+        amounts = [dict(own) for own in {tuple(node.amounts[key]) for key, node in planned.items()}]
+        used, others = self._members
+        for node, room in others:
+            full = amounts and all(is_taken(own, node, room) for own in amounts)
+            used += bool(full or self.existing_nodes.planned.get(node.name))
+        places = self.samples.group.max_nodes - used
+        beyond = sum(node.number >= places for node in planned.values())
+        return beyond + (unseen if len(self.nodes.all) >= places else 0)
+
+    def count_missing(self, gang: Collection[PodKey], result: ScaleUp) -> None:
+        """Count the nodes of a gang that lacks only a higher maximum, although none is asked for."""
+        planned = {key: self.nodes.of[key] for key in gang if key in self.nodes.of}
+        result.nodes.update(node.driver for node in {*planned.values()} if node.pods[0].key in gang)
+        result.served |= {key: node.driver for key, node in planned.items()}
+        self.needs.pods += len(planned) + self.unseen.count(gang)
+
+    def withdraw(self, gang: Collection[PodKey]) -> None:
+        self.nodes.withdraw(gang)
+        self.unseen.withdraw(gang)

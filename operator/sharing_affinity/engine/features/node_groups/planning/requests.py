@@ -1,0 +1,36 @@
+"""Tells ``explain`` whether a node is requested that would help a refused pod.
+
+Only the status of a group proves a request. The operator may know more than a command: a node that has gone
+was too small, or the pod rests.
+"""
+
+from __future__ import annotations
+
+from sharing_affinity.api.findings import Cause, Finding, Variant
+from sharing_affinity.api.keys import some
+from sharing_affinity.engine.evaluations import at_once
+from sharing_affinity.engine.features.node_groups.feature import NodeGroups
+from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
+from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.types import PodKey
+
+
+def request_for(state: Handle, known: NodeGroups, key: PodKey, autoscaler: str, now: float) -> Finding | None:
+    """``autoscaler`` is the title of one that runs in the cluster, or empty."""
+    pod, planner = state.pods[key], NodePlanner(state, known)
+    requests = (request for claim in state.open_claims(pod) for request in claim.requests)
+    classes = {spec.device_class for request in requests for _, spec in request.alternatives()}
+    groups = [group for _, group in sorted(known.groups.items()) if group.device_classes & classes]
+    if not groups:
+        if autoscaler and at_once(planner.would_serve(pod, "", now)):
+            return Cause.NO_NODE_GROUP(autoscaler=autoscaler, device_class=" or ".join(sorted(classes)))
+        return None
+    asking = [one for one in groups if one.asked_nodes and at_once(planner.would_serve(pod, one.name, now))]
+    for group in asking:
+        if not group.overdue:
+            return Cause.NODE_REQUESTED(group=group.name, nodes=group.asked_nodes)
+    for group in (one for one in groups if one.limited and not asking):
+        if at_once(planner.would_serve(pod, group.name, now)):
+            return Variant.AT_MAX_NODES(group=group.name, nodes=group.max_nodes)
+    cause = Cause.NODE_OVERDUE if asking else Cause.NO_NODE_REQUESTED
+    return cause(group=some([group.name for group in asking or groups]))

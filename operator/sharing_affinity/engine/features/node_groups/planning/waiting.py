@@ -1,0 +1,140 @@
+"""The waiting pods that more nodes could help, in the order in which a plan takes them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
+from typing import Final, NamedTuple
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.sharing.node_groups import NodeGroup
+from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.state.pod_groups import GroupKey, group_key
+from sharing_affinity.engine.types import NotServed, PodKey, Reason, Unplaced
+from sharing_affinity.nodes.domains import HOSTNAME
+
+_SHORTAGES: Final = (
+    Cause.NO_GROUP_DEVICE,
+    Cause.NO_DEVICES,
+    Cause.WITHDRAWN,
+    Cause.NOTHING_PUBLISHED,
+    Cause.GANG_WITHOUT_ROOM,
+)
+Helps = Mapping[PodKey, bool]
+"""For the pods that repacking was tried for: whether it serves them. None in its place: it is off."""
+
+
+class Batch(NamedTuple):
+    """Equal pods, the oldest first. ``certain``: they fit on no existing node, also not in a moment."""
+
+    pods: list[Pod]
+    certain: bool
+
+
+class Party(NamedTuple):
+    """Pods that are planned in one go: one batch, or those of a gang. With fewer than ``needed``, none
+    starts."""
+
+    batches: list[Batch]
+    needed: int
+
+
+def parties(
+    state: Handle, groups: Iterable[NodeGroup], resting: frozenset[str], helps: Helps | None
+) -> list[Party]:
+    """A batch with one of the ``resting`` UIDs is left out: a node would not serve its other pods either."""
+    found: list[Party] = []
+    gangs: dict[GroupKey, Party] = {}
+    refused = Counter(group_key(pod) for pod in _refused_members(state))
+    for batch in _batches(state, groups, helps):
+        if resting and any(pod.meta.uid in resting for pod in batch.pods):
+            continue
+        if not (needed := state.groups.needed(pod := batch.pods[0])):
+            found.append(Party([batch], 0))
+        elif (key := group_key(pod)) in gangs:
+            gangs[key].batches.append(batch)
+        else:
+            gangs[key] = Party([batch], needed - len(state.groups.members(pod).ready) + refused[key])
+            found.append(gangs[key])
+    return found
+
+
+def undecided_since(state: Handle, helps: Helps | None) -> str | None:
+    """Return the creationTimestamp of the oldest pod that `parties` leaves out until its next turn.
+
+    Repacking is tried for one of several equal pods. When that one gets a node, the others lack its answer.
+    """
+    times = [state.pending.undecided_since()]
+    for answer, keys, current in state.pending.refused():
+        if helps is not None and not current and _is_shortage(answer) and helps.keys().isdisjoint(keys):
+            times += (state.pods[key].meta.created for key in keys)
+    return min((time for time in times if time is not None), default=None)
+
+
+def _refused_members(state: Handle) -> Iterator[Pod]:
+    """The members of gangs that the operator cannot place. As in a decision, the others count as fitting."""
+    for answer, keys, _ in state.pending.refused():
+        if answer.reason not in (Reason.NOT_OURS, Reason.EXTRACTION_PENDING, Reason.WAITING):
+            pods = (state.pods[key] for key in keys)
+            yield from (pod for pod in pods if pod.group and pod.key not in state.groups.members(pod).placed)
+
+
+def _batches(state: Handle, groups: Iterable[NodeGroup], helps: Helps | None) -> list[Batch]:
+    """Pods with constraints come first within a priority, because the others can fill up their nodes."""
+    found = []
+    for answer, keys, current in state.pending.refused():
+        if _is_shortage(answer) and not (answer.finding is None and _awaits_repacking(state, helps, keys)):
+            in_gang = answer.finding is not None and answer.finding.cause is Cause.GANG_WITHOUT_ROOM
+            for equal in _by_likeness(state, keys) if in_gang else (keys,):
+                if pods := [state.pods[key] for key in equal if not _is_on_its_way(state, key)]:
+                    pods.sort(key=lambda pod: (pod.meta.created, pod.key))
+                    found.append(Batch(pods, current and answer.retry_at is None and not in_gang))
+    given = {HOSTNAME, *(label for group in groups for label in group.node_selector)}
+    return sorted(found, key=lambda batch: _order(state, batch.pods[0], given))
+
+
+def _order(state: Handle, pod: Pod, given: set[str]) -> tuple[int, int, str, PodKey]:
+    terms = pod.node_affinity.terms if pod.node_affinity is not None else ()
+    labels = {*pod.node_selector, *(requirement.key for term in terms for requirement in term.expressions)}
+    volumes = state.population.volumes(pod)
+    tied = volumes is not None and not volumes.problem and any(volumes.affinities())
+    return -pod.priority, -len(labels - given) - tied, pod.meta.created, pod.key
+
+
+def _is_shortage(answer: Unplaced | NotServed) -> bool:
+    return answer.reason is Reason.NO_NODE and (answer.finding is None or answer.finding.cause in _SHORTAGES)
+
+
+def _awaits_repacking(state: Handle, helps: Helps | None, keys: Collection[PodKey]) -> bool:
+    """Whether repacking serves one of these equal pods, or has not been tried for any."""
+    if helps is None or state.pods[next(iter(keys))].group:
+        return False
+    return {helps.get(key) for key in keys} - {None} != {False}
+
+
+def _by_likeness(state: Handle, keys: Collection[PodKey]) -> Collection[list[PodKey]]:
+    equal: dict[Hashable, list[PodKey]] = {}
+    for key in keys:
+        equal.setdefault(state.likeness(key), []).append(key)
+    return equal.values()
+
+
+def _is_on_its_way(state: Handle, key: PodKey) -> bool:
+    """Whether a pod has a node, or gets one when its victims have ended."""
+    pod, plan = state.pods[key], state.reservations.by_waiter.get(key)
+    if plan is None or not plan.victims:
+        return bool(pod.node_name or pod.nominated_node)
+    holders = (holder for device in plan.devices for holder in state.pods_on(device))
+    return all(holder.meta.deleting for holder in holders if holder.meta.uid in plan.victims)
+
+
+def still_waits(state: Handle, pod: Pod) -> bool:
+    """Pods come and go between the steps of a plan."""
+    exists = pod.key in state.pending and state.pods[pod.key].meta.uid == pod.meta.uid
+    has_node = pod.key in state.usage.placements() and not state.reservations.awaits_victims(pod)
+    return exists and not has_node and not state.is_served(pod)
+
+
+def first_waiting(state: Handle, pods: Iterable[Pod]) -> Pod | None:
+    return next((pod for pod in pods if still_waits(state, pod)), None)

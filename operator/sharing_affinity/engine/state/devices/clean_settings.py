@@ -1,0 +1,51 @@
+"""The pools with clean devices that match one signature, by the last settings of these devices."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from operator import itemgetter
+from typing import NamedTuple
+
+from sharing_affinity.affinity.pools import PoolId
+from sharing_affinity.api import KeyMap
+from sharing_affinity.api.dra.taints import Taint
+from sharing_affinity.api.sharing.last_settings import LastSetting
+from sharing_affinity.nodes.usage import keep_sorted
+
+
+class CleanDevice(NamedTuple):
+    last: LastSetting
+    name: str
+    taints: Sequence[Taint]
+
+
+@dataclass(slots=True)
+class CleanSettings:
+    """``lists`` is by driver and setting. The empty setting has all pools, the least retention first."""
+
+    lists: dict[tuple[str, KeyMap], list[tuple[float, PoolId]]] = field(default_factory=dict)
+
+    def __bool__(self) -> bool:
+        return bool(self.lists)
+
+    def warm(self, driver: str, keys: KeyMap) -> Iterator[PoolId]:
+        """The pools with this last setting, the most retention first."""
+        return map(itemgetter(1), self.lists.get((driver, keys), ()))
+
+    def coldest(self, driver: str) -> Iterator[PoolId]:
+        return self.warm(driver, ())
+
+    def replace(self, pool: PoolId, before: Sequence[CleanDevice], after: Sequence[CleanDevice]) -> None:
+        old, new = _entries(before), _entries(after)
+        for entries, step in ((old - new, -1), (new - old, 1)):
+            for keys, rank in entries:
+                keep_sorted(self.lists, (pool[0], keys), (rank, pool), step)
+
+
+def _entries(devices: Sequence[CleanDevice]) -> set[tuple[KeyMap, float]]:
+    """``devices`` are sorted by retention. A tainted one would stay the coldest for ever."""
+    ranks = {last.keys: -last.retention for last, _, _ in devices}
+    if devices:
+        ranks[()] = next((one for one in devices if not one.taints), devices[-1]).last.retention
+    return set(ranks.items())

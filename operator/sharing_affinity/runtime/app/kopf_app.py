@@ -1,0 +1,307 @@
+"""Runs the operator as a kopf application.
+
+kopf owns the process: signals, start, end, login, and the admission server of the webhook. The operator's
+watches are in `runtime`, because kopf's watches lose deletions during a relist and end the process on errors
+that a controller has to survive. Both share one event loop. Each `Handlers` runs another kopf in a thread.
+
+The runtime starts in kopf's startup activity and stops in its cleanup. If a task of the runtime fails, the
+process ends, because a restart is simpler than an operator that works in part.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import datetime
+import itertools
+import logging
+import threading
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator
+from typing import Any, Final
+
+import aiohttp
+import kopf
+import structlog
+import uvloop
+
+from sharing_affinity.engine import Engine
+from sharing_affinity.kube.client import AccessError, Client
+from sharing_affinity.kube.connections import UnreachableError, open_session
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import DRIVERS, NODE_GROUPS, POD_WEBHOOK, SERVICES, TAINT_RULES, Kind
+from sharing_affinity.kube.login import Credentials, Login
+from sharing_affinity.runtime.app.driver_handlers import Fences
+from sharing_affinity.runtime.app.driver_handlers import make_registry as make_driver_registry
+from sharing_affinity.runtime.app.node_group_handlers import make_registry as make_node_group_registry
+from sharing_affinity.runtime.preflight import UnfitServerError
+from sharing_affinity.runtime.replica import Replica
+from sharing_affinity.runtime.settings import Settings
+
+LOOK: Final = 0.5
+"""Seconds between two looks at whether the handlers have to run."""
+
+log = structlog.get_logger("kopf")
+
+
+class _Patience:
+    """Endless delays between kopf's retries. kopf exits when they run out."""
+
+    def __iter__(self) -> Iterator[float]:
+        return itertools.chain((1, 1, 2, 3, 5, 8, 13), itertools.repeat(30))
+
+
+class _Run:
+    """The state that the handlers share."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.settings = settings
+        self.stop = asyncio.Event()
+        self.replica: Replica | None = None
+        self.sessions: Sessions | None = None
+        self.handlers: tuple[Handlers, ...] = ()
+        self.pod_webhook: asyncio.Task[None] | None = None
+        self.error: BaseException | None = None
+
+
+def make_registry(run: _Run) -> kopf.OperatorRegistry:
+    """The kopf handlers of the operator."""
+    registry = kopf.OperatorRegistry()
+
+    @kopf.on.startup(registry=registry)
+    async def startup(settings: kopf.OperatorSettings, **_: Any) -> None:
+        configure(settings)
+        try:
+            run.replica = Replica(run.settings)
+            run.sessions = Sessions(run.replica.login)
+            await run.replica.login.credentials()  # a plugin has more time than a request
+            await run.replica.start()
+        except (UnfitServerError, AccessError, ApiError, NoAnswerError, OSError) as error:
+            run.error = error
+            run.stop.set()
+            raise kopf.PermanentError(str(error)) from error
+        run.replica.failed.add_done_callback(failed)
+        run.handlers = (DriverHandlers(run.replica), NodeGroupHandlers(run.replica))
+        for handlers in run.handlers:
+            handlers.start()
+        run.pod_webhook = asyncio.create_task(_serve_pod_webhook(run.replica))
+
+    def failed(future: asyncio.Future[None]) -> None:
+        run.error = future.exception()
+        run.stop.set()
+
+    @kopf.on.cleanup(registry=registry)
+    async def cleanup(**_: Any) -> None:
+        for handlers in run.handlers:
+            handlers.stop()
+        if run.pod_webhook is not None:
+            run.pod_webhook.cancel()
+        if run.replica is not None:
+            # kopf has cancelled this task once. Before Python 3.11.3, a timeout in it would cancel it again.
+            await asyncio.create_task(run.replica.stop())
+        # Otherwise kopf would wait for its own task, which waits for this flag.
+        run.stop.set()
+
+    @kopf.on.login(registry=registry)
+    async def login(**_: Any) -> kopf.AiohttpSession | None:
+        return None if run.sessions is None else await run.sessions.open()
+
+    return registry
+
+
+async def _serve_pod_webhook(replica: Replica) -> None:
+    """Serve the pod webhook whenever this replica leads, and the webhook's Service exists."""
+    services, key = replica.feed(SERVICES).known, (replica.settings.namespace, POD_WEBHOOK)
+
+    def is_wanted() -> bool:
+        return replica.elector.leading and key in services
+
+    while True:
+        if is_wanted():
+            from sharing_affinity.runtime.app.webhook.pods import PodWebhook  # cryptography needs several MiB
+
+            await PodWebhook(replica).serve(is_wanted)
+        await asyncio.sleep(LOOK)
+
+
+class Handlers(ABC):
+    """kopf's handlers of one kind of objects, while this replica leads and there are such objects.
+
+    What kopf exits on is no reason to stop allocating, and on its exit it cancels all younger tasks of its
+    event loop. So it has a thread with a loop of its own, and is started again.
+    """
+
+    def __init__(self, replica: Replica, kind: Kind) -> None:
+        self._replica, self._kind, self._loop = replica, kind, asyncio.get_running_loop()
+        self._stopping = threading.Event()
+        # Nothing waits for it at the end: each of its writes may happen or not.
+        self._thread = threading.Thread(target=lambda: asyncio.run(self._run()), name="handlers", daemon=True)
+
+    def start(self) -> None:
+        self._thread.start()
+
+    def stop(self) -> None:
+        """Begin nothing new."""
+        self._stopping.set()
+
+    def _wanted(self) -> bool:
+        here = not self._stopping.is_set() and self._replica.elector.leading
+        return here and len(self._replica.feed(self._kind).known) > 0
+
+    @abstractmethod
+    async def _handle(self, login: Login) -> None:
+        """Call `_operate` with the handlers."""
+
+    async def _run(self) -> None:
+        while not self._stopping.is_set():
+            if self._wanted():
+                try:
+                    login = self._replica.login
+                    await self._handle(Login(login.kubeconfig, login.context, login.impersonation))
+                except Exception as error:
+                    log.warning(f"handlers of {self._kind.kind}s start again", problem=str(error))
+                    await asyncio.sleep(5.0)
+            await asyncio.sleep(LOOK)
+
+    async def _operate(self, registry: kopf.OperatorRegistry, login: Login) -> None:
+        """Run kopf until the handlers are not wanted any more, or kopf exits."""
+        stop = asyncio.Event()
+
+        async def look() -> None:
+            while self._wanted():  # noqa: ASYNC110 - the answer is another thread's
+                await asyncio.sleep(LOOK)
+            stop.set()
+
+        settings = kopf.OperatorSettings()
+        configure(settings)
+        settings.process.ultimate_exiting_timeout = None
+        # It warns that signals are ignored in this thread, as they should be.
+        logging.getLogger("kopf._core.reactor.running").setLevel(logging.ERROR)
+        sessions = Sessions(login)
+
+        @kopf.on.login(registry=registry)
+        async def log_in(**_: Any) -> kopf.AiohttpSession:
+            return await sessions.open()
+
+        looking = asyncio.create_task(look())
+        try:
+            await kopf.operator(
+                registry=registry, settings=settings, clusterwide=True, standalone=True, stop_flag=stop
+            )
+        finally:
+            looking.cancel()
+
+
+class DriverHandlers(Handlers):
+    """They run only if there are DeviceTaintRules to write."""
+
+    def __init__(self, replica: Replica) -> None:
+        super().__init__(replica, DRIVERS)
+
+    def _wanted(self) -> bool:
+        return super()._wanted() and self._replica.rules_fence()
+
+    async def _handle(self, login: Login) -> None:
+        async with Client(login, role=self._wanted) as client:
+            controller, rules = self._replica.controller, self._replica.feed(TAINT_RULES).kind
+            fences = Fences(
+                client,
+                self._ask,
+                controller.now,
+                self._wanted,
+                rules,
+                self._replica.metrics,
+                blind=controller.blind,
+                revisions=controller.revisions,
+                spare_time=controller.spare_time,
+            )
+            others = asyncio.create_task(fences.others.run())
+            try:
+                await self._operate(make_driver_registry(fences), login)
+            finally:
+                others.cancel()
+
+    async def _ask(self, question: Callable[[Engine], Any]) -> Any:
+        asked = asyncio.run_coroutine_threadsafe(self._replica.controller.ask_later(question), self._loop)
+        return await asyncio.wrap_future(asked)
+
+
+class NodeGroupHandlers(Handlers):
+    def __init__(self, replica: Replica) -> None:
+        super().__init__(replica, NODE_GROUPS)
+
+    async def _handle(self, login: Login) -> None:
+        def follow(name: str, uid: str) -> None:
+            with contextlib.suppress(RuntimeError):  # the operator has stopped, and its loop is closed
+                self._loop.call_soon_threadsafe(self._replica.node_groups.follow, name, uid)
+
+        await self._operate(make_node_group_registry(follow), login)
+
+
+class Sessions:
+    """kopf's own connections, with the operator's credentials."""
+
+    def __init__(self, login: Login) -> None:
+        self._login = login
+        self._credentials: Credentials | None = None
+
+    async def open(self) -> kopf.AiohttpSession:
+        """kopf calls this first, when the session has expired, and after each 401."""
+        if self._credentials is not None:
+            # After a 401, the new credentials may be refused as well.
+            await asyncio.sleep(1.0)
+        credentials = self._credentials = await self._login.credentials(rejected=self._credentials)
+        found = credentials.found
+
+        async def close_if_outdated(
+            request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
+        ) -> aiohttp.ClientResponse:
+            # kopf repeats a failed request in the same session until that is closed.
+            try:
+                return await send(request)
+            except UnreachableError:
+                now = (await self._login.credentials()).found
+                if (now.server, now.tls, now.proxy) != (found.server, found.tls, found.proxy):
+                    await request.session.close()
+                raise
+
+        opened = open_session(credentials.proxy, found.headers, credentials.ssl, [close_if_outdated])
+        expiration = datetime.datetime.now(datetime.UTC) + datetime.timedelta(minutes=10)
+        return kopf.AiohttpSession(server=found.server, aiohttp_session=opened, expiration=expiration)
+
+
+def configure(settings: kopf.OperatorSettings) -> None:
+    """Configure kopf not to annotate objects, post Events, watch other resources, or give up."""
+    settings.persistence.finalizer = "sharingaffinity.dev/kopf"
+    settings.persistence.progress_storage = kopf.AnnotationsProgressStorage(prefix="kopf.sharingaffinity.dev")
+    settings.persistence.diffbase_storage = kopf.AnnotationsDiffBaseStorage(prefix="kopf.sharingaffinity.dev")
+    settings.posting.enabled = False
+    settings.scanning.disabled = True
+    settings.networking.error_backoffs = _Patience()
+    logging.getLogger("kopf.objects").setLevel(logging.WARNING)
+
+
+async def serve(settings: Settings, *, stop: asyncio.Event | None = None) -> None:
+    """Run until stopped. Raises the error that ended the operator."""
+    run = _Run(settings)
+    if stop is not None:
+        run.stop = stop
+    try:
+        await kopf.operator(
+            registry=make_registry(run),
+            settings=kopf.OperatorSettings(),
+            clusterwide=True,
+            standalone=True,
+            stop_flag=run.stop,
+        )
+    except Exception:
+        if run.error is None:
+            raise
+    if run.error is not None:
+        raise run.error
+
+
+def main(settings: Settings) -> None:
+    """Run the operator until SIGTERM or SIGINT."""
+    with contextlib.suppress(asyncio.CancelledError):
+        uvloop.run(serve(settings))

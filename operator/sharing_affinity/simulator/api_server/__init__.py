@@ -1,0 +1,1 @@
+"""What the API server does to the objects of files: validation, defaults, admission and apply."""

@@ -1,0 +1,117 @@
+"""Carries out the plans that repack, in a simulation.
+
+A pod that has its devices is ready at once. An evicted pod ends at once, and its replacement has its name.
+Time stands still, so all moves count for one hour.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.core.pods import PodClaim
+from sharing_affinity.engine import Applied, Gone, Placed, PodKey
+from sharing_affinity.engine.types import Evict, StorePlan
+from sharing_affinity.engine.workloads.reader import lineage_of
+from sharing_affinity.simulator import controller_manager
+from sharing_affinity.simulator.files import naming
+from sharing_affinity.simulator.preemption import pod_fields
+from sharing_affinity.simulator.simulation import JSON, Simulation
+
+
+def play(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:
+    """Repack until no plan can take a step. ``settle`` decides on pending pods. Returns whether any moved."""
+    engine, before, changed = simulation.engine, len(simulation.moves), False
+    if not engine.options.repack:
+        return False
+    _end_victims(simulation)
+    while True:
+        settle(simulation)
+        if _start_pods(simulation):
+            changed = True
+        elif not _review(simulation):
+            if not changed:
+                break
+            changed = False
+            engine.renew()  # the operator tries its refused pods again after a while
+    return len(simulation.moves) > before
+
+
+def _end_victims(simulation: Simulation) -> None:
+    """Finish the moves that are under way in the input."""
+    pods = simulation.every_pod
+    for plan in (plan for plan in simulation.engine.plans() if plan.repacks):
+        for victim in (pods[key] for key in plan.victims if pods[key].meta.deleting):
+            replicas = (lineage := lineage_of(victim)) and simulation.engine.workloads.replicas(lineage, 0)
+            if replicas and len(replicas.live) < replicas.wanted:
+                _move(simulation, victim, plan.pod)
+            else:
+                controller_manager.delete(simulation, victim)
+
+
+def _start_pods(simulation: Simulation) -> bool:
+    """Bind the pods that have their devices, and need no preemption. Returns whether there were any."""
+    decisions, pods = simulation.decisions, simulation.every_pod
+    nodes = {
+        key: decision.node
+        for key, decision in decisions.items()
+        if isinstance(decision, Placed) and not decision.victims and not pods[key].node_name
+    }
+    for key, node in nodes.items():
+        _update(simulation, replace(pods[key], node_name=node, scheduled=True, ready=True, phase="Running"))
+    for move in simulation.moves:
+        move["newNode"] = move["newNode"] or nodes.get((move["namespace"], move["name"]))
+    return bool(nodes)
+
+
+def _update(simulation: Simulation, pod: Pod) -> None:
+    simulation.every_pod[pod.key] = pod
+    simulation.engine.take("Pod", pod, simulation.now)
+
+
+def _review(simulation: Simulation) -> bool:
+    """Send the requests of the plans that repack. Returns whether anything has changed."""
+    engine, pods = simulation.engine, simulation.every_pod
+    if not (repacking := {plan.pod for plan in engine.plans() if plan.repacks}):
+        return False
+    review = engine.review_plans(simulation.now)
+    orders = [order for order in review.orders if order.pod in repacking]
+    for order in orders:
+        if isinstance(order, StorePlan):
+            _update(simulation, replace(pods[order.pod], plan=order.plan))
+        elif isinstance(order, Evict):
+            for victim in order.victims:
+                _move(simulation, pods[victim.namespace, victim.name], order.pod)
+    return bool(orders or review.endings or engine.extract(0) or engine.next_at() <= simulation.now)
+
+
+def _move(simulation: Simulation, pod: Pod, waiter: PodKey) -> None:
+    new = simulation.engine.workloads.successor(pod)
+    before = {entry.claim: simulation.claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims}
+    _update(simulation, replace(pod, meta=replace(pod.meta, deleting=True), evicted=True))
+    controller_manager.delete(simulation, pod)
+    meta = replace(pod.meta, uid=naming.uid(f"{pod.meta.uid}/replacement"), deleting=False)
+    new = replace(
+        new, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending", evicted=False
+    )
+    new = replace(
+        new, claims=tuple(_renewed(simulation, new, entry, before.get(entry.claim)) for entry in new.claims)
+    )
+    simulation.engine.take("Pod", controller_manager.admit(simulation, new, {}), simulation.now)
+    nodes = {"oldNode": pod.node_name, "newNode": None}
+    simulation.moves.append({**pod_fields(pod.key), **nodes, "for": pod_fields(waiter)})
+
+
+def _renewed(simulation: Simulation, pod: Pod, entry: PodClaim, old: JSON | None) -> PodClaim:
+    """Return an entry as a new pod has it. In place of a webhook, make a claim like the ``old`` one."""
+    if not entry.generated:
+        return entry
+    if entry.template or old is None:
+        return replace(entry, claim="")
+    key, uid = (pod.meta.namespace, entry.claim), old["metadata"]["uid"]
+    metadata = {"namespace": key[0], "name": key[1], "uid": naming.uid(f"{uid}/replacement")}
+    simulation.claims[key] = {**old, "metadata": metadata, "status": {}}
+    simulation.engine.observe(Gone("ResourceClaim", *key, uid), simulation.now)
+    simulation.engine.observe(Applied(simulation.claims[key]), simulation.now)
+    return replace(entry, generated=False)
