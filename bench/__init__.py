@@ -6,4 +6,4 @@ from pathlib import Path
 
 # The helpers of the tests: builders of objects, the kubelet's end of a driver, upstream's Go code.
 sys.path.append(str(Path(__file__).parents[1] / "tests"))
-import_module("harness.unpatched")
+import_module("harness.plugins.unpatched")

@@ -14,8 +14,8 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from harness import objects, real_pods
-from harness.node_groups import node_group
+from harness.builders import objects, real_pods
+from harness.engine.node_groups import node_group
 
 from bench._population import SIZES, _give_claim
 from bench.engine import DEVICES, VALUES, ZONE, claim, device_slice, node_name

@@ -13,8 +13,8 @@ from collections.abc import Iterator
 from random import Random
 from typing import Any, NamedTuple
 
-from harness import objects
-from harness.operator import FINALIZER
+from harness.builders import objects
+from harness.control_plane.operator import FINALIZER
 
 from bench.engine import DEVICES, VALUES, claim, cluster, node_name
 from sharing_affinity.api import Record, RecordedResult, names

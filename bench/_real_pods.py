@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from harness import real_pods
+from harness.builders import real_pods
 from harness.week.feed import insist
 from harness.week.kubelets import Kubelets
 

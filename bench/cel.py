@@ -2,7 +2,8 @@
 
 Targets: at most 3 times cel-go for an evaluation, at least 50 times faster than cel-python's interpreter, and
 compiling at most 3 times what cel-python's parser takes for the same text. No expression of
-tests/harness/hostile_cel.py may take more than 10 times as long as a plain loop that reaches the cost limit.
+tests/harness/upstream/hostile_cel.py may take more than 10 times as long as a plain loop that reaches the
+cost limit.
 
 Each number is the best of several rounds, and the three engines take turns, so that a busy machine slows all
 of them. Exit code 1 when a target is missed.
@@ -19,8 +20,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from harness import hostile_cel
-from harness.oracle import Oracle
+from harness.upstream import hostile_cel
+from harness.upstream.oracle import Oracle
 
 from kubernetes_cel import Environment, from_json
 

@@ -21,8 +21,8 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from harness import objects
-from harness.operator import install, running
+from harness.builders import objects
+from harness.control_plane.operator import install, running
 
 from bench.engine import CONTAINERS, DEVICES, claim, device_slice
 from e2e import local, recipe

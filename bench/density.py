@@ -24,8 +24,8 @@ from random import Random
 from statistics import mean
 from typing import Any, NamedTuple
 
-from harness import objects
-from harness.apps import template, workload
+from harness.builders import objects
+from harness.builders.apps import template, workload
 
 from sharing_affinity.api import parse_pod
 from sharing_affinity.api.parsing.reader import format_time

@@ -25,7 +25,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from harness.kubelet import KubeletClient, kubelet
+from harness.driver.kubelet import KubeletClient, kubelet
 
 from affinity_driver.kube import KubeClient, Login
 from e2e import local

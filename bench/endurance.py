@@ -20,9 +20,9 @@ import time
 from collections.abc import Sequence
 from statistics import median
 
-from harness import adopted, extended
-from harness.node_groups import POOL, node_group
-from harness.operator import APPLY, MERGE, SUBNET, Process, Site, install
+from harness.control_plane import adopted, extended
+from harness.control_plane.operator import APPLY, MERGE, SUBNET, Process, Site, install
+from harness.engine.node_groups import POOL, node_group
 from harness.week.feed import Change, follow
 from harness.week.manifests import SECONDS
 

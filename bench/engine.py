@@ -30,7 +30,8 @@ from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any
 
-from harness import objects, oracle
+from harness.builders import objects
+from harness.upstream import oracle
 
 from e2e import recipe
 from sharing_affinity.api.stored import record as records

@@ -47,8 +47,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from harness import objects, real_pods
-from harness.lagging import priority_class
+from harness.builders import objects, real_pods
+from harness.engine.lagging import priority_class
 
 from bench.engine import DEVICES, SLOTS, VALUES, claim, device_slice, node_name
 from bench.operator import checkout

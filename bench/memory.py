@@ -19,7 +19,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import urllib3
-from harness.operator import Json, Process, eventually, install
+from harness.control_plane.operator import Json, Process, eventually, install
 
 from bench._population import population
 from bench.operator import checkout, code_of, cpu_seconds, mebibytes, show

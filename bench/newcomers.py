@@ -30,7 +30,7 @@ import time
 from collections.abc import Iterable, Sequence
 from functools import partial
 
-from harness.operator import Process, Site, install
+from harness.control_plane.operator import Process, Site, install
 
 from bench._observer import Seen
 from bench.operator import DEVICES, SUBNETS, Bench, Json, cpu_seconds, mebibytes, running, show, until

@@ -35,8 +35,9 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from harness import image_python, pod_webhook
-from harness.operator import ACCOUNT, MERGE, SUBNET, SYSTEM, Process, Site, eventually
+from harness.control_plane import pod_webhook
+from harness.control_plane.operator import ACCOUNT, MERGE, SUBNET, SYSTEM, Process, Site, eventually
+from harness.machines import image_python
 
 from bench._admission import policy_times
 from bench._real_pods import template

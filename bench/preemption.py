@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 from math import inf
 from random import Random
 
-from harness.operator import Site, install
+from harness.control_plane.operator import Site, install
 from harness.week.feed import Change, follow
 from harness.week.kubelets import Kubelets
 from harness.week.manifests import SECONDS

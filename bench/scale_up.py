@@ -22,9 +22,9 @@ import time
 import uuid
 from collections.abc import Iterator, Sequence
 
-from harness import objects
-from harness.node_groups import ZONE, finish, machine, node_group
-from harness.operator import ROOT, install
+from harness.builders import objects
+from harness.control_plane.operator import ROOT, install
+from harness.engine.node_groups import ZONE, finish, machine, node_group
 
 from bench._observer import Seen
 from bench.engine import CONTAINERS, claim, node_name

@@ -25,8 +25,8 @@ from statistics import median
 from typing import Any
 
 import yaml
-from harness import objects
-from harness.apps import template
+from harness.builders import objects
+from harness.builders.apps import template
 
 from bench._population import population
 from bench.engine import CONTAINERS, VALUES, claim, cluster, plain

@@ -1,7 +1,7 @@
 """How long ordinary pods wait beside a namespace with large pods, and what these cost.
 
 There are 100 different GPUs with `allocationPolicy: Spread`. The pods are large in one way each
-(`harness/large_pods.py`), and no two of them have the same selector or config.
+(`harness/builders/large_pods.py`), and no two of them have the same selector or config.
 
 **Waits**, on a control plane. One namespace has 40 pods that all become due at once: of ten times the usual
 size, or at the limit. Then ten pods of another namespace come, each with a new selector and a new config, and
@@ -32,10 +32,10 @@ from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 from multiprocessing import get_context
 
-from harness import large_pods, objects
-from harness.large_pods import SHAPES
-from harness.operator import install
-from harness.worlds import World
+from harness.builders import large_pods, objects
+from harness.builders.large_pods import SHAPES
+from harness.control_plane.operator import install
+from harness.engine.worlds import World
 
 from bench._observer import Seen
 from bench.operator import Bench, Json, running, show, until

@@ -26,8 +26,8 @@ from random import Random
 from statistics import median
 from typing import NamedTuple
 
-from harness import objects
-from harness.operator import install
+from harness.builders import objects
+from harness.control_plane.operator import install
 
 from bench.engine import CONTAINERS, HOST, extract, new_uuid
 from bench.newcomers import Newcomers

@@ -10,14 +10,14 @@ from collections.abc import Iterator
 import hypothesis
 import pytest
 import structlog
-from harness import unpatched
+from harness.plugins import unpatched
 
 pytest_plugins = [
-    "harness.policy",
-    "harness.stages",
-    "harness.unit_stage",
-    "harness.shuffle",
-    "harness.leftovers",
+    "harness.plugins.policy",
+    "harness.plugins.stages",
+    "harness.plugins.unit_stage",
+    "harness.plugins.shuffle",
+    "harness.plugins.leftovers",
     "e2e.fixtures",
 ]
 

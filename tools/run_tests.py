@@ -1,8 +1,8 @@
 """Run the linters and the stages of the tests, and count their results in one last line.
 
-pytest selects, distributes and times the tests (tests/harness/stages.py). The stage `unit` runs first. Then
-the programs of the other stages are built, and those stages run side by side. Long tests come last
-(tests/long_groups.toml), and build a program only when they need it.
+pytest selects, distributes and times the tests (tests/harness/plugins/stages.py). The stage `unit` runs
+first. Then the programs of the other stages are built, and those stages run side by side. Long tests come
+last (tests/long_groups.toml), and build a program only when they need it.
 """
 
 from __future__ import annotations
@@ -103,7 +103,9 @@ def run(stages: Sequence[str], arguments: Sequence[str]) -> Path:
 def session(stages: Sequence[str], arguments: Sequence[str], path: Path, **variables: str) -> None:
     """Run the tests of these stages or long groups, and append the results to `path`."""
     is_long = stages[0] in GROUPS
-    if not (is_long or "unit" in stages) and python("-m", "harness.programs", *stages, PYTHONPATH="tests"):
+    if not (is_long or "unit" in stages) and python(
+        "-m", "harness.plugins.programs", *stages, PYTHONPATH="tests"
+    ):
         results.add(path, "build", f"the programs for {', '.join(stages)}", "failed")
         return
     options = ["-q", f"--stages={','.join(stages)}", f"--results={path}"]

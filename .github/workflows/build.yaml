@@ -31,12 +31,12 @@ jobs:
         id: cache
         with:
           path: ~/.cache/dra-sharing-affinity
-          key: programs-${{ inputs.long && 'long' || 'ci' }}-${{ runner.arch }}-${{ hashFiles('e2e/go/**', 'e2e/build.py', 'e2e/recipe.py', 'e2e/versions.py', 'tests/harness/programs.py', 'tests/oracle/**') }}
+          key: programs-${{ inputs.long && 'long' || 'ci' }}-${{ runner.arch }}-${{ hashFiles('e2e/go/**', 'e2e/build.py', 'e2e/recipe.py', 'e2e/versions.py', 'tests/harness/plugins/programs.py', 'tests/oracle/**') }}
       - name: build, as root because only root gets the programs of real nodes
         if: steps.cache.outputs.cache-hit != 'true'
         run: |
           sudo --preserve-env=CI,HOME,PATH make build ARGS=${{ inputs.long && '--tools' || '' }}
-          sudo --preserve-env=CI,HOME,PATH CLUSTER=local PYTHONPATH=tests .venv/bin/python -m harness.programs \
+          sudo --preserve-env=CI,HOME,PATH CLUSTER=local PYTHONPATH=tests .venv/bin/python -m harness.plugins.programs \
             differential integration e2e faults ${{ inputs.long && 'long' || '' }}
           sudo rm -rf ~/.cache/dra-sharing-affinity/go-build # gigabytes that only a further build would use
           sudo chown -R "$USER" ~/.cache/dra-sharing-affinity

@@ -11,8 +11,8 @@ from contextlib import ExitStack
 from statistics import mean
 from typing import Final, NamedTuple
 
-from harness.background import in_background
-from harness.operator import ACCOUNT, SUBNET, Process, Site, eventually, install
+from harness.control_plane.background import in_background
+from harness.control_plane.operator import ACCOUNT, SUBNET, Process, Site, eventually, install
 from harness.week.feed import Change, follow, insist
 
 from bench._overload.plane import limits, started

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from typing import Final, TypeVar
 
-from harness.operator import FENCE, RECORD, STEADY_LEASE, Process, install
+from harness.control_plane.operator import FENCE, RECORD, STEADY_LEASE, Process, install
 
 from bench._trace import objects
 from bench._trace.judge import Place, ReplayError, replay

@@ -5,7 +5,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from harness.operator import Site
+from harness.control_plane.operator import Site
 
 
 @pytest.fixture

@@ -9,9 +9,9 @@ import jsonschema
 import pytest
 import yaml
 from compatibility import schemas
-from harness.kubelet import KubeletClient
-from harness.nic import allocate, complete, pool_objects
-from harness.operator import SUBNET, eventually
+from harness.control_plane.operator import SUBNET, eventually
+from harness.driver.kubelet import KubeletClient
+from harness.driver.nic import allocate, complete, pool_objects
 
 from affinity_driver.cli import main
 from sharing_affinity import __version__

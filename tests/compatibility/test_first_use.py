@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from harness import unpatched
+from harness.plugins import unpatched
 
 from sharing_affinity.engine import Changes, Engine
 
@@ -75,7 +75,7 @@ def test_a_program_in_the_package_of_the_driver_gets_them_too(module):
     programs = [
         *(f"{imports}\n{observe}" for imports in IMPORTS),
         "from sharing_affinity.api import ResourceSlice as S; print(hasattr(S, 'node_selector_json'))",
-        "from sharing_affinity.api import parse_slice\nfrom harness.objects import device_slice\n"
+        "from sharing_affinity.api import parse_slice\nfrom harness.builders.objects import device_slice\n"
         "print(parse_slice(device_slice()).node_selector_json is None)",
     ]
     before = "import sys, affinity_driver.cli; sys.path.append('tests')"

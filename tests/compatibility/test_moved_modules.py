@@ -2,6 +2,7 @@
 
 import importlib
 import sys
+import warnings
 
 import pytest
 
@@ -16,7 +17,9 @@ def load(name):
 
 @pytest.mark.parametrize("old", MOVED)
 def test_old_path_warns_the_importer_and_has_all_that_its_successors_define(old):
-    sys.modules.pop(f"sharing_affinity.{old}", None)
+    with warnings.catch_warnings(action="ignore"):  # an old package has a warning of its own
+        load(old)
+    del sys.modules[f"sharing_affinity.{old}"]
     with pytest.warns(DeprecationWarning, match=f"{old} is deprecated") as warned:
         module = __import__(f"sharing_affinity.{old}", fromlist=["*"])
     assert warned[0].filename == __file__

@@ -4,7 +4,7 @@ import dataclasses
 import uuid
 
 import pytest
-from harness import objects
+from harness.builders import objects
 
 import kubernetes_cel
 from affinity_driver import kube

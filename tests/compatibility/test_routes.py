@@ -4,8 +4,8 @@ import json
 import ssl
 import urllib.request
 
-from harness import operator, webhook
-from harness.operator import eventually
+from harness.control_plane import operator, webhook
+from harness.control_plane.operator import eventually
 
 from e2e.local import free_ports
 from tools import surface

@@ -5,8 +5,8 @@ import json
 import jsonschema
 import pytest
 from compatibility import schemas
-from harness import objects
-from harness.commands import Cli
+from harness.builders import objects
+from harness.cli.commands import Cli
 
 from e2e import revisions
 

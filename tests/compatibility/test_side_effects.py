@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from harness import objects as o
-from harness.worlds import World
+from harness.builders import objects as o
+from harness.engine.worlds import World
 
 from sharing_affinity.api import parse_claim
 from sharing_affinity.deprecated.side_effects import reached, side_effects

@@ -3,9 +3,9 @@
 import pytest
 import yaml
 from compatibility import manual
-from harness import adopted, operator
-from harness.nic import complete, pool_objects
-from harness.operator import SUBNET, eventually
+from harness.control_plane import adopted, operator
+from harness.control_plane.operator import SUBNET, eventually
+from harness.driver.nic import complete, pool_objects
 
 from affinity_driver.cli import main
 from e2e.errors import ApiError

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness import objects
+from harness.builders import objects
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from harness.commands import Cli
+from harness.cli.commands import Cli
 
 from affinity_driver import cli
 from affinity_driver.cdi import CdiDirectory

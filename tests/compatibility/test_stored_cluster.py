@@ -7,7 +7,7 @@ asked for an extended resource, and `high` waits for the end of a victim.
 import json
 from pathlib import Path
 
-from harness.commands import Cli
+from harness.cli.commands import Cli
 
 from sharing_affinity.api import parse_claim, parse_class
 from sharing_affinity.api.sharing import extended_resources, policy_parameter

@@ -6,8 +6,8 @@ Node 0 has the holders of two subnets, node 1 has come without devices, and four
 import json
 from pathlib import Path
 
-from harness import objects as o
-from harness.node_groups import Scaling, machine
+from harness.builders import objects as o
+from harness.engine.node_groups import Scaling, machine
 
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.sharing.placeholders import NAMESPACE

@@ -3,8 +3,8 @@
 import json
 from pathlib import Path
 
-from harness import objects as o
-from harness.preempting import Preempting
+from harness.builders import objects as o
+from harness.engine.preempting import Preempting
 
 from sharing_affinity.api.parsing.reader import format_time, parse_time
 

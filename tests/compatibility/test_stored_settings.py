@@ -10,8 +10,8 @@ import json
 from pathlib import Path
 
 import pytest
-from harness import objects as o
-from harness.commands import Cli
+from harness.builders import objects as o
+from harness.cli.commands import Cli
 
 from sharing_affinity.api import names, parse_affinity_driver, parse_claim
 from sharing_affinity.api.dra import pod_labels

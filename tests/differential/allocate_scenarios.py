@@ -16,7 +16,7 @@ import random
 from dataclasses import dataclass, field
 from typing import Any
 
-from harness import objects as o
+from harness.builders import objects as o
 
 JSON = dict[str, Any]
 

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from harness.cel_values import typed
+from harness.upstream.cel_values import typed
 
 from kubernetes_cel import (
     CompileError,

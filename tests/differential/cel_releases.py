@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from differential.cel_compare import Answer, Engine, upstream
-from harness.oracle import Oracle
+from harness.upstream.oracle import Oracle
 
 from kubernetes_cel.program import COST_LIMIT
 

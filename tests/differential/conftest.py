@@ -7,7 +7,7 @@ from contextlib import nullcontext
 
 import pytest
 from differential.cel_releases import Releases
-from harness.oracle import MINOR, Oracle
+from harness.upstream.oracle import MINOR, Oracle
 
 
 @pytest.fixture(scope="session")

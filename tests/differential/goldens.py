@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from harness.oracle import Oracle
+from harness.upstream.oracle import Oracle
 
 DATA = Path(__file__).resolve().parent.parent / "data"
 #: The language and its environments; one call of every library function with typical and odd arguments.

@@ -12,7 +12,7 @@ import subprocess
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from harness.operator import MERGE
+from harness.control_plane.operator import MERGE
 
 from e2e import build, versions
 from e2e.cluster import wait_for

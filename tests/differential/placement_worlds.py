@@ -5,9 +5,9 @@ from __future__ import annotations
 import itertools
 from random import Random
 
-from harness import objects as o
-from harness import volumes as v
-from harness.volumes import CSI, HOST, ZONE
+from harness.builders import objects as o
+from harness.builders import volumes as v
+from harness.builders.volumes import CSI, HOST, ZONE
 
 NAMESPACES = {"default": {"team": "red"}, "shop": {"team": "red"}, "batch": {"team": "blue"}}
 PRIORITIES = {"low": 10, "middle": 20, "high": 30}

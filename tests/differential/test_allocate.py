@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 from differential.allocate_scenarios import Scenario, fenced, for_go, generate
-from harness import oracle
+from harness.upstream import oracle
 
 from sharing_affinity.allocator import NodeError, Search, Selectors
 from sharing_affinity.allocator.result import allocation

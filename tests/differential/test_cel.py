@@ -18,7 +18,7 @@ import pytest
 from differential.cel_compare import upstream
 from differential.cel_generator import Expression, Generator
 from differential.cel_releases import COSTS, RESULTS, Releases
-from harness.oracle import MINOR
+from harness.upstream.oracle import MINOR
 
 pytestmark = pytest.mark.differential
 

@@ -15,8 +15,8 @@ from typing import Any
 
 import pytest
 from differential.cel_releases import reason_for_cost
-from harness.cel_values import parse_type, typed, untyped
-from harness.oracle import MINOR, Oracle, module_directory
+from harness.upstream.cel_values import parse_type, typed, untyped
+from harness.upstream.oracle import MINOR, Oracle, module_directory
 
 from kubernetes_cel import CompileError, Environment
 from kubernetes_cel.libraries import ADMISSION

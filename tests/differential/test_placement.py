@@ -13,8 +13,8 @@ import pytest
 from differential import kube_scheduler, placement_worlds
 from differential.kube_scheduler import PROFILES, create, delete, key_of
 from differential.placement_worlds import GPU
-from harness import objects as o
-from harness.worlds import World
+from harness.builders import objects as o
+from harness.engine.worlds import World
 
 from e2e import local, versions
 from sharing_affinity.api import parse_kubernetes_version

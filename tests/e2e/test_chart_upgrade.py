@@ -7,8 +7,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from harness.operator import STEADY_LEASE, command
-from harness.scene import SETTLE, Scene, start_driver
+from harness.control_plane.operator import STEADY_LEASE, command
+from harness.nodes.scene import SETTLE, Scene, start_driver
 
 from e2e import helm, images
 from e2e.cluster import wait_for

@@ -16,9 +16,9 @@ from typing import Any
 
 import pytest
 import yaml
-from harness import monitoring
-from harness.operator import STEADY_LEASE
-from harness.pods import Pods
+from harness.control_plane import monitoring
+from harness.control_plane.operator import STEADY_LEASE
+from harness.nodes.pods import Pods
 
 from e2e import build, versions
 from e2e.cluster import Cluster, wait_for

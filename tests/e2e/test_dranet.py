@@ -6,12 +6,12 @@ The tests share a cluster of their own, because a gang needs feature gates.
 import json
 
 import pytest
+from harness.control_plane.history import History
+from harness.control_plane.operator import RECORD, install, running
 from harness.dranet import profile
 from harness.dranet.driver import DRIVER, start_dranet
 from harness.dranet.tenant import Tenant, adopt, aligned, nics
-from harness.history import History
-from harness.operator import RECORD, install, running
-from harness.scene import SETTLE
+from harness.nodes.scene import SETTLE
 
 from e2e.cluster import wait_for
 from e2e.product import NIC_DRIVER, Product

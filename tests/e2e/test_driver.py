@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness.background import Background
-from harness.nic import (
+from harness.control_plane.background import Background
+from harness.driver.nic import (
     DRIVER,
     allocate,
     complete,

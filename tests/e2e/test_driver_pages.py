@@ -1,11 +1,11 @@
 """A reader adopts the example driver, follows the pages that build on it, and gives the driver back."""
 
 import pytest
-from harness import extended
-from harness.adopted import adoptable
-from harness.operator import STEADY_LEASE
-from harness.ordinary_driver import MAKE_ORDINARY, RESTORE
-from harness.reader import Reader
+from harness.control_plane import extended
+from harness.control_plane.adopted import adoptable
+from harness.control_plane.operator import STEADY_LEASE
+from harness.manual.ordinary_driver import MAKE_ORDINARY, RESTORE
+from harness.manual.reader import Reader
 
 from e2e.product import ROOT
 

@@ -6,10 +6,10 @@ from __future__ import annotations
 import json
 
 import pytest
-from harness import extended as x
-from harness.adopted import adoptable
-from harness.operator import STEADY_LEASE, command
-from harness.pods import Pods
+from harness.control_plane import extended as x
+from harness.control_plane.adopted import adoptable
+from harness.control_plane.operator import STEADY_LEASE, command
+from harness.nodes.pods import Pods
 
 from e2e import demo, images
 from e2e.cluster import wait_for

@@ -6,10 +6,10 @@ from __future__ import annotations
 import json
 
 import pytest
-from harness.adopted import adoptable
-from harness.health import doctor, explain
-from harness.operator import STEADY_LEASE
-from harness.pods import Pods
+from harness.cli.health import doctor, explain
+from harness.control_plane.adopted import adoptable
+from harness.control_plane.operator import STEADY_LEASE
+from harness.nodes.pods import Pods
 
 from e2e.cluster import wait_for
 from e2e.errors import ClusterError

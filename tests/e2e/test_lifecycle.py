@@ -11,12 +11,12 @@ from typing import Any
 
 import pytest
 from compatibility import manual
-from harness.background import Background
-from harness.health import doctor
-from harness.history import History, subnet_of
-from harness.operator import SUBNET, answer
-from harness.own_nodes import own_nodes
-from harness.pods import Pods
+from harness.cli.health import doctor
+from harness.control_plane.background import Background
+from harness.control_plane.history import History, subnet_of
+from harness.control_plane.operator import SUBNET, answer
+from harness.nodes.own_nodes import own_nodes
+from harness.nodes.pods import Pods
 
 from e2e import backends, product, revisions
 from e2e.cluster import Cluster, wait_for

@@ -1,9 +1,9 @@
 """A real node stops under a namespace that is at its lock limit."""
 
 import pytest
-from harness import apps
-from harness.operator import MERGE, STEADY_LEASE
-from harness.scene import SETTLE, Scene, start_driver
+from harness.builders import apps
+from harness.control_plane.operator import MERGE, STEADY_LEASE
+from harness.nodes.scene import SETTLE, Scene, start_driver
 
 from e2e import demo, images, product
 from e2e.cluster import wait_for

@@ -1,9 +1,9 @@
 """Placeholders on a real kubelet, with operator and driver as pods from the shipped manifests."""
 
 import pytest
-from harness.operator import STEADY_LEASE
-from harness.reader import Reader
-from harness.scene import SETTLE, Scene, start_driver
+from harness.control_plane.operator import STEADY_LEASE
+from harness.manual.reader import Reader
+from harness.nodes.scene import SETTLE, Scene, start_driver
 
 from e2e import product, versions
 from e2e.cluster import wait_for

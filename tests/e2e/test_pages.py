@@ -5,9 +5,9 @@ from __future__ import annotations
 import shlex
 
 import pytest
-from harness.operator import STEADY_LEASE
-from harness.reader import Reader, changes
-from harness.transcripts import Command, Driver, Script, sections, steps
+from harness.control_plane.operator import STEADY_LEASE
+from harness.manual.reader import Reader, changes
+from harness.manual.transcripts import Command, Driver, Script, sections, steps
 
 from e2e.fixtures import CRDS
 from e2e.installation import AsPods

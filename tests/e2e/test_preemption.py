@@ -3,9 +3,9 @@
 import json
 
 import pytest
-from harness.operator import STEADY_LEASE, answer
-from harness.pods import URGENT_CLASS
-from harness.scene import SETTLE, Scene, start_driver
+from harness.control_plane.operator import STEADY_LEASE, answer
+from harness.nodes.pods import URGENT_CLASS
+from harness.nodes.scene import SETTLE, Scene, start_driver
 
 from e2e import demo, images, product
 from e2e.cluster import wait_for

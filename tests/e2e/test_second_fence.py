@@ -4,12 +4,12 @@ never share it."""
 import json
 
 import pytest
-from harness.admission import refusals, tolerant
-from harness.adopted import adoptable
-from harness.history import History, subnet_of
-from harness.operator import STEADY_LEASE, command
-from harness.pods import Pods
-from harness.scheduler import BLIND, UNLISTED, blind_scheduler
+from harness.control_plane.admission import refusals, tolerant
+from harness.control_plane.adopted import adoptable
+from harness.control_plane.history import History, subnet_of
+from harness.control_plane.operator import STEADY_LEASE, command
+from harness.control_plane.scheduler import BLIND, UNLISTED, blind_scheduler
+from harness.nodes.pods import Pods
 
 from e2e import demo
 from e2e.cluster import wait_for

@@ -7,10 +7,10 @@ test leaves the node without pods and claims.
 from collections.abc import Iterator
 
 import pytest
-from harness.nic import published_taints, unhealthy
-from harness.operator import STEADY_LEASE
-from harness.scene import SETTLE, Scene, start_driver
-from harness.webhook import slice_of
+from harness.control_plane.operator import STEADY_LEASE
+from harness.control_plane.webhook import slice_of
+from harness.driver.nic import published_taints, unhealthy
+from harness.nodes.scene import SETTLE, Scene, start_driver
 
 from e2e import demo, images, product
 from e2e.cluster import Cluster, wait_for

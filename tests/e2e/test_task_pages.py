@@ -6,14 +6,14 @@ from functools import partial
 
 import pytest
 import yaml
-from harness.history import History
-from harness.operator import STEADY_LEASE
-from harness.ordinary_driver import MAKE_ORDINARY, RESTORE
-from harness.pods import Pods, fpga_template
-from harness.reader import Reader
+from harness.control_plane.history import History
+from harness.control_plane.operator import STEADY_LEASE
+from harness.manual.ordinary_driver import MAKE_ORDINARY, RESTORE
+from harness.manual.reader import Reader
+from harness.manual.transcripts import Command, Driver, sections, steps
+from harness.nodes.pods import Pods, fpga_template
 from harness.real_controllers.progress import is_available, refusal_of
 from harness.real_controllers.record import condition, node_of, revision_of
-from harness.transcripts import Command, Driver, sections, steps
 
 from e2e import demo, images, local
 from e2e.cluster import wait_for

@@ -9,9 +9,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from harness import sizes, tutorial
-from harness.operator import STEADY_LEASE
-from harness.reader import Reader
+from harness.control_plane.operator import STEADY_LEASE
+from harness.manual import tutorial
+from harness.manual.reader import Reader
+from harness.plugins import sizes
 
 from e2e import images, versions
 from e2e.images import archives, bytecode

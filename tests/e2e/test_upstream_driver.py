@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from harness.operator import Site, install, running
+from harness.control_plane.operator import Site, install, running
 
 from e2e import build, images, versions
 from e2e.cluster import Cluster

@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness import go_driver
-from harness.health import doctor
-from harness.operator import STEADY_LEASE, Site
+from harness.cli.health import doctor
+from harness.control_plane.operator import STEADY_LEASE, Site
+from harness.driver import go_driver
 
 from e2e import demo, images
 from e2e.cluster import Cluster, wait_for

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from harness.operator import SYSTEM, Process, Site, install, running
-from harness.scheduler import Scheduler, second_scheduler
+from harness.control_plane.operator import SYSTEM, Process, Site, install, running
+from harness.control_plane.scheduler import Scheduler, second_scheduler
 
 from e2e.cluster import Cluster
 

@@ -3,10 +3,10 @@
 import re
 
 import pytest
-from harness.ordinary_driver import MAKE_ORDINARY
-from harness.own_nodes import own_nodes
-from harness.reader import Reader
-from harness.transcripts import File, steps
+from harness.manual.ordinary_driver import MAKE_ORDINARY
+from harness.manual.reader import Reader
+from harness.manual.transcripts import File, steps
+from harness.nodes.own_nodes import own_nodes
 
 from e2e.cluster import wait_for
 from e2e.installation import AsPods

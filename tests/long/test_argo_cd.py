@@ -5,10 +5,10 @@ import shutil
 
 import pytest
 import yaml
-from harness import argo_cd
-from harness.own_nodes import own_nodes
-from harness.reader import Reader
-from harness.transcripts import File, sections, steps
+from harness.manual.reader import Reader
+from harness.manual.transcripts import File, sections, steps
+from harness.nodes.own_nodes import own_nodes
+from harness.upstream import argo_cd
 
 from e2e import images, revisions
 from e2e.cluster import wait_for

@@ -4,9 +4,10 @@ import json
 import os
 
 import pytest
-from harness import argo, operator
-from harness.apps import template, workload
-from harness.operator import MERGE, Site, eventually
+from harness.builders.apps import template, workload
+from harness.control_plane import operator
+from harness.control_plane.operator import MERGE, Site, eventually
+from harness.upstream import argo
 
 from e2e import backends, local
 from e2e.controlplane import FEW_CONTROLLERS

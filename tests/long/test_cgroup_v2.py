@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from harness import emulated
+from harness.machines import emulated
 
 ROOT = Path(__file__).parents[2]
 

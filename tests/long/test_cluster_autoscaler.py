@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 import yaml
-from harness.operator import MERGE, SUBNET, command, install, running
+from harness.control_plane.operator import MERGE, SUBNET, command, install, running
 from harness.scaling.cluster_autoscaler import NODE_GROUP, STATUS, AutoscaledFleet
 from harness.scaling.fleet import allow_placeholders
 from harness.scaling.machines import Machine, Machines

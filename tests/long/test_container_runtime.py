@@ -10,8 +10,8 @@ import re
 import sys
 
 import pytest
-from harness import runc
-from harness.nic import allocate
+from harness.driver.nic import allocate
+from harness.machines import runc
 
 from e2e import fixtures, images, local, node
 from e2e.cluster import wait_for

@@ -4,7 +4,7 @@ import re
 
 import pytest
 import yaml
-from harness import recipes
+from harness.builders import recipes
 from harness.released_drivers.cpu import Cpu, cpus
 from harness.released_drivers.node import VERIFIED, Node, cluster_with_operator
 

@@ -8,8 +8,8 @@ import shutil
 from contextlib import redirect_stdout
 
 import pytest
-from harness.reader import Reader
-from harness.transcripts import sections
+from harness.manual.reader import Reader
+from harness.manual.transcripts import sections
 
 from e2e import backends, demo, run
 from e2e.product import ROOT

@@ -4,8 +4,8 @@ import os
 import subprocess
 
 from compatibility import manual
-from harness.rendered import by_key
-from harness.transcripts import File, Script, sections, steps
+from harness.builders.rendered import by_key
+from harness.manual.transcripts import File, Script, sections, steps
 
 from e2e import helm
 from e2e.product import NAMESPACE, ROOT

@@ -3,7 +3,7 @@
 import subprocess
 from pathlib import Path
 
-from harness import image_python
+from harness.machines import image_python
 
 ROOT = Path(__file__).parents[2]
 

@@ -3,9 +3,9 @@
 import os
 
 import pytest
-from harness import operator
-from harness.apps import template, workload
-from harness.operator import Site, eventually
+from harness.builders.apps import template, workload
+from harness.control_plane import operator
+from harness.control_plane.operator import Site, eventually
 
 from e2e import backends, local
 from e2e.controlplane import FEW_CONTROLLERS

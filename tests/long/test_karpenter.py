@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 
 import pytest
-from harness.operator import install, running
+from harness.control_plane.operator import install, running
 from harness.scaling.fleet import allow_placeholders
 from harness.scaling.karpenter import karpenter
 from harness.scaling.machines import INSTANCE_TYPE, NOT_READY, ZONE

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import ExitStack
 
 import pytest
-from harness.operator import eventually, install, running
+from harness.control_plane.operator import eventually, install, running
 from harness.scaling.fleet import allow_placeholders
 from harness.scaling.karpenter import KarpenterFleet, karpenter
 from harness.scaling.machines import Machine

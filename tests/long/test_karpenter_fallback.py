@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from harness.operator import command, install, running
+from harness.control_plane.operator import command, install, running
 from harness.scaling.fleet import allow_placeholders
 from harness.scaling.karpenter import KarpenterFleet, karpenter
 from harness.scaling.machines import Machine

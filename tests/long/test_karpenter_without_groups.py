@@ -4,7 +4,7 @@ other tests rule out."""
 from __future__ import annotations
 
 import pytest
-from harness.operator import install, running
+from harness.control_plane.operator import install, running
 from harness.scaling.karpenter import KarpenterFleet, karpenter
 from harness.scaling.machines import Machine
 

@@ -4,11 +4,11 @@ import json
 
 import pytest
 from compatibility import manual
-from harness.admission import refusals, tolerant
-from harness.history import History, subnet_of
-from harness.operator import STEADY_LEASE
-from harness.own_nodes import own_nodes
-from harness.pods import Pods
+from harness.control_plane.admission import refusals, tolerant
+from harness.control_plane.history import History, subnet_of
+from harness.control_plane.operator import STEADY_LEASE
+from harness.nodes.own_nodes import own_nodes
+from harness.nodes.pods import Pods
 
 from e2e import backends, demo, revisions
 from e2e.cluster import wait_for

@@ -3,14 +3,15 @@
 import json
 
 import pytest
-from harness import extended, placeholders, pod_webhook
-from harness.health import doctor
-from harness.kueue import QUEUE, Batch, Kueue, manual
-from harness.kueue_objects import API, topology
-from harness.operator import MERGE, STEADY_LEASE, command
-from harness.own_nodes import own_nodes
-from harness.pods import URGENT_CLASS
-from harness.reader import Reader
+from harness.builders import placeholders
+from harness.builders.kueue_objects import API, topology
+from harness.cli.health import doctor
+from harness.control_plane import extended, pod_webhook
+from harness.control_plane.operator import MERGE, STEADY_LEASE, command
+from harness.manual.reader import Reader
+from harness.nodes.own_nodes import own_nodes
+from harness.nodes.pods import URGENT_CLASS
+from harness.upstream.kueue import QUEUE, Batch, Kueue, manual
 
 from e2e import demo, local, product
 from e2e.cluster import wait_for

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from harness.laptop import Laptop
-from harness.reader import Reader
-from harness.transcripts import Driver, Script, sections, steps
+from harness.machines.laptop import Laptop
+from harness.manual.reader import Reader
+from harness.manual.transcripts import Driver, Script, sections, steps
 
 ROOT = Path(__file__).parents[2]
 PAGE = sections((ROOT / "docs/quick-start.md").read_text())

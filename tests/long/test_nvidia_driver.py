@@ -7,11 +7,12 @@ import re
 
 import pytest
 import yaml
-from harness import extended, recipes
-from harness.reader import Reader
+from harness.builders import recipes
+from harness.control_plane import extended
+from harness.manual.reader import Reader
+from harness.manual.transcripts import Command, Script, sections, steps
 from harness.released_drivers.node import VERIFIED, Node, cluster_with_operator
 from harness.released_drivers.nvidia import Nvidia, gpu
-from harness.transcripts import Command, Script, sections, steps
 
 from e2e.cluster import wait_for
 from e2e.product import ROOT

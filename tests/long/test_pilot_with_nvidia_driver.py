@@ -8,14 +8,14 @@ import re
 
 import pytest
 import yaml
-from harness import extended
-from harness.operator import install, running
-from harness.own_nodes import own_nodes
-from harness.reader import Reader
+from harness.control_plane import extended
+from harness.control_plane.operator import install, running
+from harness.manual.reader import Reader
+from harness.manual.transcripts import sections, steps
+from harness.nodes.own_nodes import own_nodes
+from harness.nodes.scene import SETTLE
 from harness.released_drivers.node import Node
 from harness.released_drivers.nvidia import Nvidia, gpu, rendered_chart
-from harness.scene import SETTLE
-from harness.transcripts import sections, steps
 
 from e2e.cluster import wait_for
 from e2e.product import ROOT

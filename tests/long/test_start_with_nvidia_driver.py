@@ -4,10 +4,10 @@ import re
 
 import pytest
 import yaml
-from harness import recipes
-from harness.history import History
-from harness.own_nodes import own_nodes
-from harness.reader import Reader
+from harness.builders import recipes
+from harness.control_plane.history import History
+from harness.manual.reader import Reader
+from harness.nodes.own_nodes import own_nodes
 from harness.real_controllers.progress import fewest_replicas
 from harness.released_drivers.node import Node
 from harness.released_drivers.nvidia import Nvidia, gpu

@@ -6,8 +6,8 @@ import json
 import pytest
 import yaml
 from compatibility import manual
-from harness.own_nodes import own_nodes
-from harness.pods import Pods
+from harness.nodes.own_nodes import own_nodes
+from harness.nodes.pods import Pods
 
 from e2e import backends, helm, product, revisions
 from e2e.cluster import wait_for

@@ -3,7 +3,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from harness.commands import Cli
+from harness.cli.commands import Cli
 
 
 @pytest.fixture

@@ -4,5 +4,5 @@
 the :mod:`catalog` on it, and show the :mod:`findings`.
 
 To add a check, write a function from a snapshot to findings, give it an entry in the catalog, and add its
-mistake to tests/harness/set_ups.py. `python -m tools.reference` updates the manual.
+mistake to tests/harness/builders/set_ups.py. `python -m tools.reference` updates the manual.
 """

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from typing import NamedTuple
 
+from harness.builders.volumes import ZONE
 from harness.closed_loop import workloads
-from harness.node_groups import Scaling, node_group
-from harness.volumes import ZONE
+from harness.engine.node_groups import Scaling, node_group
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.sharing.placeholders import NAMESPACE, WISH_LABEL
 

@@ -6,13 +6,13 @@ import itertools
 from collections import Counter
 from copy import copy
 
+from harness.builders.objects import FENCE, allocated
+from harness.builders.volumes import ZONE
 from harness.closed_loop import workloads
 from harness.closed_loop.autoscaler import Autoscaled
 from harness.closed_loop.judge import Held, Scene
 from harness.closed_loop.pace import Pace, Paced
-from harness.objects import FENCE, allocated
-from harness.volumes import ZONE
-from harness.worlds import START
+from harness.engine.worlds import START
 from sharing_affinity.api.names import POD_CLAIM_ANNOTATION
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from harness import labelled
 from harness.closed_loop import predictions
 from harness.closed_loop.cluster import TICK
 from harness.closed_loop.predictions import require
 from harness.closed_loop.restarting import Restarting
 from harness.closed_loop.restarts import Restarts
+from harness.control_plane import labelled
 
 
 class Labelling(Restarting):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from itertools import combinations
 
-from harness import objects as o
+from harness.builders import objects as o
 from harness.closed_loop.cluster import TICK, Broken
 from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 from sharing_affinity.commands import capacity

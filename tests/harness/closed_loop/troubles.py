@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from harness import objects as o
-from harness import volumes as v
+from harness.builders import objects as o
+from harness.builders import volumes as v
 from harness.closed_loop.cluster import Cluster
 from harness.closed_loop.judge import Scene
 from harness.closed_loop.workloads import AGENT, Ask, Want

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from harness import labelled
-from harness import objects as o
-from harness import volumes as v
-from harness.apps import template
-from harness.node_groups import POOL
-from harness.volumes import HOST, ZONE
+from harness.builders import objects as o
+from harness.builders import volumes as v
+from harness.builders.apps import template
+from harness.builders.volumes import HOST, ZONE
+from harness.control_plane import labelled
+from harness.engine.node_groups import POOL
 
 CPUS, SLOTS, UNITS = 8, 4, 2
 GPU = "gpu.example.com"

@@ -3,11 +3,11 @@
 from e2e import demo, images
 from e2e.cluster import wait_for
 from e2e.product import NIC_DRIVER
-from harness import recipes
-from harness.adopted import DRIVERS
+from harness.builders import recipes
+from harness.control_plane.adopted import DRIVERS
+from harness.control_plane.operator import command
 from harness.dranet.driver import DRIVER
-from harness.operator import command
-from harness.scene import Scene
+from harness.nodes.scene import Scene
 
 
 def adopt(cluster):

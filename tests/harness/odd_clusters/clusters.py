@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from random import Random
 
-from harness import objects as o
-from harness.node_groups import POOL, node_group
-from harness.worlds import World, devices
+from harness.builders import objects as o
+from harness.engine.node_groups import POOL, node_group
+from harness.engine.worlds import World, devices
 from sharing_affinity.engine import Placed
 
 SHARES = 4

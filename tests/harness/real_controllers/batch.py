@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from math import inf
 
-from harness import placeholders
+from harness.builders import placeholders
 from harness.real_controllers.bounds.judge import refusals
 from harness.real_controllers.labels import judge as label_judge
 from harness.real_controllers.labels import steps as label_steps

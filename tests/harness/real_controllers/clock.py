@@ -4,7 +4,7 @@ import asyncio
 import time
 from itertools import count
 
-from harness.operator import MERGE
+from harness.control_plane.operator import MERGE
 from harness.real_controllers.pace import BEAT
 from harness.week.feed import insist
 

@@ -4,7 +4,7 @@ import asyncio
 from functools import partial
 from itertools import tee
 
-from harness.background import in_background
+from harness.control_plane.background import in_background
 from harness.real_controllers.clock import Clock
 from harness.real_controllers.kubelets import SlowKubelets
 from harness.real_controllers.pace import BEAT

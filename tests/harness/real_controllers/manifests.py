@@ -1,6 +1,6 @@
 """The objects of a history's workloads."""
 
-from harness import apps
+from harness.builders import apps
 from harness.real_controllers.steps import BY_DEVICE
 
 HISTORY = "example.com/history"

@@ -4,7 +4,7 @@ import asyncio
 import re
 from contextlib import asynccontextmanager, closing, suppress
 
-from harness.operator import Process, eventually
+from harness.control_plane.operator import Process, eventually
 from harness.real_controllers.judge import complaints_about_log
 
 SHIPPED = (

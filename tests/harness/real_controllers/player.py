@@ -11,9 +11,9 @@ from math import inf
 
 from e2e import local
 from e2e.api import STRATEGIC_PATCH
-from harness import apps
-from harness.adopted import DRIVERS
-from harness.operator import MERGE, Site
+from harness.builders import apps
+from harness.control_plane.adopted import DRIVERS
+from harness.control_plane.operator import MERGE, Site
 from harness.real_controllers import manifests
 from harness.real_controllers.judge import EVICTIONS_END, breaches
 from harness.real_controllers.moves import moves_of, plans_of

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from math import inf
 from typing import NamedTuple
 
-from harness import labelled
+from harness.control_plane import labelled
 from harness.real_controllers.features import Features
 from harness.real_controllers.steps import HALF
 

@@ -3,7 +3,7 @@
 import json
 from copy import deepcopy
 
-from harness import apps
+from harness.builders import apps
 from harness.real_controllers.excuses import RACE
 from harness.real_controllers.moves import PLAN
 from harness.real_controllers.progress import REFUSAL

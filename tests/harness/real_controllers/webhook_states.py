@@ -6,8 +6,8 @@ import socket
 from contextlib import asynccontextmanager, closing, suppress
 
 from e2e.local import free_ports
-from harness import pod_webhook
-from harness.operator import eventually
+from harness.control_plane import pod_webhook
+from harness.control_plane.operator import eventually
 from harness.real_controllers.steps import namespace_of
 
 LAG = 0.9

@@ -9,9 +9,9 @@ from e2e import images, local
 from e2e.cluster import wait_for
 from e2e.images import archives
 from e2e.product import Process
-from harness.operator import answer, command, install, running
-from harness.own_nodes import own_nodes
-from harness.scene import SETTLE
+from harness.control_plane.operator import answer, command, install, running
+from harness.nodes.own_nodes import own_nodes
+from harness.nodes.scene import SETTLE
 
 NODE = "node-a"
 #: The verdicts of `verify --yes` for a label or `shareWithin`. A driver knows neither, so it cannot refuse.

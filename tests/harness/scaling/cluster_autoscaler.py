@@ -20,7 +20,7 @@ from collections import Counter
 from math import ceil
 from typing import Any
 
-from harness.operator import MERGE
+from harness.control_plane.operator import MERGE
 from harness.scaling.fleet import Fleet
 from harness.scaling.machines import CPUS, INSTANCE_TYPE, NOT_READY, SLOTS
 from sharing_affinity.api.sharing.placeholders import ASK

@@ -11,9 +11,9 @@ from typing import Any
 from e2e import local
 from e2e.cluster import PATIENCE, Cluster, wait_for
 from e2e.names import fresh, fresh_namespace
-from harness.adopted import rule
-from harness.operator import MERGE, ROOT, SUBNET, Site, command, eventually
-from harness.placeholders import PODS, node_group, pods_of
+from harness.builders.placeholders import PODS, node_group, pods_of
+from harness.control_plane.adopted import rule
+from harness.control_plane.operator import MERGE, ROOT, SUBNET, Site, command, eventually
 from harness.scaling.machines import POOL, Machine, Machines, Pool
 from sharing_affinity.api.sharing.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL
 

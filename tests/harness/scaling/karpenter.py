@@ -9,7 +9,7 @@ from typing import Any
 
 from e2e import build, versions
 from e2e.cluster import Cluster
-from harness.operator import MERGE
+from harness.control_plane.operator import MERGE
 from harness.scaling.fleet import Fleet
 from harness.scaling.machines import CPUS, INSTANCE_TYPE, NOT_READY, POOL, SIZES, ZONE, Machines
 

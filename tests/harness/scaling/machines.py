@@ -11,7 +11,7 @@ from typing import Any, Literal
 
 from e2e.api import MERGE_PATCH, STRATEGIC_PATCH
 from e2e.cluster import Cluster
-from harness.operator import SUBNET, Site
+from harness.control_plane.operator import SUBNET, Site
 from harness.scaling.census import Census
 from harness.week.feed import Change, follow, insist
 from harness.week.kubelets import Kubelets

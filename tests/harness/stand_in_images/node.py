@@ -15,7 +15,7 @@ from pathlib import Path
 
 from e2e import build, oci, paths, versions
 from e2e.locking import exclusive
-from harness import debian
+from harness.machines import debian
 from harness.stand_in_images import kubeadm, system_images
 from harness.stand_in_images.image import SLIM, Image
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from harness import debian, image_python
+from harness.machines import debian, image_python
 from harness.stand_in_images.image import SLIM, Image
 
 NAME = f"python:{image_python.version()}-slim-{debian.RELEASE}"

@@ -8,7 +8,7 @@ from pathlib import Path
 from e2e import versions
 from e2e.images import archives
 from e2e.oci import ImageConfig, Layer, write_archive
-from harness import debian
+from harness.machines import debian
 from harness.stand_in_images.image import SLIM
 
 #: The examples run this image, and kind's containerd uses it for sandboxes. kubeadm names another tag.

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from harness.history import Device, Keys, subnet_of
-from harness.operator import FINALIZER, RECORD
+from harness.control_plane.history import Device, Keys, subnet_of
+from harness.control_plane.operator import FINALIZER, RECORD
 from harness.week.feed import Change
 from harness.week.manifests import APP, CLASS, FITTING, SCARCE
 from harness.week.plan import SLOTS

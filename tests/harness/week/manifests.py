@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from harness.operator import FENCE, SUBNET
+from harness.control_plane.operator import FENCE, SUBNET
 from harness.week.plan import PRIORITIES, SCARCE_DEVICES, SLOTS, App
 
 Json = dict[str, Any]

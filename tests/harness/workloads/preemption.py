@@ -1,7 +1,7 @@
 """Pods that fit only if kube-scheduler evicts others."""
 
-from harness.operator import MERGE
-from harness.placements import REQUIRED, term
+from harness.control_plane.operator import MERGE
+from harness.engine.placements import REQUIRED, term
 from harness.workloads.retries import pod_group
 from harness.workloads.stage import workload
 

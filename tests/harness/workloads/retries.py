@@ -1,7 +1,7 @@
 """Pods that kube-scheduler tries more than once: gangs, and pods whose device fails to attach."""
 
-from harness.operator import MERGE, eventually
-from harness.placements import HOST, REQUIRED, ZONE, term
+from harness.control_plane.operator import MERGE, eventually
+from harness.engine.placements import HOST, REQUIRED, ZONE, term
 from harness.workloads.stage import workload
 
 

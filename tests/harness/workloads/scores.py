@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from harness.placements import HOST, PREFERRED, ZONE, term
+from harness.engine.placements import HOST, PREFERRED, ZONE, term
 from harness.workloads.stage import workload
 
 

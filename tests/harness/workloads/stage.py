@@ -7,8 +7,8 @@ from contextlib import ExitStack, contextmanager
 from e2e import local
 from e2e.controlplane import FEW_CONTROLLERS
 from e2e.names import fresh
-from harness.operator import SUBNET, Site, eventually, install, running
-from harness.placements import HOST, ZONE
+from harness.control_plane.operator import SUBNET, Site, eventually, install, running
+from harness.engine.placements import HOST, ZONE
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 
 PRIORITIES = (1, 2, 3, 100)

@@ -2,8 +2,8 @@
 
 from collections import Counter
 
-from harness.operator import MERGE
-from harness.placements import REQUIRED, ZONE, term
+from harness.control_plane.operator import MERGE
+from harness.engine.placements import REQUIRED, ZONE, term
 from harness.workloads.stage import workload
 
 EVEN = term("web", ZONE, maxSkew=1, whenUnsatisfiable="DoNotSchedule")

@@ -1,7 +1,7 @@
 """Pods with volumes."""
 
-from harness.operator import eventually
-from harness.placements import HOST
+from harness.control_plane.operator import eventually
+from harness.engine.placements import HOST
 from harness.workloads.stage import workload
 
 STORAGE = "/apis/storage.k8s.io/v1"

@@ -6,8 +6,8 @@ import json
 
 import pytest
 import yaml
-from harness.adopted import DRIVERS, conditions, is_ready, rule
-from harness.operator import MERGE, SUBNET, command, eventually
+from harness.control_plane.adopted import DRIVERS, conditions, is_ready, rule
+from harness.control_plane.operator import MERGE, SUBNET, command, eventually
 
 FLAGS = ("--fence-settle=1", "--cool-down=2")
 CLASSES = "/apis/resource.k8s.io/v1/deviceclasses"

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 import yaml
-from harness.admission import write_past_the_fence
-from harness.adopted import DRIVERS, RULES, conditions, is_ready, rule
-from harness.operator import FENCE, MERGE, SUBNET, Process, Site, command, eventually, running
+from harness.control_plane.admission import write_past_the_fence
+from harness.control_plane.adopted import DRIVERS, RULES, conditions, is_ready, rule
+from harness.control_plane.operator import FENCE, MERGE, SUBNET, Process, Site, command, eventually, running
 
 from e2e.api import ApiClient
 from e2e.cluster import Cluster

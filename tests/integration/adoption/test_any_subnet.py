@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import json
 
-from harness import recipes
-from harness.operator import Process, Site, eventually
+from harness.builders import recipes
+from harness.control_plane.operator import Process, Site, eventually
 
 FLAGS = ("--fence-settle=0",)
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from harness.operator import SUBNET, Site, eventually, running
+from harness.control_plane.operator import SUBNET, Site, eventually, running
 
 pytestmark = pytest.mark.integration
 

@@ -1,7 +1,7 @@
 """In a cluster, ``explain`` and Events name the cause of each first mistake of an administrator."""
 
-from harness.adopted import DRIVERS, is_ready
-from harness.operator import MERGE, command, eventually
+from harness.control_plane.adopted import DRIVERS, is_ready
+from harness.control_plane.operator import MERGE, command, eventually
 
 FLAGS = ("--fence-settle=1", "--cool-down=2")
 

@@ -3,8 +3,8 @@
 import json
 import shlex
 
-from harness.adopted import DRIVERS, conditions, is_ready
-from harness.operator import MERGE, command, eventually
+from harness.control_plane.adopted import DRIVERS, conditions, is_ready
+from harness.control_plane.operator import MERGE, command, eventually
 
 from e2e.errors import ClusterError
 

@@ -3,9 +3,9 @@
 import json
 
 import pytest
-from harness import extended as x
-from harness.adopted import DRIVERS, is_ready
-from harness.operator import MERGE, RECORD, SUBNET, eventually, running
+from harness.control_plane import extended as x
+from harness.control_plane.adopted import DRIVERS, is_ready
+from harness.control_plane.operator import MERGE, RECORD, SUBNET, eventually, running
 
 from e2e.errors import ApiError
 from sharing_affinity.api import BadObject, parse_affinity_driver

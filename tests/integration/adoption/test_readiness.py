@@ -6,8 +6,8 @@ from contextlib import contextmanager
 
 import pytest
 import yaml
-from harness.adopted import DRIVERS, conditions, is_ready, rule
-from harness.operator import ROOT, SUBNET, Site, eventually, install, running
+from harness.control_plane.adopted import DRIVERS, conditions, is_ready, rule
+from harness.control_plane.operator import ROOT, SUBNET, Site, eventually, install, running
 
 from e2e import helm
 

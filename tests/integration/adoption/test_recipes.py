@@ -4,9 +4,10 @@ control: it binds every pod, and puts pods with different settings on one device
 from collections import defaultdict
 
 import pytest
-from harness import recipes, sizes
-from harness.adopted import DRIVERS
-from harness.operator import eventually, install, running
+from harness.builders import recipes
+from harness.control_plane.adopted import DRIVERS
+from harness.control_plane.operator import eventually, install, running
+from harness.plugins import sizes
 
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 

@@ -3,9 +3,9 @@
 import json
 
 import pytest
-from harness.adopted import conditions
-from harness.operator import command, eventually
-from harness.set_ups import MISTAKES, SetUp
+from harness.builders.set_ups import MISTAKES, SetUp
+from harness.control_plane.adopted import conditions
+from harness.control_plane.operator import command, eventually
 
 FLAGS = ("--fence-settle=1", "--cool-down=2")
 TIER = {"name": "tier", "podLabel": "example.com/tier", "default": "none"}

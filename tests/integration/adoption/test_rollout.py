@@ -17,8 +17,16 @@ import jsonschema
 import pytest
 import yaml
 from compatibility import schemas
-from harness.nic import METADATA, RunningDriver, allocate, complete, driver_options, pool_objects, running
-from harness.operator import MERGE, Process, Site, eventually
+from harness.control_plane.operator import MERGE, Process, Site, eventually
+from harness.driver.nic import (
+    METADATA,
+    RunningDriver,
+    allocate,
+    complete,
+    driver_options,
+    pool_objects,
+    running,
+)
 
 from affinity_driver.profiles import ProfileOptions
 from e2e.cluster import wait_for

@@ -6,13 +6,13 @@ tests/long/test_start_with_nvidia_driver.py also installs and removes the operat
 import json
 
 import pytest
-from harness import apps, recipes
-from harness.history import History
-from harness.operator import eventually, running
-from harness.priorities import cluster_with_priorities, contest
-from harness.reader import Reader
+from harness.builders import apps, recipes
+from harness.control_plane.history import History
+from harness.control_plane.operator import eventually, running
+from harness.control_plane.priorities import cluster_with_priorities, contest
+from harness.manual.reader import Reader
+from harness.manual.transcripts import File, sections, steps
 from harness.real_controllers.progress import fewest_replicas
-from harness.transcripts import File, sections, steps
 
 from e2e.product import ROOT
 

@@ -13,7 +13,18 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
-from harness.operator import FENCE, MERGE, RECORD, SUBNET, Json, Site, command, eventually, install, running
+from harness.control_plane.operator import (
+    FENCE,
+    MERGE,
+    RECORD,
+    SUBNET,
+    Json,
+    Site,
+    command,
+    eventually,
+    install,
+    running,
+)
 
 from e2e import build, local, state, versions
 from e2e.cluster import Cluster

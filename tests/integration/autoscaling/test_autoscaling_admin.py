@@ -5,10 +5,20 @@ from __future__ import annotations
 import json
 
 import pytest
-from harness import objects as o
-from harness.health import doctor, doctor_once_fenced
-from harness.operator import ACCOUNT, MERGE, QUICK_RETRY, RBAC, Site, command, eventually, install, running
-from harness.placeholders import COMPONENT, GROUPS, PODS, allow, deployment, node_group, pods_of
+from harness.builders import objects as o
+from harness.builders.placeholders import COMPONENT, GROUPS, PODS, allow, deployment, node_group, pods_of
+from harness.cli.health import doctor, doctor_once_fenced
+from harness.control_plane.operator import (
+    ACCOUNT,
+    MERGE,
+    QUICK_RETRY,
+    RBAC,
+    Site,
+    command,
+    eventually,
+    install,
+    running,
+)
 
 from e2e.cluster import wait_for
 from e2e.product import MANIFESTS

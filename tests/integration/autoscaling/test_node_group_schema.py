@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import pytest
 import yaml
-from harness.commands import Cli
-from harness.placeholders import GROUPS, node_group, refusal
+from harness.builders.placeholders import GROUPS, node_group, refusal
+from harness.cli.commands import Cli
 
 from e2e.product import ROOT
 

@@ -9,10 +9,10 @@ from __future__ import annotations
 from contextlib import ExitStack
 
 import pytest
-from harness import volumes
-from harness.admission import changing_pods
-from harness.operator import ACCOUNT, MERGE, install, running
-from harness.placeholders import GROUPS, node_group, pods_of
+from harness.builders import volumes
+from harness.builders.placeholders import GROUPS, node_group, pods_of
+from harness.control_plane.admission import changing_pods
+from harness.control_plane.operator import ACCOUNT, MERGE, install, running
 from harness.scaling.fleet import Fleet, allow_placeholders, limit_range
 from harness.scaling.machines import CPUS, INSTANCE_TYPE, NOT_READY, POOL, ZONE, Machine, Machines
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from harness.operator import ACCOUNT, MERGE, SYSTEM
-from harness.placeholders import GROUPS, PODS, allow, node_group, pods_of, refusal
+from harness.builders.placeholders import GROUPS, PODS, allow, node_group, pods_of, refusal
+from harness.control_plane.operator import ACCOUNT, MERGE, SYSTEM
 
 from e2e.api import STRATEGIC_PATCH
 from sharing_affinity.api.parsing.selectors import NodeSelector, Requirement, Term

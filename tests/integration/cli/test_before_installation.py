@@ -6,11 +6,11 @@ import subprocess
 import sys
 
 import pytest
-from harness import apps, recipes
-from harness.operator import PATIENCE, command, eventually, install, running
-from harness.priorities import contest
-from harness.reader import Reader
-from harness.transcripts import sections, steps
+from harness.builders import apps, recipes
+from harness.control_plane.operator import PATIENCE, command, eventually, install, running
+from harness.control_plane.priorities import contest
+from harness.manual.reader import Reader
+from harness.manual.transcripts import sections, steps
 
 from e2e import local
 from e2e.controlplane import FEW_CONTROLLERS

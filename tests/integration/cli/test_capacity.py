@@ -8,8 +8,9 @@ from contextlib import suppress
 import jsonschema
 import pytest
 from compatibility import schemas
-from harness import apps, operator
-from harness.operator import Site, eventually
+from harness.builders import apps
+from harness.control_plane import operator
+from harness.control_plane.operator import Site, eventually
 from prometheus_client.parser import text_string_to_metric_families
 
 from e2e import local

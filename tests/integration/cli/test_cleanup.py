@@ -5,8 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from harness.nic import allocate
-from harness.operator import (
+from harness.control_plane.operator import (
     FENCE,
     FINALIZER,
     MERGE,
@@ -18,6 +17,7 @@ from harness.operator import (
     eventually,
     install,
 )
+from harness.driver.nic import allocate
 
 from e2e import local
 from e2e.api import STRATEGIC_PATCH

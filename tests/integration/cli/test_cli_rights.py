@@ -16,9 +16,9 @@ import jsonschema
 import pytest
 import yaml
 from compatibility import schemas
-from harness import operator
-from harness.nic import allocate
-from harness.operator import FINALIZER, MERGE, RBAC, Site, eventually
+from harness.control_plane import operator
+from harness.control_plane.operator import FINALIZER, MERGE, RBAC, Site, eventually
+from harness.driver.nic import allocate
 
 from e2e.cluster import PATIENCE, Cluster
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness.nic import DRIVER
+from harness.driver.nic import DRIVER
 
 from e2e import local
 from e2e.cluster import Cluster, wait_for

@@ -11,11 +11,11 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
-from harness import apps
-from harness import extended as x
-from harness.health import doctor
-from harness.nic import allocate
-from harness.operator import FINALIZER, MERGE, RBAC, SUBNET, Site, answer, command, eventually
+from harness.builders import apps
+from harness.cli.health import doctor
+from harness.control_plane import extended as x
+from harness.control_plane.operator import FINALIZER, MERGE, RBAC, SUBNET, Site, answer, command, eventually
+from harness.driver.nic import allocate
 
 from e2e import local
 from e2e.controlplane import FEW_CONTROLLERS

@@ -8,10 +8,10 @@ import subprocess
 import sys
 
 import pytest
-from harness import webhook
-from harness.adopted import DRIVERS, conditions, contend
-from harness.health import doctor, doctor_once_fenced, explain
-from harness.operator import (
+from harness.cli.health import doctor, doctor_once_fenced, explain
+from harness.control_plane import webhook
+from harness.control_plane.adopted import DRIVERS, conditions, contend
+from harness.control_plane.operator import (
     ACCOUNT,
     MERGE,
     QUICK_LEASE,

@@ -1,7 +1,7 @@
 """On a real control plane, `Spread` keeps devices idle only for a reason, and ``locks`` names it."""
 
 import pytest
-from harness.operator import SUBNET, command, eventually
+from harness.control_plane.operator import SUBNET, command, eventually
 
 pytestmark = pytest.mark.integration
 

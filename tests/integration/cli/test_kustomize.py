@@ -9,9 +9,9 @@ import sys
 from pathlib import Path
 
 import pytest
-from harness import objects as o
-from harness.apps import template, workload
-from harness.commands import Cli
+from harness.builders import objects as o
+from harness.builders.apps import template, workload
+from harness.cli.commands import Cli
 
 pytestmark = pytest.mark.integration
 

@@ -5,8 +5,8 @@ import re
 
 import pytest
 import yaml
-from harness import objects as o
-from harness.operator import ROOT, SUBNET, command, eventually, running
+from harness.builders import objects as o
+from harness.control_plane.operator import ROOT, SUBNET, command, eventually, running
 
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import Kind

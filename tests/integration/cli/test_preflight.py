@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness import quotas
-from harness.admission import changing_pods
+from harness.control_plane import quotas
+from harness.control_plane.admission import changing_pods
 
 from e2e.cluster import Cluster, wait_for
 from e2e.manifests import load_all

@@ -4,9 +4,9 @@ import json
 import re
 
 import pytest
-from harness import damage
-from harness.commands import Cli
-from harness.sizes import first
+from harness.builders import damage
+from harness.cli.commands import Cli
+from harness.plugins.sizes import first
 
 from e2e.errors import ApiError
 

@@ -7,8 +7,8 @@ import re
 from pathlib import Path
 
 import pytest
-from harness.commands import Cli
-from harness.operator import SUBNET, Site
+from harness.cli.commands import Cli
+from harness.control_plane.operator import SUBNET, Site
 
 
 @pytest.fixture

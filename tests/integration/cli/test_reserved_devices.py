@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from harness import apps
-from harness.operator import MERGE, answer, command, eventually
+from harness.builders import apps
+from harness.control_plane.operator import MERGE, answer, command, eventually
 
 pytestmark = pytest.mark.integration
 

@@ -10,9 +10,9 @@ from contextlib import suppress
 
 import pytest
 import yaml
-from harness.apps import autoscaler, template, workload
-from harness.faults import FaultProxy
-from harness.operator import RBAC, SUBNET, Site, command, eventually, install, running
+from harness.builders.apps import autoscaler, template, workload
+from harness.control_plane.faults import FaultProxy
+from harness.control_plane.operator import RBAC, SUBNET, Site, command, eventually, install, running
 
 from e2e import local
 from e2e.api import STRATEGIC_PATCH

@@ -1,9 +1,9 @@
 """Commands need none of the clocks, signals, modules and encodings that Windows lacks."""
 
 import pytest
-from harness import windows
-from harness.adopted import is_ready
-from harness.operator import SUBNET, command, eventually
+from harness.cli import windows
+from harness.control_plane.adopted import is_ready
+from harness.control_plane.operator import SUBNET, command, eventually
 
 FLAGS = ("--fence-settle=0",)
 

@@ -1,6 +1,6 @@
 """The API server refuses the attributes that `affinity_driver.testing` refuses."""
 
-from harness.device_attributes import SCALARS
+from harness.builders.device_attributes import SCALARS
 
 from affinity_driver.profiles.base import Device
 from affinity_driver.publish.admission import refusals

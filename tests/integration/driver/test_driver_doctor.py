@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 import yaml
-from harness.nic import DRIVER, RunningDriver, complete, driver_options, nic_claim, running
+from harness.driver.nic import DRIVER, RunningDriver, complete, driver_options, nic_claim, running
 
 from affinity_driver import cli
 from e2e import local

@@ -1,6 +1,6 @@
 """A driver that sets `keepsSetting` runs while the custom resource definitions are upgraded and restored."""
 
-from harness.nic import driver_options, pool_objects, publish_again, running
+from harness.driver.nic import driver_options, pool_objects, publish_again, running
 
 from affinity_driver.publish import publisher
 from e2e import revisions

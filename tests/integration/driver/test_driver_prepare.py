@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from harness.nic import DRIVER, NodeDriver, allocate, create_claim, nic_config, on_a_node
+from harness.driver.nic import DRIVER, NodeDriver, allocate, create_claim, nic_config, on_a_node
 
 from affinity_driver import cli, node_status
 from affinity_driver.profiles import ProfileOptions

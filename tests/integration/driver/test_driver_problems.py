@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from harness.nic import (
+from harness.driver.nic import (
     DRIVER,
     SLICES,
     RunningDriver,

@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness.background import Background
-from harness.kubelet import KubeletClient
-from harness.nic import allocate, create_claim, nic_claim, pool_objects
+from harness.control_plane.background import Background
+from harness.driver.kubelet import KubeletClient
+from harness.driver.nic import allocate, create_claim, nic_claim, pool_objects
 
 from affinity_driver import cli
 from affinity_driver.kubeletplugin.sockets import LiveInstance, live_instances

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness.nic import (
+from harness.driver.nic import (
     METADATA,
     SLICES,
     RunningDriver,

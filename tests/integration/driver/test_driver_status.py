@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
-from harness.nic import DRIVER, NodeDriver, nic_claim, nic_config, on_a_node
+from harness.driver.nic import DRIVER, NodeDriver, nic_claim, nic_config, on_a_node
 
 from affinity_driver.kube import ApiError, KubeClient, Login
 from e2e.api import ApiClient

@@ -1,7 +1,7 @@
 """The conversion of extended resources is on while a module of this folder runs."""
 
 import pytest
-from harness.extended import turned_on
+from harness.control_plane.extended import turned_on
 
 
 @pytest.fixture(scope="module")

@@ -5,11 +5,11 @@ import re
 
 import pytest
 import yaml
-from harness import extended as x
-from harness.apps import workload
-from harness.commands import Cli
-from harness.extended import Resource
-from harness.operator import RBAC, SUBNET, eventually
+from harness.builders.apps import workload
+from harness.cli.commands import Cli
+from harness.control_plane import extended as x
+from harness.control_plane.extended import Resource
+from harness.control_plane.operator import RBAC, SUBNET, eventually
 
 
 @pytest.fixture

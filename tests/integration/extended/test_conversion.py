@@ -1,10 +1,10 @@
 """The policy that turns extended resources into claims, against kube-scheduler and our own prediction."""
 
 import pytest
-from harness import extended as x
-from harness.conversions import compare, containers, essence, predicted
-from harness.extended import Resource, container, dry_run, pod, templates_of
-from harness.operator import eventually
+from harness.control_plane import extended as x
+from harness.control_plane.conversions import compare, containers, essence, predicted
+from harness.control_plane.extended import Resource, container, dry_run, pod, templates_of
+from harness.control_plane.operator import eventually
 
 from e2e.errors import ApiError, ClusterError
 from sharing_affinity.api.sharing.extended_resources import implicit_name, shape_of

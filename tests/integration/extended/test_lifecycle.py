@@ -1,8 +1,8 @@
 """Converted pods while the operator is down, while the feature is off, and after an uninstall."""
 
-from harness import extended as x
-from harness.extended import Resource, claim_of
-from harness.operator import command, eventually, install, running
+from harness.control_plane import extended as x
+from harness.control_plane.extended import Resource, claim_of
+from harness.control_plane.operator import command, eventually, install, running
 
 FLAGS = ("--fence-settle", "0")
 

@@ -8,13 +8,13 @@ import re
 
 import pytest
 import yaml
-from harness import extended as x
-from harness import quotas
-from harness.commands import Cli
-from harness.conversions import containers
-from harness.extended import Resource, container, dry_run, pod, templates_of
-from harness.operator import eventually
-from harness.placeholders import refusal
+from harness.builders.placeholders import refusal
+from harness.cli.commands import Cli
+from harness.control_plane import extended as x
+from harness.control_plane import quotas
+from harness.control_plane.conversions import containers
+from harness.control_plane.extended import Resource, container, dry_run, pod, templates_of
+from harness.control_plane.operator import eventually
 
 from e2e.product import MANIFESTS
 from sharing_affinity.api import parse_class

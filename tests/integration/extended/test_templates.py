@@ -4,11 +4,11 @@ import copy
 import json
 
 import pytest
-from harness import extended as x
-from harness import quotas
-from harness.extended import Resource, claim_of, device_of
-from harness.operator import MERGE, eventually
-from harness.placeholders import refusal
+from harness.builders.placeholders import refusal
+from harness.control_plane import extended as x
+from harness.control_plane import quotas
+from harness.control_plane.extended import Resource, claim_of, device_of
+from harness.control_plane.operator import MERGE, eventually
 
 from e2e.api import ApiClient
 from sharing_affinity.api import parse_class

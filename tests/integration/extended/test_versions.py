@@ -3,10 +3,10 @@
 import os
 
 import pytest
-from harness import extended as x
-from harness.conversions import compare
-from harness.extended import Resource, claim_of, device_of
-from harness.operator import eventually, install, running
+from harness.control_plane import extended as x
+from harness.control_plane.conversions import compare
+from harness.control_plane.extended import Resource, claim_of, device_of
+from harness.control_plane.operator import eventually, install, running
 
 from e2e import local
 from e2e.fixtures import CRDS

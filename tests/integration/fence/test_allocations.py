@@ -4,7 +4,7 @@ import json
 from contextlib import ExitStack, suppress
 
 import pytest
-from harness.admission import (
+from harness.control_plane.admission import (
     ADMISSION,
     PARAMETER,
     VERSIONS,
@@ -14,9 +14,9 @@ from harness.admission import (
     refusals,
     tolerant,
 )
-from harness.adopted import DRIVERS, contend, is_ready
-from harness.background import Background
-from harness.operator import (
+from harness.control_plane.adopted import DRIVERS, contend, is_ready
+from harness.control_plane.background import Background
+from harness.control_plane.operator import (
     FINALIZER,
     MERGE,
     RECORD,
@@ -27,7 +27,7 @@ from harness.operator import (
     install,
     running,
 )
-from harness.scheduler import BLIND, UNLISTED, blind_scheduler
+from harness.control_plane.scheduler import BLIND, UNLISTED, blind_scheduler
 
 from e2e import local
 from e2e.cluster import wait_for

@@ -1,10 +1,10 @@
 """`doctor` tries the policies, because one that exists may refuse nothing."""
 
 import pytest
-from harness.admission import ADMISSION, PARAMETER, may_allocate, may_tolerate
-from harness.adopted import contend
-from harness.health import doctor
-from harness.operator import MERGE, Site, eventually, install, running
+from harness.cli.health import doctor
+from harness.control_plane.admission import ADMISSION, PARAMETER, may_allocate, may_tolerate
+from harness.control_plane.adopted import contend
+from harness.control_plane.operator import MERGE, Site, eventually, install, running
 
 from sharing_affinity.simulator.api_server import admission
 

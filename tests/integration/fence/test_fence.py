@@ -10,12 +10,22 @@ import re
 import shlex
 
 import pytest
-from harness.admission import PARAMETER, may_allocate
-from harness.adopted import DRIVERS, RULES, conditions, contend, is_ready, rule
-from harness.operator import MERGE, RECORD, ROOT, SUBNET, Site, command, eventually, install, running
-from harness.reader import Reader
-from harness.shell import shell
-from harness.transcripts import steps
+from harness.control_plane.admission import PARAMETER, may_allocate
+from harness.control_plane.adopted import DRIVERS, RULES, conditions, contend, is_ready, rule
+from harness.control_plane.operator import (
+    MERGE,
+    RECORD,
+    ROOT,
+    SUBNET,
+    Site,
+    command,
+    eventually,
+    install,
+    running,
+)
+from harness.manual.reader import Reader
+from harness.manual.shell import shell
+from harness.manual.transcripts import steps
 
 from e2e.api import ApiClient
 from e2e.errors import ApiError

@@ -4,8 +4,8 @@ import copy
 from random import Random
 
 import pytest
-from harness.admission import VERSIONS, control_plane_of, may_allocate, may_tolerate
-from harness.operator import MERGE, Site, install, running
+from harness.control_plane.admission import VERSIONS, control_plane_of, may_allocate, may_tolerate
+from harness.control_plane.operator import MERGE, Site, install, running
 
 from e2e.cluster import wait_for
 from e2e.errors import ApiError

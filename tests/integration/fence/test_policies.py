@@ -12,7 +12,7 @@ import os
 from typing import Any
 
 import pytest
-from harness.operator import MERGE, RECORD, SYSTEM, account, install
+from harness.control_plane.operator import MERGE, RECORD, SYSTEM, account, install
 
 from e2e import local, versions
 from e2e.api import ApiClient

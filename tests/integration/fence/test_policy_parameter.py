@@ -9,12 +9,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness import objects as o
-from harness.admission import PARAMETER, may_tolerate
-from harness.background import in_background
-from harness.controllers import until
-from harness.faults import FaultProxy
-from harness.operator import MERGE, SYSTEM, Process, Site, eventually, running
+from harness.builders import objects as o
+from harness.control_plane.admission import PARAMETER, may_tolerate
+from harness.control_plane.background import in_background
+from harness.control_plane.faults import FaultProxy
+from harness.control_plane.operator import MERGE, SYSTEM, Process, Site, eventually, running
+from harness.runtime.controllers import until
 
 from e2e.cluster import PATIENCE, Cluster
 from e2e.errors import ApiError

@@ -1,7 +1,7 @@
 """No pod waits for a shared device in silence."""
 
-from harness.admission import changing_pods
-from harness.operator import eventually
+from harness.control_plane.admission import changing_pods
+from harness.control_plane.operator import eventually
 
 FLAGS = ("--fence-settle=0",)
 GKE = "gke.io/optimize-utilization-scheduler"

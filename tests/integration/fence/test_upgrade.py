@@ -5,12 +5,12 @@ from contextlib import ExitStack
 
 import pytest
 from compatibility import manual
-from harness.admission import may_allocate, may_tolerate
-from harness.adopted import contend
-from harness.background import Background
-from harness.health import doctor, doctor_once_fenced
-from harness.operator import SYSTEM, eventually
-from harness.version_changes import APPLY, ROLL_BACK, UPGRADE, Installation
+from harness.cli.health import doctor, doctor_once_fenced
+from harness.control_plane.admission import may_allocate, may_tolerate
+from harness.control_plane.adopted import contend
+from harness.control_plane.background import Background
+from harness.control_plane.operator import SYSTEM, eventually
+from harness.control_plane.version_changes import APPLY, ROLL_BACK, UPGRADE, Installation
 
 from e2e import revisions
 from e2e.product import ROOT

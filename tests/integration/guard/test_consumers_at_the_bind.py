@@ -4,11 +4,11 @@ import threading
 from contextlib import contextmanager
 
 import pytest
-from harness.admission import ADMISSION
-from harness.faults import Rule
-from harness.history import History
-from harness.operator import MERGE, eventually, install
-from harness.scheduler import LIKED, PICKY, SERVED
+from harness.control_plane.admission import ADMISSION
+from harness.control_plane.faults import Rule
+from harness.control_plane.history import History
+from harness.control_plane.operator import MERGE, eventually, install
+from harness.control_plane.scheduler import LIKED, PICKY, SERVED
 
 from e2e.errors import ApiError
 from sharing_affinity.api.stored.marks import GUARD, GUARD_ENTRY

@@ -3,9 +3,9 @@
 from contextlib import contextmanager
 
 import pytest
-from harness.faults import FaultProxy, Rule
-from harness.odd_json import HERE, Verbatim
-from harness.operator import command, eventually, running
+from harness.builders.odd_json import HERE, Verbatim
+from harness.control_plane.faults import FaultProxy, Rule
+from harness.control_plane.operator import command, eventually, running
 
 from sharing_affinity.api.stored.marks import GUARD
 

@@ -4,9 +4,9 @@ import json
 from random import Random
 
 import pytest
-from harness import objects as o
-from harness.odd_json import HERE, Verbatim, odd_object
-from harness.operator import running
+from harness.builders import objects as o
+from harness.builders.odd_json import HERE, Verbatim, odd_object
+from harness.control_plane.operator import running
 
 from sharing_affinity.api import parse_claim
 from sharing_affinity.api.stored.marks import GUARD_ENTRY

@@ -6,7 +6,7 @@
 import os
 
 import pytest
-from harness.priorities import cluster_with_priorities
+from harness.control_plane.priorities import cluster_with_priorities
 from harness.real_controllers.adoption.batch import play
 from harness.real_controllers.steps import seeds_in
 

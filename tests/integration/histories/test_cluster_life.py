@@ -12,9 +12,9 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from harness.background import Background
-from harness.history import History
-from harness.operator import Process, Site, eventually
+from harness.control_plane.background import Background
+from harness.control_plane.history import History
+from harness.control_plane.operator import Process, Site, eventually
 
 from e2e.cluster import PATIENCE, Cluster
 

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-from harness.operator import command
-from harness.priorities import cluster_with_priorities
+from harness.control_plane.operator import command
+from harness.control_plane.priorities import cluster_with_priorities
 from harness.real_controllers.lanes import side_by_side
 from harness.real_controllers.operator import SHIPPED, Operator
 from harness.real_controllers.player import LINGER, PATIENCE, Player

@@ -1,7 +1,7 @@
 """A history that fails leaves what is needed to find the cause."""
 
 import pytest
-from harness.priorities import cluster_with_priorities
+from harness.control_plane.priorities import cluster_with_priorities
 from harness.real_controllers.operator import SHIPPED, Operator
 
 from e2e import paths

@@ -10,7 +10,7 @@ import os
 from itertools import count, islice
 
 import pytest
-from harness.priorities import cluster_with_priorities
+from harness.control_plane.priorities import cluster_with_priorities
 from harness.real_controllers.batch import play
 from harness.real_controllers.features import Features, features_of
 from harness.real_controllers.sick.judge import RECOVERIES

@@ -10,11 +10,11 @@ import time
 from contextlib import ExitStack, contextmanager
 
 import pytest
-from harness.faults import Rule
-from harness.history import History
-from harness.operator import eventually, running
-from harness.priorities import cluster_with_priorities, contest
-from harness.scheduler import LIKED, PICKY, SERVED, second_scheduler
+from harness.control_plane.faults import Rule
+from harness.control_plane.history import History
+from harness.control_plane.operator import eventually, running
+from harness.control_plane.priorities import cluster_with_priorities, contest
+from harness.control_plane.scheduler import LIKED, PICKY, SERVED, second_scheduler
 from harness.workloads.stage import PRIORITIES
 
 pytestmark = pytest.mark.integration

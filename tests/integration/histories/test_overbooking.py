@@ -4,9 +4,9 @@ A write of a claim is stored without an answer while its watch is behind, as at 
 """
 
 import pytest
-from harness.faults import Rule
-from harness.operator import eventually
-from harness.scheduler import LIKED, PICKY
+from harness.control_plane.faults import Rule
+from harness.control_plane.operator import eventually
+from harness.control_plane.scheduler import LIKED, PICKY
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 

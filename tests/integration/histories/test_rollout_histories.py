@@ -9,7 +9,7 @@ waiting pods of higher priority.
 import os
 
 import pytest
-from harness.priorities import cluster_with_priorities
+from harness.control_plane.priorities import cluster_with_priorities
 from harness.real_controllers.rollouts import releases, situations
 from harness.real_controllers.rollouts.batch import play
 from harness.real_controllers.rollouts.examples import EXAMPLES, LONG_EXAMPLES

@@ -15,9 +15,9 @@ from contextlib import contextmanager, nullcontext
 from typing import NamedTuple
 
 import pytest
-from harness import pod_webhook
-from harness.background import in_background
-from harness.operator import Process, eventually, install
+from harness.control_plane import pod_webhook
+from harness.control_plane.background import in_background
+from harness.control_plane.operator import Process, eventually, install
 from harness.week.allocations import Allocations
 from harness.week.evictions import Evictions
 from harness.week.feed import Change, follow

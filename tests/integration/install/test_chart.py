@@ -13,8 +13,9 @@ from typing import Any
 
 import pytest
 import yaml
-from harness import operator, placeholders, webhook
-from harness.rendered import Key, by_key
+from harness.builders import placeholders
+from harness.builders.rendered import Key, by_key
+from harness.control_plane import operator, webhook
 
 from e2e import build, versions
 from e2e.cluster import Cluster, wait_for

@@ -5,9 +5,9 @@ import re
 
 import pytest
 import yaml
-from harness.adopted import contend
-from harness.health import doctor_once_fenced
-from harness.operator import ACCOUNT, APPLY, ROOT, SYSTEM, Site, account, eventually, running
+from harness.cli.health import doctor_once_fenced
+from harness.control_plane.adopted import contend
+from harness.control_plane.operator import ACCOUNT, APPLY, ROOT, SYSTEM, Site, account, eventually, running
 
 from e2e.api import ApiClient
 from e2e.errors import ApiError

@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from harness import quotas
-from harness.operator import ACCOUNT, command, running
-from harness.reader import Reader
-from harness.shell import shell
-from harness.transcripts import sections
+from harness.control_plane import quotas
+from harness.control_plane.operator import ACCOUNT, command, running
+from harness.manual.reader import Reader
+from harness.manual.shell import shell
+from harness.manual.transcripts import sections
 
 from e2e import controlplane, local
 from e2e.cluster import Cluster, wait_for

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from harness.admission import PLAIN_POD, admits
-from harness.operator import MERGE, ROOT, eventually
+from harness.control_plane.admission import PLAIN_POD, admits
+from harness.control_plane.operator import MERGE, ROOT, eventually
 
 from e2e.cluster import Cluster
 from e2e.errors import ApiError

@@ -5,9 +5,9 @@ from contextlib import ExitStack
 
 import pytest
 from compatibility import manual
-from harness.adopted import DRIVERS, is_ready, rule
-from harness.operator import SUBNET, eventually
-from harness.version_changes import APPLY, ROLL_BACK, UPGRADE, Installation
+from harness.control_plane.adopted import DRIVERS, is_ready, rule
+from harness.control_plane.operator import SUBNET, eventually
+from harness.control_plane.version_changes import APPLY, ROLL_BACK, UPGRADE, Installation
 
 from e2e import revisions
 from e2e.product import ROOT

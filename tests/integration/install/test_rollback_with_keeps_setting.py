@@ -7,8 +7,8 @@ from contextlib import ExitStack
 
 import pytest
 from compatibility import manual
-from harness.operator import MERGE, SUBNET, eventually
-from harness.version_changes import APPLY, ROLL_BACK, UPGRADE, Installation
+from harness.control_plane.operator import MERGE, SUBNET, eventually
+from harness.control_plane.version_changes import APPLY, ROLL_BACK, UPGRADE, Installation
 
 from e2e import revisions
 from e2e.demo import POOLS

@@ -4,9 +4,9 @@ import json
 from contextlib import ExitStack
 
 import pytest
-from harness.adopted import conditions
-from harness.operator import command, eventually
-from harness.version_changes import APPLY, ROLL_BACK, UPGRADE, Installation
+from harness.control_plane.adopted import conditions
+from harness.control_plane.operator import command, eventually
+from harness.control_plane.version_changes import APPLY, ROLL_BACK, UPGRADE, Installation
 
 from e2e import revisions
 from e2e.product import ROOT

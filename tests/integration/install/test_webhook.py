@@ -11,10 +11,10 @@ from typing import Any
 
 import pytest
 from cryptography import x509
-from harness import operator, webhook
-from harness.adopted import DRIVERS
-from harness.operator import MERGE, eventually
-from harness.webhook import CONFIGURATION, SECRET, SLICES, refuses, serving, slice_of
+from harness.control_plane import operator, webhook
+from harness.control_plane.adopted import DRIVERS
+from harness.control_plane.operator import MERGE, eventually
+from harness.control_plane.webhook import CONFIGURATION, SECRET, SLICES, refuses, serving, slice_of
 
 from e2e.cluster import PATIENCE, Cluster
 from e2e.errors import ApiError

@@ -3,9 +3,9 @@
 import asyncio
 
 import pytest
-from harness.health import doctor
-from harness.kueue_objects import GROUP, config_map, flavor, topology, waiting_pod, workload
-from harness.operator import MERGE, SYSTEM, eventually
+from harness.builders.kueue_objects import GROUP, config_map, flavor, topology, waiting_pod, workload
+from harness.cli.health import doctor
+from harness.control_plane.operator import MERGE, SYSTEM, eventually
 
 from sharing_affinity.commands.doctor import objects
 from sharing_affinity.engine import Options

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 import yaml
-from harness import monitoring
+from harness.control_plane import monitoring
 
 from e2e import build, versions
 

@@ -7,7 +7,7 @@ import time
 import uuid
 
 import pytest
-from harness.background import in_background
+from harness.control_plane.background import in_background
 
 from e2e.cluster import PATIENCE, Cluster
 from sharing_affinity.kube.client import Client

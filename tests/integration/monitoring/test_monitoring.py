@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 import subprocess
 
-from harness import monitoring, operator, webhook
-from harness.operator import Site, eventually
+from harness.control_plane import monitoring, operator, webhook
+from harness.control_plane.operator import Site, eventually
 from prometheus_client import generate_latest
 
 from affinity_driver.metrics import Metrics as DriverMetrics

@@ -5,9 +5,19 @@ from __future__ import annotations
 import json
 
 import pytest
-from harness import volumes as v
-from harness.health import doctor
-from harness.operator import ACCOUNT, MERGE, QUICK_RETRY, RBAC, Site, command, eventually, install, running
+from harness.builders import volumes as v
+from harness.cli.health import doctor
+from harness.control_plane.operator import (
+    ACCOUNT,
+    MERGE,
+    QUICK_RETRY,
+    RBAC,
+    Site,
+    command,
+    eventually,
+    install,
+    running,
+)
 
 from sharing_affinity.kube.kinds import ADVISORY
 

@@ -4,8 +4,8 @@ import json
 
 import pytest
 import yaml
-from harness.adopted import conditions, is_ready
-from harness.operator import SUBNET, command, eventually
+from harness.control_plane.adopted import conditions, is_ready
+from harness.control_plane.operator import SUBNET, command, eventually
 
 from e2e.errors import ClusterError
 

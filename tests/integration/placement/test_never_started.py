@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 import yaml
-from harness.operator import MERGE, answer, eventually
+from harness.control_plane.operator import MERGE, answer, eventually
 
 GRACE = 3
 FLAGS = ("--fence-settle=0", f"--grace={GRACE}")

@@ -6,7 +6,7 @@ Only the second of two nodes fits. Without the rule, the operator takes the firs
 import os
 
 import pytest
-from harness.operator import MERGE, eventually
+from harness.control_plane.operator import MERGE, eventually
 
 from e2e import interrupts, local
 

@@ -1,7 +1,7 @@
 """A control plane with priorities and controllers for each module, and a namespace for each test."""
 
 import pytest
-from harness.priorities import cluster_with_priorities, contest
+from harness.control_plane.priorities import cluster_with_priorities, contest
 
 
 @pytest.fixture(scope="module")

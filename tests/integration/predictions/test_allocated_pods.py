@@ -3,8 +3,8 @@
 import json
 
 import pytest
-from harness import objects as o
-from harness.operator import MERGE, command, eventually
+from harness.builders import objects as o
+from harness.control_plane.operator import MERGE, command, eventually
 
 FLAGS = ("--fence-settle=0",)
 RESOURCES = "/apis/resource.k8s.io/v1"

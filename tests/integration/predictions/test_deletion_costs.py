@@ -1,9 +1,9 @@
 """The writes of deletion costs, with the shipped role and a real API server."""
 
 import pytest
-from harness.faults import FaultProxy
-from harness.operator import MERGE, eventually, running
-from harness.rollouts import BY_DEVICE
+from harness.control_plane.faults import FaultProxy
+from harness.control_plane.operator import MERGE, eventually, running
+from harness.engine.rollouts import BY_DEVICE
 
 from e2e.errors import ApiError
 from sharing_affinity.api import parse_pod

@@ -2,8 +2,8 @@
 
 import json
 
-from harness import adopted, quotas
-from harness.operator import MERGE, command, eventually
+from harness.control_plane import adopted, quotas
+from harness.control_plane.operator import MERGE, command, eventually
 
 FLAGS = ("--fence-settle=0",)
 RESOURCES = "/apis/resource.k8s.io/v1"

@@ -1,8 +1,8 @@
 """Pods that kube-scheduler gave an extended resource are holders, once their driver is adopted."""
 
-from harness import extended as x
-from harness.adopted import is_ready
-from harness.operator import SUBNET, answer, eventually, running
+from harness.control_plane import extended as x
+from harness.control_plane.adopted import is_ready
+from harness.control_plane.operator import SUBNET, answer, eventually, running
 
 FLAGS = ("--fence-settle=0", "--cool-down=1", "--clean-reserve=0", "--repack=true", "--lock-preemption=evict")
 

@@ -7,8 +7,8 @@ import json
 
 import pytest
 from compatibility import schemas
-from harness import quotas
-from harness.operator import answer, command, eventually, running
+from harness.control_plane import quotas
+from harness.control_plane.operator import answer, command, eventually, running
 
 from e2e.api import STRATEGIC_PATCH
 from e2e.errors import ApiError

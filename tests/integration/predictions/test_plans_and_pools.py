@@ -2,8 +2,8 @@
 
 import json
 
-from harness.adopted import is_ready
-from harness.operator import SUBNET, command, eventually
+from harness.control_plane.adopted import is_ready
+from harness.control_plane.operator import SUBNET, command, eventually
 
 from sharing_affinity.api.reasons import PREEMPTION
 

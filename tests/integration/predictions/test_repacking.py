@@ -3,8 +3,8 @@
 import json
 
 import pytest
-from harness.health import doctor
-from harness.operator import ACCOUNT, MERGE, RBAC, answer, eventually, running
+from harness.cli.health import doctor
+from harness.control_plane.operator import ACCOUNT, MERGE, RBAC, answer, eventually, running
 
 pytestmark = pytest.mark.integration
 

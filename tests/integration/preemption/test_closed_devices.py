@@ -12,8 +12,8 @@ import jsonschema
 import pytest
 import yaml
 from compatibility import schemas
-from harness import operator
-from harness.operator import ROOT, Site, eventually
+from harness.control_plane import operator
+from harness.control_plane.operator import ROOT, Site, eventually
 
 from sharing_affinity.api.reasons import PREEMPTION
 

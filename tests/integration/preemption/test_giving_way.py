@@ -5,13 +5,13 @@ import time
 from contextlib import contextmanager, nullcontext
 
 import pytest
-from harness.faults import Rule
-from harness.history import History
-from harness.long_queue import long_queue
-from harness.operator import MERGE, QUICK_LEASE, eventually, running
-from harness.placements import HOST
-from harness.priorities import cluster_with_priorities, contest
-from harness.scheduler import LIKED, PICKY, SERVED, second_scheduler
+from harness.control_plane.faults import Rule
+from harness.control_plane.history import History
+from harness.control_plane.long_queue import long_queue
+from harness.control_plane.operator import MERGE, QUICK_LEASE, eventually, running
+from harness.control_plane.priorities import cluster_with_priorities, contest
+from harness.control_plane.scheduler import LIKED, PICKY, SERVED, second_scheduler
+from harness.engine.placements import HOST
 
 pytestmark = pytest.mark.integration
 

@@ -3,9 +3,9 @@
 import json
 
 import pytest
-from harness import operator
-from harness.apps import template, workload
-from harness.operator import Site, eventually
+from harness.builders.apps import template, workload
+from harness.control_plane import operator
+from harness.control_plane.operator import Site, eventually
 
 from sharing_affinity.api.reasons import PREEMPTION
 

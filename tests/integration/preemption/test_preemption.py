@@ -6,10 +6,10 @@ import time
 from contextlib import contextmanager
 
 import pytest
-from harness.faults import FaultProxy, Rule
-from harness.operator import MERGE, QUICK_LEASE, answer, command, eventually, running
-from harness.outages import taints
-from harness.priorities import cluster_with_priorities, contest
+from harness.builders.outages import taints
+from harness.control_plane.faults import FaultProxy, Rule
+from harness.control_plane.operator import MERGE, QUICK_LEASE, answer, command, eventually, running
+from harness.control_plane.priorities import cluster_with_priorities, contest
 
 from e2e.errors import ApiError
 from sharing_affinity.api.parsing.reader import parse_time

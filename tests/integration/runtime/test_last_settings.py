@@ -4,8 +4,8 @@ import json
 import threading
 
 import pytest
-from harness.faults import FaultProxy, Rule
-from harness.operator import MERGE, SUBNET, command, eventually, running
+from harness.control_plane.faults import FaultProxy, Rule
+from harness.control_plane.operator import MERGE, SUBNET, command, eventually, running
 
 from sharing_affinity.kube.kinds import METADATA, POOL_VIEWS
 from sharing_affinity.runtime.reporting.views import view_name

@@ -11,8 +11,8 @@ import time
 from typing import Any
 
 import pytest
-from harness.operator import FINALIZER, RECORD, SUBNET, Process, Site, eventually
-from harness.scheduler import PICKY, SERVED
+from harness.control_plane.operator import FINALIZER, RECORD, SUBNET, Process, Site, eventually
+from harness.control_plane.scheduler import PICKY, SERVED
 
 pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("starting_pods")]
 

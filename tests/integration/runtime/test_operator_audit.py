@@ -4,9 +4,9 @@ import itertools
 import threading
 
 import pytest
-from harness.faults import FaultProxy, Rule
-from harness.nic import allocate
-from harness.operator import eventually, running
+from harness.control_plane.faults import FaultProxy, Rule
+from harness.control_plane.operator import eventually, running
+from harness.driver.nic import allocate
 
 pytestmark = pytest.mark.faults
 

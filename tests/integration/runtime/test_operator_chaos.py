@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness.faults import FaultProxy, Rule
-from harness.history import History, subnet_of
-from harness.operator import FINALIZER, MERGE, QUICK_LEASE, RECORD, Process, Site, eventually
+from harness.control_plane.faults import FaultProxy, Rule
+from harness.control_plane.history import History, subnet_of
+from harness.control_plane.operator import FINALIZER, MERGE, QUICK_LEASE, RECORD, Process, Site, eventually
 
 from e2e.cluster import Cluster
 from sharing_affinity.engine import Applied, Engine, Options, Placed

@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness.faults import FaultProxy, Rule
-from harness.operator import (
+from harness.control_plane.faults import FaultProxy, Rule
+from harness.control_plane.operator import (
     MERGE,
     QUICK_LEASE,
     RECORD,
@@ -27,7 +27,7 @@ from harness.operator import (
     eventually,
     running,
 )
-from harness.scheduler import LIKED, PICKY, SERVED
+from harness.control_plane.scheduler import LIKED, PICKY, SERVED
 
 from e2e.cluster import Cluster
 from e2e.errors import ApiError

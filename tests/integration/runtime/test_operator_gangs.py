@@ -3,8 +3,8 @@
 import threading
 
 import pytest
-from harness.faults import FaultProxy, Rule
-from harness.operator import command, eventually, running
+from harness.control_plane.faults import FaultProxy, Rule
+from harness.control_plane.operator import command, eventually, running
 
 pytestmark = pytest.mark.integration
 

@@ -19,11 +19,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness import objects as o
-from harness import real_pods
-from harness.background import in_background
-from harness.faults import FaultProxy, Rule
-from harness.operator import FINALIZER, MERGE, RECORD, SYSTEM, account
+from harness.builders import objects as o
+from harness.builders import real_pods
+from harness.control_plane.background import in_background
+from harness.control_plane.faults import FaultProxy, Rule
+from harness.control_plane.operator import FINALIZER, MERGE, RECORD, SYSTEM, account
 from structlog.testing import capture_logs
 
 from e2e.cluster import PATIENCE, Cluster

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from harness.cgroups import limited
-from harness.operator import Json, Process, Site, eventually, running
+from harness.control_plane.operator import Json, Process, Site, eventually, running
+from harness.machines.cgroups import limited
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 

@@ -3,9 +3,9 @@
 import threading
 
 import pytest
-from harness.faults import FaultProxy, Rule
-from harness.operator import MERGE, eventually, running
-from harness.scheduler import LIKED, PICKY, SERVED
+from harness.control_plane.faults import FaultProxy, Rule
+from harness.control_plane.operator import MERGE, eventually, running
+from harness.control_plane.scheduler import LIKED, PICKY, SERVED
 
 pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("operator")]
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from harness.backups import BUMPED, Etcd
-from harness.operator import QUICK_LEASE, Process, Site, eventually, install, running
+from harness.control_plane.backups import BUMPED, Etcd
+from harness.control_plane.operator import QUICK_LEASE, Process, Site, eventually, install, running
 
 from e2e import local
 from e2e.cluster import Cluster

@@ -6,7 +6,7 @@ from __future__ import annotations
 import json
 
 import pytest
-from harness.operator import MERGE, Process, Site, eventually
+from harness.control_plane.operator import MERGE, Process, Site, eventually
 
 from sharing_affinity.api.names import DECISION_ANNOTATION
 from sharing_affinity.api.reasons import Reason

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from harness import objects as o
-from harness import quotas
-from harness.operator import (
+from harness.builders import objects as o
+from harness.control_plane import quotas
+from harness.control_plane.operator import (
     FINALIZER,
     RECORD,
     ROOT,

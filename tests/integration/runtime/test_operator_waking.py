@@ -5,9 +5,9 @@ import threading
 import time
 
 import pytest
-from harness.faults import FaultProxy, Rule
-from harness.operator import MERGE, Site, command, eventually, running
-from harness.scheduler import LIKED, PICKY, SERVED
+from harness.control_plane.faults import FaultProxy, Rule
+from harness.control_plane.operator import MERGE, Site, command, eventually, running
+from harness.control_plane.scheduler import LIKED, PICKY, SERVED
 
 from sharing_affinity.api.stored.marks import GUARD, WAKING_LABEL, WAKING_NODE
 

@@ -10,11 +10,12 @@ from contextlib import closing, contextmanager
 from http.client import HTTPSConnection
 
 import pytest
-from harness import apps, pod_webhook, volumes
-from harness.faults import FaultProxy, Rule
-from harness.health import doctor
-from harness.history import History
-from harness.operator import MERGE, SYSTEM, eventually, running
+from harness.builders import apps, volumes
+from harness.cli.health import doctor
+from harness.control_plane import pod_webhook
+from harness.control_plane.faults import FaultProxy, Rule
+from harness.control_plane.history import History
+from harness.control_plane.operator import MERGE, SYSTEM, eventually, running
 
 from e2e.local import free_ports
 from sharing_affinity.runtime.delayed_pods import MAX_DELAYED
@@ -79,7 +80,7 @@ def allocated_first(site, name, of=""):
 def patient(cluster, kubeconfig):
     """On a busy machine the webhook may rightly give up. `test_delayed_pods` has the time limits."""
     with (
-        running(kubeconfig, *FLAGS, module="harness.patient_webhook") as process,
+        running(kubeconfig, *FLAGS, module="harness.control_plane.patient_webhook") as process,
         pod_webhook.serving(cluster, timeoutSeconds=30),
     ):
         yield process
@@ -170,7 +171,9 @@ def test_a_delayed_request_is_answered_after_the_webhook_is_removed(kubeconfig, 
     with (
         FaultProxy(site.cluster.kubeconfig) as proxy,
         running(
-            proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig"), *FLAGS, module="harness.patient_webhook"
+            proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig"),
+            *FLAGS,
+            module="harness.control_plane.patient_webhook",
         ) as operator,
         closing(HTTPSConnection("localhost", port, context=ssl._create_unverified_context())) as connection,
     ):

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import Any
 
 import pytest
-from harness.operator import FINALIZER, MERGE, RECORD, Process, Site, eventually
+from harness.control_plane.operator import FINALIZER, MERGE, RECORD, Process, Site, eventually
 
 from e2e.cluster import Cluster
 

@@ -8,8 +8,8 @@ import uuid
 from dataclasses import replace
 
 import pytest
-from harness.background import in_background
-from harness.faults import FaultProxy, Rule
+from harness.control_plane.background import in_background
+from harness.control_plane.faults import FaultProxy, Rule
 
 from affinity_driver import kube
 from affinity_driver.events import DriverEvents

@@ -3,10 +3,10 @@
 import json
 
 import pytest
-from harness import objects as o
-from harness.adopted import DRIVERS, conditions, is_ready
-from harness.bounds import WRONG_BOUNDS
-from harness.operator import MERGE, SUBNET, command, eventually
+from harness.builders import objects as o
+from harness.control_plane.adopted import DRIVERS, conditions, is_ready
+from harness.control_plane.operator import MERGE, SUBNET, command, eventually
+from harness.engine.bounds import WRONG_BOUNDS
 
 from e2e.errors import ApiError
 

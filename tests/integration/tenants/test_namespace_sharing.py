@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 import yaml
-from harness.adopted import DRIVERS, conditions, is_ready
-from harness.operator import MERGE, SUBNET, Process, Site, command, eventually
+from harness.control_plane.adopted import DRIVERS, conditions, is_ready
+from harness.control_plane.operator import MERGE, SUBNET, Process, Site, command, eventually
 
 from e2e import local
 

@@ -1,7 +1,7 @@
 """A pod above a size limit gets an Event, and one that already runs keeps its device."""
 
 import pytest
-from harness.operator import command, eventually
+from harness.control_plane.operator import command, eventually
 
 pytestmark = pytest.mark.integration
 

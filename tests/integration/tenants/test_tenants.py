@@ -8,8 +8,8 @@ import re
 
 import pytest
 from compatibility import schemas
-from harness.operator import MERGE, Site, command, eventually, running
-from harness.priorities import cluster_with_priorities
+from harness.control_plane.operator import MERGE, Site, command, eventually, running
+from harness.control_plane.priorities import cluster_with_priorities
 
 from e2e import local
 

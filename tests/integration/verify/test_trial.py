@@ -6,11 +6,12 @@ import threading
 from contextlib import suppress
 
 import pytest
-from harness import gpus, windows
-from harness import objects as o
-from harness.admission import PLAIN_POD, admits
-from harness.adopted import is_ready
-from harness.operator import SUBNET, command, eventually
+from harness.builders import gpus
+from harness.builders import objects as o
+from harness.cli import windows
+from harness.control_plane.admission import PLAIN_POD, admits
+from harness.control_plane.adopted import is_ready
+from harness.control_plane.operator import SUBNET, command, eventually
 
 from e2e.errors import ApiError
 from sharing_affinity.api import names

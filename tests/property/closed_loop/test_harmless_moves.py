@@ -3,7 +3,7 @@
 from random import Random
 
 import pytest
-from harness import objects as o
+from harness.builders import objects as o
 from harness.closed_loop import workloads
 from harness.closed_loop.cluster import TICK
 from harness.closed_loop.situations import ANCHOR, WAITER, WEB, done, outcome, pair, reopened, spread, start

@@ -3,14 +3,14 @@
 from random import Random
 
 import pytest
-from harness import objects as o
+from harness.builders import objects as o
 from harness.closed_loop import workloads
 from harness.closed_loop.cluster import TICK
 from harness.closed_loop.judge import Held, Scene
 from harness.closed_loop.restarting import Restarting
 from harness.closed_loop.troubles import Troubled
 from harness.closed_loop.workloads import Ask, Tenancy, Want
-from harness.sizes import first
+from harness.plugins.sizes import first
 
 from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 

@@ -1,7 +1,7 @@
 """The other features keep their promises for a driver that keeps its setting, played in the model."""
 
 import pytest
-from harness import objects as o
+from harness.builders import objects as o
 from harness.closed_loop import workloads
 from harness.closed_loop.contests import Contest
 from harness.closed_loop.history import History

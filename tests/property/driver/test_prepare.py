@@ -17,7 +17,7 @@ from typing import Any
 
 import hypothesis
 import pytest
-from harness.driver_rig import Rig, nic_claim
+from harness.driver.driver_rig import Rig, nic_claim
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 

@@ -3,9 +3,18 @@
 import random
 
 import pytest
-from harness import objects as o
-from harness import sizes
-from harness.placements import HOST, SHUNNED, ZONE, Zones, namespace, prefers_pod, requires_pod, spreads
+from harness.builders import objects as o
+from harness.engine.placements import (
+    HOST,
+    SHUNNED,
+    ZONE,
+    Zones,
+    namespace,
+    prefers_pod,
+    requires_pod,
+    spreads,
+)
+from harness.plugins import sizes
 
 from sharing_affinity.engine import Placed
 from sharing_affinity.nodes import census

@@ -5,8 +5,8 @@ from __future__ import annotations
 import copy
 from typing import Any
 
-from harness import objects as o
-from harness.worlds import nics
+from harness.builders import objects as o
+from harness.engine.worlds import nics
 from hypothesis import given
 from hypothesis import strategies as st
 

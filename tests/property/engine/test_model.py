@@ -17,8 +17,8 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
-from harness import objects as o
-from harness.worlds import announced, decide, written
+from harness.builders import objects as o
+from harness.engine.worlds import announced, decide, written
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule

@@ -8,9 +8,9 @@ from random import Random
 from typing import NamedTuple
 
 import pytest
-from harness import objects as o
-from harness import sizes
-from harness.preempting import Preempting, budget
+from harness.builders import objects as o
+from harness.engine.preempting import Preempting, budget
+from harness.plugins import sizes
 
 from sharing_affinity.engine.types import Evict
 

@@ -6,9 +6,9 @@ from collections import Counter
 from random import Random
 
 import pytest
-from harness import objects as o
-from harness import sizes
-from harness.worlds import World
+from harness.builders import objects as o
+from harness.engine.worlds import World
+from harness.plugins import sizes
 
 from sharing_affinity.affinity.locks import Ledger
 from sharing_affinity.allocator import Abort, NodeError, Search, search

@@ -7,9 +7,9 @@ from math import ceil
 from random import Random
 
 import pytest
-from harness import objects as o
-from harness import sizes
-from harness.node_groups import ZONE, Scaling, finish, node_group
+from harness.builders import objects as o
+from harness.engine.node_groups import ZONE, Scaling, finish, node_group
+from harness.plugins import sizes
 
 from sharing_affinity.api.sharing.placeholders import NAMESPACE
 

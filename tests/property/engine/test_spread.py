@@ -3,7 +3,7 @@
 import pytest
 from harness.odd_clusters.clusters import draw
 from harness.odd_clusters.judge import broken_promises
-from harness.sizes import long
+from harness.plugins.sizes import long
 
 FEW, MANY, STEP = 25, 2000, 100
 SEEDS = [range(FEW), *(long(range(max(first, FEW), first + STEP)) for first in range(0, MANY, STEP))]

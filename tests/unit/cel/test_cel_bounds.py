@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from harness import sizes
+from harness.plugins import sizes
 
 from kubernetes_cel import (
     CheckError,

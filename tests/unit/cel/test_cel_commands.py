@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 from compatibility import schemas
-from harness import objects as o
+from harness.builders import objects as o
 
 from sharing_affinity.cli import main
 

@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 import pytest
-from harness.transcripts import Command, File, difference, steps
+from harness.manual.transcripts import Command, File, difference, steps
 
 from kubernetes_cel import from_json
 from sharing_affinity.affinity import extraction

@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 import pytest
-from harness.hostile_cel import ENDS, large_object
+from harness.upstream.hostile_cel import ENDS, large_object
 
 from kubernetes_cel import CostLimitExceeded, Environment
 

@@ -2,9 +2,9 @@
 
 import pytest
 import yaml
-from harness import objects as o
-from harness.placeholders import deployment, node_group
-from harness.snapshots import snapshot
+from harness.builders import objects as o
+from harness.builders.placeholders import deployment, node_group
+from harness.builders.snapshots import snapshot
 
 from sharing_affinity.checks.autoscaling import autoscalers, node_groups, scaling
 from sharing_affinity.checks.catalog import analyze

@@ -1,9 +1,9 @@
 """No reporter calls a device separated that takes no pod because of its holders."""
 
 import pytest
-from harness import objects as o
-from harness.commands import Cli
-from harness.preempting import Preempting
+from harness.builders import objects as o
+from harness.cli.commands import Cli
+from harness.engine.preempting import Preempting
 
 from sharing_affinity.checks.catalog import mistakes
 from sharing_affinity.checks.snapshot import Snapshot

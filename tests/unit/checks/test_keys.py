@@ -3,11 +3,11 @@
 import json
 
 import pytest
-from harness import objects as o
-from harness.apps import template, workload
-from harness.commands import Cli
-from harness.preempting import Preempting
-from harness.snapshots import with_history
+from harness.builders import objects as o
+from harness.builders.apps import template, workload
+from harness.builders.snapshots import with_history
+from harness.cli.commands import Cli
+from harness.engine.preempting import Preempting
 
 from sharing_affinity.api import parse_affinity_driver
 from sharing_affinity.checks.keys import history

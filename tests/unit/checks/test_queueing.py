@@ -2,8 +2,8 @@
 
 import pytest
 import yaml
-from harness.kueue import manual
-from harness.kueue_objects import config_map, flavor, topology, waiting_pod, workload
+from harness.builders.kueue_objects import config_map, flavor, topology, waiting_pod, workload
+from harness.upstream.kueue import manual
 
 from sharing_affinity.checks import kueue
 

@@ -1,6 +1,6 @@
 """The tables of devices, with drivers that name their pools alike, and that withdraw devices in use."""
 
-from harness import objects as o
+from harness.builders import objects as o
 
 GPU = "gpu.example.com"
 GPUS = [o.device_slice([{"name": "gpu-0"}], "gpus", driver=GPU), o.affinity_driver((), GPU)]

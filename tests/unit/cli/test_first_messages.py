@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from harness.rollouts import Rolling
+from harness.engine.rollouts import Rolling
 
 from affinity_driver import cli as driver_cli
 from sharing_affinity.simulator.api_server import admission

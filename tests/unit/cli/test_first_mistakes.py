@@ -7,8 +7,8 @@ from typing import NamedTuple
 import pytest
 import yaml
 from compatibility import schemas
-from harness import objects as o
-from harness import radio
+from harness.builders import objects as o
+from harness.driver import radio
 
 UNBOUNDED = 'string(parameters.?frequencyMHz.orValue(""))'
 EXCLUSIVE, SHAREABLE = {}, {"allowMultipleAllocations": True}

@@ -10,8 +10,8 @@ from pathlib import Path
 import jsonschema
 import pytest
 from compatibility import schemas
-from harness import objects as o
-from harness.commands import Cli
+from harness.builders import objects as o
+from harness.cli.commands import Cli
 
 from sharing_affinity.cli._flags import _arguments
 from sharing_affinity.cli._printing import explanations
@@ -99,7 +99,11 @@ def test_help_imports_only_the_standard_library() -> None:
     )
     found = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout
     ours = {name for name in found.split() if name.startswith("sharing_affinity.")}
-    assert {name.split(".")[1] for name in ours} == {"_boolean_flags", "cli", "command_errors", "deprecated"}
+    assert {name.split(".")[1] for name in ours} == {"cli", "deprecated", "process"}
+    assert {name.split(".", 2)[2] for name in ours if ".process." in name} == {
+        "_boolean_flags",
+        "command_errors",
+    }
     assert not {"yaml", "aiohttp", "kubernetes_cel", "asyncio"} & set(found.split())
 
 

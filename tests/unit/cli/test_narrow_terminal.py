@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 import pytest
-from harness.commands import Cli
+from harness.cli.commands import Cli
 
 from affinity_driver import doctor, node_status
 from sharing_affinity.cli._printing import formats

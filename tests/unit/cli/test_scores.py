@@ -4,8 +4,8 @@ import json
 import re
 
 import pytest
-from harness import objects as o
-from harness.placements import HOST, Zones, prefers_node, spreads
+from harness.builders import objects as o
+from harness.engine.placements import HOST, Zones, prefers_node, spreads
 
 
 def nodes(cli, w, *flags):

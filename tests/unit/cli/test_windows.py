@@ -7,7 +7,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
-from harness import windows
+from harness.cli import windows
 from harness.login import certificates, clients
 from harness.login.endpoints import Endpoints
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from harness.driver_objects import claim, share
+from harness.builders.driver_objects import claim, share
 
 from affinity_driver.cdi import ANNOTATION, CdiDirectory, device_name, spec
 from affinity_driver.disk import Disk

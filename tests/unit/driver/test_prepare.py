@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness.driver_rig import Rig, nic_claim
+from harness.driver.driver_rig import Rig, nic_claim
 
 from affinity_driver.claims.status import prepared_entries
 from affinity_driver.disk import Disk

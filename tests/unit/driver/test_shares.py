@@ -9,7 +9,7 @@ from itertools import count
 from pathlib import Path
 
 import pytest
-from harness.driver_rig import Rig, nic_claim
+from harness.driver.driver_rig import Rig, nic_claim
 
 from affinity_driver.disk import Disk
 from affinity_driver.errors import HardwareError, IncompatibleError, PrepareError

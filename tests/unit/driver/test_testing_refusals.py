@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 import yaml
-from harness.commands import Cli
-from harness.device_attributes import LISTS, SCALARS
+from harness.builders.device_attributes import LISTS, SCALARS
+from harness.cli.commands import Cli
 
 from affinity_driver.profiles import ProfileError, ProfileOptions
 from affinity_driver.profiles.base import DeviceNode, Mount, ShareProfile

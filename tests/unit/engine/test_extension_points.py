@@ -4,8 +4,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from harness.node_groups import node_group
-from harness.rollouts import Rolling
+from harness.engine.node_groups import node_group
+from harness.engine.rollouts import Rolling
 
 ALWAYS = {"rollouts", "giving way"}
 

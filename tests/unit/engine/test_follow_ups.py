@@ -1,8 +1,8 @@
 """When pods are woken, guards are removed, and cool-downs end early."""
 
 import pytest
-from harness import objects as o
-from harness.worlds import nics
+from harness.builders import objects as o
+from harness.engine.worlds import nics
 
 from sharing_affinity.api.stored.marks import GUARD_ENTRY, WAKING_NODE, guard_for
 from sharing_affinity.engine import Placed, durations

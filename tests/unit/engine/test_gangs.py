@@ -1,8 +1,8 @@
 """A gang gets devices for all the members that it needs, or for none."""
 
 import pytest
-from harness import objects as o
-from harness.worlds import nics
+from harness.builders import objects as o
+from harness.engine.worlds import nics
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Placed

@@ -1,9 +1,9 @@
 """A claim stays with its node while kube-scheduler may be binding one of its pods there."""
 
 import pytest
-from harness import objects as o
-from harness.lagging import Behind
-from harness.rollouts import nodes
+from harness.builders import objects as o
+from harness.engine.lagging import Behind
+from harness.engine.rollouts import nodes
 
 UNREACHABLE = {"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}
 UNALLOCATED = "0/1 nodes are available: 1 cannot allocate all claims."

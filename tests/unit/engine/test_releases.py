@@ -6,8 +6,8 @@ from typing import Any
 from unittest import mock
 
 import pytest
-from harness import objects as o
-from harness.worlds import START, World, nics
+from harness.builders import objects as o
+from harness.engine.worlds import START, World, nics
 
 from sharing_affinity.api import Allocation, Claim
 from sharing_affinity.api.findings import Cause

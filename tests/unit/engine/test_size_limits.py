@@ -5,11 +5,11 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
-from harness import large_pods
-from harness import objects as o
-from harness.apps import template, workload
-from harness.large_pods import SHAPES, large_pod
-from harness.worlds import World
+from harness.builders import large_pods
+from harness.builders import objects as o
+from harness.builders.apps import template, workload
+from harness.builders.large_pods import SHAPES, large_pod
+from harness.engine.worlds import World
 
 from kubernetes_cel import Environment
 from sharing_affinity.api.findings import Cause

@@ -6,8 +6,8 @@ import gc
 import tracemalloc
 from typing import Any
 
-from harness import objects as o
-from harness.worlds import World, nics
+from harness.builders import objects as o
+from harness.engine.worlds import World, nics
 
 from sharing_affinity.engine import Applied, Decision, Placed, Reason, Unplaced
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from harness import recipes
-from harness.commands import Cli
+from harness.builders import recipes
+from harness.cli.commands import Cli
 
 RECIPE = "any-subnet"
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 import yaml
-from harness import tutorial
-from harness.transcripts import File, steps
+from harness.manual import tutorial
+from harness.manual.transcripts import File, steps
 
 from e2e.product import MANIFESTS, ROOT
 

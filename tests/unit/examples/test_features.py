@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from harness.transcripts import Command, File, Script, difference, steps
+from harness.manual.transcripts import Command, File, Script, difference, steps
 
 ROOT = Path(__file__).parents[3]
 EXAMPLES = ROOT / "examples"

@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 import yaml
-from harness.go_driver import FOLDER, MANIFESTS
+from harness.driver.go_driver import FOLDER, MANIFESTS
 
 from e2e import versions
 from sharing_affinity.commands.doctor.cluster import rights

@@ -7,8 +7,8 @@ import re
 
 import pytest
 import yaml
-from harness import recipes
-from harness.transcripts import sections
+from harness.builders import recipes
+from harness.manual.transcripts import sections
 
 RECIPE = "nvidia-time-slicing"
 SECTION = sections((recipes.EXAMPLES.parent / "docs/tasks/nvidia.md").read_text())["Share by memory"]

@@ -5,8 +5,8 @@ tests/long/test_nvidia_driver.py runs the example with the real driver.
 
 import pytest
 import yaml
-from harness import recipes
-from harness.transcripts import File, steps
+from harness.builders import recipes
+from harness.manual.transcripts import File, steps
 
 STEPS = list(steps((recipes.EXAMPLES.parent / "docs/tasks/idle-gpus.md").read_text()))
 

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 import yaml
-from harness import recipes
-from harness.commands import Cli
+from harness.builders import recipes
+from harness.cli.commands import Cli
 
 Json = dict[str, Any]
 BAND = {"name": "band", "expression": 'parameters.?band.orValue("")'}

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from harness import objects as o
+from harness.builders import objects as o
 
 PAGE = (Path(__file__).parents[3] / "docs/tasks/cel.md").read_text()
 SECTION = PAGE.split("## Defaults and several configurations")[1].split("\n## ")[0]

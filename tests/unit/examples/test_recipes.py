@@ -11,8 +11,8 @@ import re
 
 import pytest
 import yaml
-from harness import objects as o
-from harness import recipes
+from harness.builders import objects as o
+from harness.builders import recipes
 
 NVIDIA, CNI, ALIGNED, EXAMPLE = recipes.PLACES
 

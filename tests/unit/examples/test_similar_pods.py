@@ -5,8 +5,8 @@ tests/long/test_nvidia_driver.py runs the page with the real driver.
 
 import pytest
 import yaml
-from harness import recipes
-from harness.transcripts import File, steps
+from harness.builders import recipes
+from harness.manual.transcripts import File, steps
 
 PAGE = (recipes.EXAMPLES.parent / "docs/tasks/similar-pods.md").read_text()
 FILES = {

@@ -1,11 +1,3 @@
-"""Asynchronous tests run in virtual time, unless they need real threads or sockets."""
+"""Asynchronous tests run in virtual time, unless they have the marker `real_time`."""
 
-import asyncio
-
-from harness.virtual_time import VirtualLoop
-
-
-def pytest_asyncio_loop_factories(item):
-    if item.get_closest_marker("real_time"):
-        return {"real": asyncio.new_event_loop}
-    return {"virtual": VirtualLoop}
+from harness.runtime.virtual_time import pytest_asyncio_loop_factories  # noqa: F401

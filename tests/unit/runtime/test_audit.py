@@ -3,7 +3,7 @@
 import json
 import tracemalloc
 
-from harness import objects
+from harness.builders import objects
 
 from sharing_affinity.api.parsing.decoding import decode
 from sharing_affinity.runtime.audit import _PackedClaims

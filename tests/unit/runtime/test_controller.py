@@ -9,10 +9,10 @@ from random import Random
 from typing import Any, cast
 
 import pytest
-from harness import objects as o
-from harness.background import in_background
-from harness.controllers import Lead, controller, until
-from harness.virtual_time import spend
+from harness.builders import objects as o
+from harness.control_plane.background import in_background
+from harness.runtime.controllers import Lead, controller, until
+from harness.runtime.virtual_time import spend
 from prometheus_client import generate_latest
 
 from sharing_affinity.engine import Applied, Decision, Engine, Options, Placed, PodKey, Release

@@ -15,10 +15,10 @@ from contextlib import contextmanager
 from typing import Any, cast
 
 import pytest
-from harness import objects as o
-from harness import sizes
-from harness.background import in_background
-from harness.controllers import until
+from harness.builders import objects as o
+from harness.control_plane.background import in_background
+from harness.plugins import sizes
+from harness.runtime.controllers import until
 
 from sharing_affinity.engine import Engine, Options, Reason
 from sharing_affinity.kube.kinds import CLAIMS, FEEDS

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from harness.virtual_time import VirtualLoop, now
+from harness.runtime.virtual_time import VirtualLoop, now
 
 from sharing_affinity.runtime.delayed_pods import MAX_DELAYED, DelayedPods
 

@@ -3,9 +3,9 @@
 import asyncio
 
 import pytest
-from harness.background import in_background
-from harness.loops import Loops
-from harness.rollouts import BY_DEVICE, Rolling
+from harness.control_plane.background import in_background
+from harness.engine.rollouts import BY_DEVICE, Rolling
+from harness.runtime.loops import Loops
 
 from sharing_affinity.api.core.replicas import DELETION_COST
 from sharing_affinity.kube.client import JSON_PATCH

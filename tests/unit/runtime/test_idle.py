@@ -9,12 +9,12 @@ from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
-from harness import objects as o
-from harness.apps import template
-from harness.background import in_background
-from harness.loops import Loops
-from harness.node_groups import POOL, node_group
-from harness.worlds import START
+from harness.builders import objects as o
+from harness.builders.apps import template
+from harness.control_plane.background import in_background
+from harness.engine.node_groups import POOL, node_group
+from harness.engine.worlds import START
+from harness.runtime.loops import Loops
 
 from sharing_affinity.affinity import locks
 from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL

@@ -8,16 +8,16 @@ from operator import lt
 
 import pytest
 import structlog
-from harness import churn
-from harness import objects as o
-from harness.background import in_background
+from harness.builders import objects as o
+from harness.builders.rollout_dumps import rolling
 from harness.closed_loop.history import History
 from harness.closed_loop.situations import ONE_DEVICE, WAITER, WEB, start
 from harness.closed_loop.watched import WatchedCluster
 from harness.closed_loop.workloads import Ask, Want
-from harness.loops import Loops
-from harness.rollout_dumps import rolling
-from harness.rollouts import BY_DEVICE, Rolling, nodes
+from harness.control_plane.background import in_background
+from harness.engine.rollouts import BY_DEVICE, Rolling, nodes
+from harness.runtime import churn
+from harness.runtime.loops import Loops
 
 from sharing_affinity.allocator import sieve
 from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL

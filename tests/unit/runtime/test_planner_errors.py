@@ -3,9 +3,9 @@
 from unittest.mock import AsyncMock, Mock
 
 import pytest
-from harness.background import in_background
-from harness.controllers import Lead, Silent, controller, until
-from harness.node_groups import node_group
+from harness.control_plane.background import in_background
+from harness.engine.node_groups import node_group
+from harness.runtime.controllers import Lead, Silent, controller, until
 
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.features.node_groups.steering import Steering

@@ -4,11 +4,11 @@ import asyncio
 from contextlib import asynccontextmanager
 from unittest import mock
 
-from harness import objects as o
-from harness import real_pods
-from harness.background import in_background
-from harness.controllers import Lead, controller, until
-from harness.worlds import announced, nics, written
+from harness.builders import objects as o
+from harness.builders import real_pods
+from harness.control_plane.background import in_background
+from harness.engine.worlds import announced, nics, written
+from harness.runtime.controllers import Lead, controller, until
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Decided, NotServed, Reason

@@ -4,10 +4,10 @@ import asyncio
 from contextlib import asynccontextmanager
 
 import pytest
-from harness import objects as o
-from harness.background import in_background
-from harness.controllers import Lead, controller, until
-from harness.virtual_time import now, spend
+from harness.builders import objects as o
+from harness.control_plane.background import in_background
+from harness.runtime.controllers import Lead, controller, until
+from harness.runtime.virtual_time import now, spend
 
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.kube.kinds import CLAIMS, NODES

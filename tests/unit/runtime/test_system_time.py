@@ -5,9 +5,9 @@ from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
-from harness.background import in_background
-from harness.controllers import Lead, Silent, controller, until
-from harness.node_groups import node_group
+from harness.control_plane.background import in_background
+from harness.engine.node_groups import node_group
+from harness.runtime.controllers import Lead, Silent, controller, until
 
 from sharing_affinity.api.kubernetes_version import version_of_server
 from sharing_affinity.engine import Applied, Engine

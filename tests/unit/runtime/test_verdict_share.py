@@ -4,11 +4,11 @@ import asyncio
 from unittest.mock import Mock
 
 import pytest
-from harness import objects as o
-from harness.background import in_background
-from harness.controllers import Lead, controller, until
-from harness.rollouts import unjudged
-from harness.virtual_time import now, spend
+from harness.builders import objects as o
+from harness.control_plane.background import in_background
+from harness.engine.rollouts import unjudged
+from harness.runtime.controllers import Lead, controller, until
+from harness.runtime.virtual_time import now, spend
 
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.features.rollouts.play import Play

@@ -1,7 +1,7 @@
 """The fields of a pod that the operator reads. Its watch of pods decodes no others.
 
 To read a further field from this watch, in `parse_pod` or from the raw JSON, add the field here.
-`tests/unit/runtime/kube/test_decoders.py` fails if a field is read but not listed.
+`tests/unit/kube/test_decoders.py` fails if a field is read but not listed.
 
 A value in which unknown fields matter must stay whole, as `spec.resourceClaims` does.
 """

@@ -8,8 +8,8 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from harness.adopted import DRIVERS
-from harness.operator import command
+from harness.control_plane.adopted import DRIVERS
+from harness.control_plane.operator import command
 from harness.real_controllers.adoption import judge
 from harness.real_controllers.adoption.situations import LABEL, RENAMED, UNLABELLED
 from harness.real_controllers.adoption.workloads import Workloads

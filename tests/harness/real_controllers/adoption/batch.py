@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 
 from e2e.cluster import Cluster
-from harness.background import in_background
+from harness.control_plane.background import in_background
 from harness.real_controllers.adoption import judge
 from harness.real_controllers.adoption.administrator import Administrator, Trial
 from harness.real_controllers.adoption.situations import Situation, draw

@@ -4,7 +4,7 @@ import asyncio
 import random
 from collections.abc import Awaitable
 
-from harness import apps
+from harness.builders import apps
 from harness.real_controllers import manifests
 from harness.real_controllers.adoption import judge
 from harness.real_controllers.adoption.situations import LABEL, ON_DELETE, RENAMED, UNLABELLED

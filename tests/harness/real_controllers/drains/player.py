@@ -5,7 +5,7 @@ import json
 import random
 from dataclasses import dataclass, field
 
-from harness.operator import command
+from harness.control_plane.operator import command
 from harness.real_controllers import manifests
 from harness.real_controllers.drains.situations import PATIENT, RETRIED
 from harness.real_controllers.moves import is_evicted

@@ -4,8 +4,9 @@ import asyncio
 import random
 from typing import Any
 
-from harness import apps, labelled
-from harness.operator import SUBNET
+from harness.builders import apps
+from harness.control_plane import labelled
+from harness.control_plane.operator import SUBNET
 from harness.real_controllers import manifests
 from harness.real_controllers.bounds.player import Neighbour
 from harness.real_controllers.labels import judge

@@ -3,7 +3,7 @@
 import random
 from dataclasses import replace
 
-from harness import labelled
+from harness.control_plane import labelled
 from harness.real_controllers import steps
 from harness.real_controllers.bounds import steps as with_bounds
 from harness.real_controllers.steps import SMALL, VICTIM, WAITER, WHOLE, App, History, Step

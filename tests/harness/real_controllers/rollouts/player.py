@@ -12,9 +12,9 @@ from itertools import cycle, islice
 from math import inf
 from pathlib import Path
 
-from harness import apps
-from harness.background import in_background
-from harness.operator import command
+from harness.builders import apps
+from harness.control_plane.background import in_background
+from harness.control_plane.operator import command
 from harness.real_controllers import manifests, progress
 from harness.real_controllers.pace import beats_in
 from harness.real_controllers.player import PATIENCE, SKIPPED, Player

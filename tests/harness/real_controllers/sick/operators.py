@@ -4,7 +4,7 @@ import asyncio
 from pathlib import Path
 
 from e2e.cluster import Cluster
-from harness.operator import MERGE, SYSTEM, Process, eventually
+from harness.control_plane.operator import MERGE, SYSTEM, Process, eventually
 from harness.real_controllers.operator import Operator
 from harness.real_controllers.sick.moments import SAFE_WAIT
 

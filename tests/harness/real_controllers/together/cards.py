@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from harness.operator import SUBNET, Site
+from harness.control_plane.operator import SUBNET, Site
 from harness.real_controllers.steps import HALF, WHOLE
 from harness.week.manifests import METADATA, SLICES
 

@@ -4,7 +4,7 @@ import asyncio
 from contextlib import suppress
 from typing import Any
 
-from harness.placeholders import GROUPS, node_group
+from harness.builders.placeholders import GROUPS, node_group
 from harness.real_controllers import manifests, progress
 from harness.real_controllers.bounds.judge import held_by
 from harness.real_controllers.bounds.player import TeamsPlayer

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from harness.driver_rig import nic_claim
+from harness.driver.driver_rig import nic_claim
 
 from affinity_driver.claims.status import MAX_MESSAGE, prepared_entries, refused_entries, timed
 from affinity_driver.errors import HardwareError, IncompatibleError

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from harness.driver_rig import nic_claim
+from harness.driver.driver_rig import nic_claim
 
 from affinity_driver.claims import status_writer
 from affinity_driver.claims.status_writer import StatusWriter

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness.driver_rig import Rig, nic_claim
+from harness.driver.driver_rig import Rig, nic_claim
 
 from affinity_driver.claims.resolve import read_claim
 from affinity_driver.claims.sweep import Sweeper

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from harness.dra_plugin import Served
-from harness.kubelet import KubeletClient, kubelet
+from harness.driver.dra_plugin import Served
+from harness.driver.kubelet import KubeletClient, kubelet
 
 
 @pytest.fixture

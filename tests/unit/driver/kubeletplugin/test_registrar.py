@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from harness.dra_plugin import Served
-from harness.kubelet import KubeletClient
+from harness.driver.dra_plugin import Served
+from harness.driver.kubelet import KubeletClient
 
 
 class TestRegistration:

@@ -7,8 +7,8 @@ from typing import Any
 
 import grpc
 import pytest
-from harness.dra_plugin import Served
-from harness.kubelet import KubeletClient
+from harness.driver.dra_plugin import Served
+from harness.driver.kubelet import KubeletClient
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 

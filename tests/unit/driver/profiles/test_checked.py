@@ -5,7 +5,7 @@ import sys
 from dataclasses import replace
 
 import pytest
-from harness.driver_rig import Rig, nic_claim
+from harness.driver.driver_rig import Rig, nic_claim
 
 from affinity_driver.errors import PrepareError
 from affinity_driver.profiles import PROFILES, ProfileOptions

@@ -6,7 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from harness.driver_rig import Rig
+from harness.driver.driver_rig import Rig
 
 from affinity_driver.errors import ConfigError, HardwareError, IncompatibleError
 from affinity_driver.profiles import PROFILES, ProfileOptions

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness.driver_rig import Rig
+from harness.driver.driver_rig import Rig
 
 from affinity_driver.cli import main
 from affinity_driver.errors import ConfigError

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from harness.driver_objects import pool
+from harness.builders.driver_objects import pool
 
 from affinity_driver.publish.plan import Verb, fence_ages, has_open_devices, keep_fence_age, plan
 from affinity_driver.publish.slices import METADATA_SLICES, RESOURCE_SLICES, Member, members

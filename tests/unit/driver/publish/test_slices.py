@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from harness.driver_objects import SLOTS, pool
+from harness.builders.driver_objects import SLOTS, pool
 
 from affinity_driver.publish.slices import (
     METADATA_SLICES,

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness.driver_objects import claim, share, state
+from harness.builders.driver_objects import claim, share, state
 
 from affinity_driver.disk import Disk
 from affinity_driver.state.checkpoint import CheckpointError, CheckpointFile, decode, encode

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from harness.driver_objects import claim, share, state
+from harness.builders.driver_objects import claim, share, state
 
 from affinity_driver.errors import IncompatibleError
 from affinity_driver.state.compatibility import check_compatible

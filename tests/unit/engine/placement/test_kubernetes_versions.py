@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from harness import objects as o
-from harness.worlds import World, nics
+from harness.builders import objects as o
+from harness.engine.worlds import World, nics
 
 from sharing_affinity.api import BadObject, KubernetesVersion, parse_pod, parse_slice
 from sharing_affinity.api.core.pods import counted_by

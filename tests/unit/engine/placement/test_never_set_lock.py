@@ -1,9 +1,9 @@
 """Claims with the strategy NeverSetLock join locks, and set none."""
 
 import pytest
-from harness import objects as o
-from harness.preempting import Preempting
-from harness.worlds import World, devices, nics
+from harness.builders import objects as o
+from harness.engine.preempting import Preempting
+from harness.engine.worlds import World, devices, nics
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Placed, Reason, durations

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from harness import objects as o
-from harness.worlds import devices, nics
+from harness.builders import objects as o
+from harness.engine.worlds import devices, nics
 
 from sharing_affinity.engine import Placed
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import pytest
-from harness import objects as o
-from harness.node_groups import Scaling, node_group
-from harness.preempting import Preempting
-from harness.worlds import World, devices
+from harness.builders import objects as o
+from harness.engine.node_groups import Scaling, node_group
+from harness.engine.preempting import Preempting
+from harness.engine.worlds import World, devices
 
 from sharing_affinity.allocator import Search, sieve
 from sharing_affinity.api.findings import Actor, Cause

@@ -1,9 +1,9 @@
 """Some drivers, such as dranet, take a device out of its slice while a pod has it."""
 
 import pytest
-from harness import objects as o
-from harness.preempting import Preempting
-from harness.worlds import World
+from harness.builders import objects as o
+from harness.engine.preempting import Preempting
+from harness.engine.worlds import World
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Placed, Reason

@@ -4,10 +4,10 @@ from collections import Counter
 from unittest import mock
 
 import pytest
-from harness import large_pods
-from harness import objects as o
-from harness.large_pods import large_pod, newcomer
-from harness.worlds import World
+from harness.builders import large_pods
+from harness.builders import objects as o
+from harness.builders.large_pods import large_pod, newcomer
+from harness.engine.worlds import World
 
 from kubernetes_cel import Environment
 from sharing_affinity.affinity.extraction import CelEvaluator

@@ -7,8 +7,8 @@ import json
 from collections.abc import Iterable
 
 import pytest
-from harness import objects as o
-from harness.worlds import World, nics
+from harness.builders import objects as o
+from harness.engine.worlds import World, nics
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from harness import objects as o
-from harness.worlds import World, nics
+from harness.builders import objects as o
+from harness.engine.worlds import World, nics
 
 JSON = dict[str, Any]
 

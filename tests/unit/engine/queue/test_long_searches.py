@@ -4,9 +4,9 @@ from random import Random
 from unittest import mock
 
 import pytest
-from harness import large_pods
-from harness import objects as o
-from harness.worlds import World
+from harness.builders import large_pods
+from harness.builders import objects as o
+from harness.engine.worlds import World
 
 from sharing_affinity.allocator import budget, progress
 from sharing_affinity.engine import Placed, Reason

@@ -3,8 +3,8 @@
 import random
 
 import pytest
-from harness import objects as o
-from harness.worlds import nics
+from harness.builders import objects as o
+from harness.engine.worlds import nics
 
 from sharing_affinity.engine import Placed
 

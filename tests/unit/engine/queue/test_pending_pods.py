@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Hashable
 
 import pytest
-from harness import objects as o
-from harness.churn import weigh
+from harness.builders import objects as o
+from harness.runtime.churn import weigh
 from hypothesis import given
 from hypothesis import strategies as st
 

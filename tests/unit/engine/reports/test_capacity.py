@@ -1,9 +1,9 @@
 """Devices and their capacity, by what a new pod can do with them."""
 
 import pytest
-from harness import objects as o
-from harness.capacity import holder
-from harness.worlds import World, nics
+from harness.builders import objects as o
+from harness.engine.capacity import holder
+from harness.engine.worlds import World, nics
 
 from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 from sharing_affinity.engine.reports.capacity import Use, tally

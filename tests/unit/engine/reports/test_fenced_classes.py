@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from harness import objects as o
+from harness.builders import objects as o
 
 from sharing_affinity.engine import Applied, Engine, Gone, Options
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses

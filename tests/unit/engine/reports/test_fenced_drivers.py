@@ -1,7 +1,7 @@
 """The drivers for which the API server refuses other allocators."""
 
-from harness import objects as o
-from harness.worlds import World
+from harness.builders import objects as o
+from harness.engine.worlds import World
 
 from sharing_affinity.api.sharing import policy_parameter
 from sharing_affinity.engine.reports import fenced_drivers

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from harness import objects as o
-from harness.worlds import announced, nics
+from harness.builders import objects as o
+from harness.engine.worlds import announced, nics
 
 from sharing_affinity.commands.explain.odd_holders import mixed_with
 

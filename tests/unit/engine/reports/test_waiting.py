@@ -1,10 +1,10 @@
 """A shortage is told apart from the problems of users, drivers and administrators."""
 
 import pytest
-from harness import objects as o
-from harness.capacity import holder
-from harness.placeholders import node_group
-from harness.worlds import World, nics
+from harness.builders import objects as o
+from harness.builders.placeholders import node_group
+from harness.engine.capacity import holder
+from harness.engine.worlds import World, nics
 
 FULL = [*holder("a", "A"), *holder("b", "B", "node-a/eth2")]
 BUSY = holder("busy", "A", **o.cpu("8"))

@@ -6,8 +6,8 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from harness import objects as o
-from harness.worlds import World
+from harness.builders import objects as o
+from harness.engine.worlds import World
 
 from sharing_affinity.engine import PoolLocks, Unplaced
 from sharing_affinity.runtime.reporting.driver_conditions import driver_view

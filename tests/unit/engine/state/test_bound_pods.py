@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from harness import objects as o
-from harness.worlds import World
+from harness.builders import objects as o
+from harness.engine.worlds import World
 
 from sharing_affinity.engine import NotServed, Placed, Unplaced
 

@@ -1,8 +1,8 @@
 """The watch shows another allocation than the assumed one. The locks follow the stored allocation."""
 
 import pytest
-from harness import objects as o
-from harness.worlds import World, nics, written
+from harness.builders import objects as o
+from harness.engine.worlds import World, nics, written
 
 
 def by_another_leader(w):

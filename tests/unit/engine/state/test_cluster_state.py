@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from harness import objects as o
-from harness.worlds import World, devices, nics
+from harness.builders import objects as o
+from harness.engine.worlds import World, devices, nics
 
 from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 from sharing_affinity.engine import Applied, DeviceState, Gone, Placed

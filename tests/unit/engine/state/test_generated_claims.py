@@ -3,8 +3,8 @@
 from itertools import permutations
 
 import pytest
-from harness import objects as o
-from harness.worlds import nics
+from harness.builders import objects as o
+from harness.engine.worlds import nics
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.cli._live import of_objects

@@ -10,10 +10,10 @@ import pstats
 from random import Random
 
 import pytest
-from harness import objects as o
-from harness import volumes as v
-from harness.volumes import CSI, HOST, ZONE
-from harness.worlds import World
+from harness.builders import objects as o
+from harness.builders import volumes as v
+from harness.builders.volumes import CSI, HOST, ZONE
+from harness.engine.worlds import World
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.parsing import unseen

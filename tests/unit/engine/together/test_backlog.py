@@ -1,8 +1,8 @@
 """A new leader decides on the pods that it finds by priority, also if their keys are not evaluated yet."""
 
 import pytest
-from harness import objects as o
-from harness.rollouts import Rolling, nodes
+from harness.builders import objects as o
+from harness.engine.rollouts import Rolling, nodes
 
 from sharing_affinity.engine import Applied, Engine, Placed, durations
 

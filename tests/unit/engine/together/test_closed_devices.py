@@ -1,7 +1,7 @@
 """A restart outranks a pod that only waits, also if that pod has closed the device."""
 
 import pytest
-from harness.rollouts import Rolling, nodes
+from harness.engine.rollouts import Rolling, nodes
 
 REPLICAS = 6
 

@@ -1,13 +1,13 @@
 """A node that is down: the answers, figures and plans that follow from it."""
 
 import pytest
-from harness import objects as o
-from harness.capacity import holder
-from harness.node_groups import Scaling, node_group
-from harness.outages import TOLERANT, hang, set_taints, taints
-from harness.preempting import Preempting
-from harness.rollouts import Rolling, nodes
-from harness.worlds import World
+from harness.builders import objects as o
+from harness.builders.outages import TOLERANT, hang, set_taints, taints
+from harness.engine.capacity import holder
+from harness.engine.node_groups import Scaling, node_group
+from harness.engine.preempting import Preempting
+from harness.engine.rollouts import Rolling, nodes
+from harness.engine.worlds import World
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.sharing.placeholders import NAMESPACE

@@ -1,10 +1,10 @@
 """A claim that a webhook has made for one pod is that pod's own, although it has no owner."""
 
 import pytest
-from harness import objects as o
-from harness.apps import workload
-from harness.rollout_dumps import rolling
-from harness.rollouts import Rolling, nodes, recreate, remedies
+from harness.builders import objects as o
+from harness.builders.apps import workload
+from harness.builders.rollout_dumps import rolling
+from harness.engine.rollouts import Rolling, nodes, recreate, remedies
 
 from sharing_affinity.engine.workloads.objects import Answers
 

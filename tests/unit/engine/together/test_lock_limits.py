@@ -1,10 +1,10 @@
 """A device that is reserved for a restart counts for the lock limit of its namespace."""
 
 import pytest
-from harness.bounds import OTHER, Bounded, bounded
-from harness.node_groups import Scaling, node_group
-from harness.rollouts import WithWorkloads
-from harness.volumes import HOST
+from harness.builders.volumes import HOST
+from harness.engine.bounds import OTHER, Bounded, bounded
+from harness.engine.node_groups import Scaling, node_group
+from harness.engine.rollouts import WithWorkloads
 
 
 @pytest.mark.parametrize("mode", ["off", "close", "evict"])

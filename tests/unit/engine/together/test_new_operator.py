@@ -3,9 +3,9 @@
 from unittest.mock import patch
 
 import pytest
-from harness import objects as o
-from harness.apps import workload
-from harness.rollouts import Rolling, nodes
+from harness.builders import objects as o
+from harness.builders.apps import workload
+from harness.engine.rollouts import Rolling, nodes
 
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.parsing.reader import format_time

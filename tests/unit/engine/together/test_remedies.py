@@ -1,8 +1,8 @@
 """The remedy for a stopped rollout is enough in the order in which Kubernetes removes old pods."""
 
 import pytest
-from harness.rollout_dumps import rolling
-from harness.rollouts import BY_DEVICE, Rolling, nodes, unavailable
+from harness.builders.rollout_dumps import rolling
+from harness.engine.rollouts import BY_DEVICE, Rolling, nodes, unavailable
 
 from sharing_affinity.api.core.replicas import DELETION_COST
 

@@ -1,7 +1,7 @@
 """A workload that changes its setting gets its device back when a Job with the old setting has ended."""
 
 import pytest
-from harness.rollouts import Rolling
+from harness.engine.rollouts import Rolling
 
 from sharing_affinity.engine import durations
 

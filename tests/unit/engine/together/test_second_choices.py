@@ -1,9 +1,9 @@
 """A pod that is steered away from its best device gets no device that is closed for another pod."""
 
 import pytest
-from harness.bounds import OTHER, Bounded, bounded
-from harness.rollouts import Rolling, nodes
-from harness.volumes import HOST
+from harness.builders.volumes import HOST
+from harness.engine.bounds import OTHER, Bounded, bounded
+from harness.engine.rollouts import Rolling, nodes
 
 from sharing_affinity.api.parsing.reader import format_time
 

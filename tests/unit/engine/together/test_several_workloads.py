@@ -3,8 +3,8 @@
 from unittest.mock import patch
 
 import pytest
-from harness.rollout_dumps import rolling
-from harness.rollouts import Rolling, nodes
+from harness.builders.rollout_dumps import rolling
+from harness.engine.rollouts import Rolling, nodes
 
 
 def both_gone(db, web, *, in_use=False):

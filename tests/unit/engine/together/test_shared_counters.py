@@ -1,8 +1,8 @@
 """A restart also reserves the devices that draw on the counters of its own device."""
 
 import pytest
-from harness import objects as o
-from harness.rollouts import Rolling
+from harness.builders import objects as o
+from harness.engine.rollouts import Rolling
 
 HALF, WHOLE = 1, 2
 

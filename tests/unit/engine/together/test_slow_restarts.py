@@ -3,9 +3,9 @@
 from unittest.mock import patch
 
 import pytest
-from harness import objects as o
-from harness.rollout_dumps import rolling
-from harness.rollouts import Rolling, nodes
+from harness.builders import objects as o
+from harness.builders.rollout_dumps import rolling
+from harness.engine.rollouts import Rolling, nodes
 
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import Placed

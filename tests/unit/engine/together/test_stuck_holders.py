@@ -1,13 +1,13 @@
 """No plan counts on a holder that does not end."""
 
 import pytest
-from harness import objects as o
-from harness.capacity import holder
-from harness.outages import hang
-from harness.preempting import Preempting
-from harness.rollout_dumps import rolling
-from harness.rollouts import Rolling, nodes, unavailable
-from harness.worlds import World
+from harness.builders import objects as o
+from harness.builders.outages import hang
+from harness.builders.rollout_dumps import rolling
+from harness.engine.capacity import holder
+from harness.engine.preempting import Preempting
+from harness.engine.rollouts import Rolling, nodes, unavailable
+from harness.engine.worlds import World
 
 from sharing_affinity.api.parsing.reader import format_time
 

@@ -1,7 +1,7 @@
 """A reserved device is no choice for a pod that it is warm for."""
 
-from harness import objects as o
-from harness.rollouts import Rolling, nodes
+from harness.builders import objects as o
+from harness.engine.rollouts import Rolling, nodes
 
 
 def test_a_restarting_workload_keeps_its_device_from_a_pod_with_the_same_setting():

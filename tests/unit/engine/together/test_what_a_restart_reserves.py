@@ -1,10 +1,10 @@
 """Which ends of pods reserve a device, and whose lock limit counts it."""
 
 import pytest
-from harness import objects as o
-from harness.bounds import OTHER, Bounded, bounded
-from harness.rollout_dumps import rolling
-from harness.rollouts import Rolling, nodes
+from harness.builders import objects as o
+from harness.builders.rollout_dumps import rolling
+from harness.engine.bounds import OTHER, Bounded, bounded
+from harness.engine.rollouts import Rolling, nodes
 
 
 @pytest.mark.parametrize("shared", [False, True], ids=["own claim", "shared claim"])

@@ -4,11 +4,11 @@ import asyncio
 from contextlib import asynccontextmanager
 
 import pytest
-from harness import objects as o
-from harness.background import in_background
-from harness.controllers import Lead, Silent, controller, until
-from harness.stored_settings import keeping, views, views_of
-from harness.worlds import World, announced
+from harness.builders import objects as o
+from harness.builders.stored_settings import keeping, views, views_of
+from harness.control_plane.background import in_background
+from harness.engine.worlds import World, announced
+from harness.runtime.controllers import Lead, Silent, controller, until
 
 from sharing_affinity.engine import Applied
 from sharing_affinity.kube.kinds import CLAIMS

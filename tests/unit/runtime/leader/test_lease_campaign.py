@@ -6,9 +6,9 @@ from random import Random
 from typing import Any, cast
 
 import pytest
-from harness.background import in_background
-from harness.controllers import until
-from harness.virtual_time import now
+from harness.control_plane.background import in_background
+from harness.runtime.controllers import until
+from harness.runtime.virtual_time import now
 
 from sharing_affinity.kube.client import AccessError, Client
 from sharing_affinity.kube.errors import ApiError, RestoredError

@@ -6,9 +6,9 @@ import asyncio
 import time
 
 import pytest
-from harness import objects as o
-from harness.background import in_background
-from harness.controllers import Lead, controller, until
+from harness.builders import objects as o
+from harness.control_plane.background import in_background
+from harness.runtime.controllers import Lead, controller, until
 from structlog.testing import capture_logs
 
 from sharing_affinity.api import Record, RecordedResult

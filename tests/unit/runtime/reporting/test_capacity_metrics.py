@@ -1,11 +1,11 @@
 """The metrics by driver follow the cluster, and their labels are bounded."""
 
 import pytest
-from harness import objects as o
-from harness.capacity import holder, samples
-from harness.controllers import controller
-from harness.outages import set_taints, taints
-from harness.worlds import World, nics
+from harness.builders import objects as o
+from harness.builders.outages import set_taints, taints
+from harness.engine.capacity import holder, samples
+from harness.engine.worlds import World, nics
+from harness.runtime.controllers import controller
 from prometheus_client import generate_latest
 
 from sharing_affinity.api.parsing.reader import format_time

@@ -7,9 +7,9 @@ import datetime
 from collections.abc import Callable
 from typing import Any, cast
 
-from harness import objects as o
-from harness.background import in_background
-from harness.virtual_time import now
+from harness.builders import objects as o
+from harness.control_plane.background import in_background
+from harness.runtime.virtual_time import now
 
 from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.process.pacing import Pacer

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from typing import Any, cast
 
 import pytest
-from harness import virtual_time
-from harness.background import in_background
+from harness.control_plane.background import in_background
+from harness.runtime import virtual_time
 
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.process.pacing import Pacer

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from harness.capacity import samples
+from harness.engine.capacity import samples
 from prometheus_client import generate_latest
 
 from sharing_affinity import __version__

@@ -7,10 +7,10 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from harness import objects as o
-from harness.background import in_background
-from harness.controllers import controller
-from harness.worlds import nics
+from harness.builders import objects as o
+from harness.control_plane.background import in_background
+from harness.engine.worlds import nics
+from harness.runtime.controllers import controller
 from structlog.testing import capture_logs
 
 from sharing_affinity.engine import Applied, Changes, Decided, Engine, Options

@@ -10,9 +10,9 @@ from contextlib import asynccontextmanager
 from typing import Any, cast
 
 import pytest
-from harness.background import in_background
-from harness.controllers import until
-from harness.virtual_time import now, spend
+from harness.control_plane.background import in_background
+from harness.runtime.controllers import until
+from harness.runtime.virtual_time import now, spend
 
 from sharing_affinity.engine import DeviceLock, DeviceState, Holder, PoolId, PoolLocks, SliceStatus
 from sharing_affinity.kube import client, errors

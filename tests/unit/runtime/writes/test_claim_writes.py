@@ -8,12 +8,12 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 import pytest
-from harness import objects as o
-from harness.background import in_background
-from harness.capacity import samples
-from harness.controllers import Lead, controller, until
-from harness.stored_settings import keeping, use
-from harness.worlds import World
+from harness.builders import objects as o
+from harness.builders.stored_settings import keeping, use
+from harness.control_plane.background import in_background
+from harness.engine.capacity import samples
+from harness.engine.worlds import World
+from harness.runtime.controllers import Lead, controller, until
 
 from sharing_affinity.engine import Applied, ClaimWrite, Decision, Engine, Options, PodKey
 from sharing_affinity.kube.kinds import FEEDS, PODS

@@ -5,11 +5,11 @@ from dataclasses import replace
 from random import Random
 
 import pytest
-from harness import objects as o
-from harness.background import in_background
-from harness.controllers import Lead, controller, until
-from harness.virtual_time import now
-from harness.worlds import nics
+from harness.builders import objects as o
+from harness.control_plane.background import in_background
+from harness.engine.worlds import nics
+from harness.runtime.controllers import Lead, controller, until
+from harness.runtime.virtual_time import now
 
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.kube.errors import ApiError

@@ -1,0 +1,1 @@
+"""Builders of Kubernetes objects. They need no engine and no cluster."""

@@ -1,0 +1,1 @@
+"""The operator and its neighbours on a real control plane, without kubelets."""

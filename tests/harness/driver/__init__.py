@@ -1,0 +1,1 @@
+"""The mock driver, and the kubelet's end of it."""

@@ -1,0 +1,1 @@
+"""Worlds: an engine with a small cluster, and the steps of a test."""

@@ -1,0 +1,1 @@
+"""Machines and programs that stand in for those of users."""

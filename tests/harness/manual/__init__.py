@@ -1,0 +1,1 @@
+"""Runs the pages of the manual as a reader would."""

@@ -1,0 +1,47 @@
+"""docs/tasks/python-driver.md, and its project outside of the checkout."""
+
+import os
+import re
+import shlex
+import shutil
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+from e2e.product import ROOT
+from harness.manual.transcripts import Command, Script, difference, steps
+
+PROJECT = ROOT / "examples/crypto-driver"
+TEXT = (ROOT / "docs/tasks/python-driver.md").read_text()
+#: pip uses no network, and builds with the locked hatchling. It reads "0" as "no isolation".
+OFFLINE = {
+    "PIP_CONFIG_FILE": os.devnull,
+    "PIP_NO_INDEX": "1",
+    "PIP_NO_BUILD_ISOLATION": "0",
+    "PIP_COMPILE": "0",
+}
+
+
+def copy(folder: Path) -> Path:
+    return shutil.copytree(PROJECT, folder / PROJECT.name, ignore=shutil.ignore_patterns(".*", "wheels"))
+
+
+def commands(start: str, end: str) -> Iterator[tuple[str, tuple[str, ...]]]:
+    """Yield the scripts from one heading up to another, each with the output that the page shows."""
+    _, part, _ = re.split(rf"(?m)^## (?:{start}|{end})$", TEXT)
+    for step in steps(part):
+        match step:
+            case Script(text):
+                yield text, ()
+            case Command(argv, expected):
+                yield shlex.join(argv), expected
+
+
+def run(folder: Path, environment: dict[str, str], script: str, expected: tuple[str, ...] = ()) -> str:
+    done = subprocess.run(
+        ["sh", "-ec", script], cwd=folder, env=environment, capture_output=True, text=True, timeout=400
+    )
+    print(f"$ {script}\n{done.stdout}{done.stderr}")
+    assert done.returncode == 0, f"exit code {done.returncode} of {script}"
+    assert not (missing := difference(expected, done.stdout)), f"{script} does not print: {missing}"
+    return done.stdout

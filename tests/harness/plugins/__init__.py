@@ -1,0 +1,1 @@
+"""Plugins of pytest, and what divides the tests into stages."""

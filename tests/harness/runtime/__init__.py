@@ -1,0 +1,1 @@
+"""The operator's loops in virtual time, without an API server."""

@@ -1,0 +1,1 @@
+"""Programs of other projects, which judge or run beside the operator."""

@@ -1,0 +1,45 @@
+"""``explain`` computes an answer only if no unseen object could change it."""
+
+from __future__ import annotations
+
+import pytest
+from harness.builders import objects as o
+
+from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
+from sharing_affinity.cli import _live
+from sharing_affinity.commands.cluster import partial_view
+from sharing_affinity.commands.explain.explanation import explanation
+from sharing_affinity.engine import Options
+from sharing_affinity.simulator import offline
+
+TOLD = {"type": CLAIMS_ALLOCATED, "status": "False", "reason": "FailedAffinityAllocation", "message": "told"}
+VOLUME = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
+
+
+def explain(unseen, claim, **spec):
+    pod = {**o.pod("p", **spec), "status": {"phase": "Pending", "conditions": [TOLD]}}
+    objects = [o.device_class(), *o.equipped("node-a"), claim, pod]
+    simulation = _live.of_objects(objects, Options(fence_settle=0.0), offline.EPOCH)
+    simulation.unseen = frozenset([unseen])
+    return explanation(simulation, ("default", "p"))
+
+
+@pytest.mark.parametrize("unseen", [*sorted(partial_view.FOR_DEVICES), "Node", "Lease"])
+def test_a_pod_that_seems_to_fit_gets_the_operators_answer(unseen):
+    answer = explain(unseen, o.claim("p", "A"))
+    assert (answer["node"], answer["message"], answer["devices"]) == (None, "told", [])
+
+
+def test_volumes_matter_only_to_a_pod_with_volumes():
+    assert explain("PersistentVolumeClaim", o.claim("p", "A"))["reason"] == "Allocatable"
+    assert explain("PersistentVolumeClaim", o.claim("p", "A"), **VOLUME)["message"] == "told"
+
+
+def test_without_nodes_only_a_refusal_by_devices_holds():
+    assert [node["cause"] for node in explain("Node", o.claim("p"))["nodes"]] == ["NO_KEYS"]
+    assert explain("Node", o.claim("p", "A"), nodeSelector={"zone": "a"})["message"] == "told"
+
+
+def test_an_allocation_outdates_the_condition():
+    answer = explain("ResourceClaim", o.allocated(o.claim("p", "A"), "eth1"))
+    assert (answer["node"], answer["finding"]["cause"]) == (None, "ALLOCATED")

@@ -1,0 +1,71 @@
+"""Which claims a drain waits for, and how it reads its arguments."""
+
+from __future__ import annotations
+
+import pytest
+from harness.builders import objects as o
+
+from sharing_affinity.api import names
+from sharing_affinity.api.dra.cordons import DeviceName, cordon_of, cordoned_device
+from sharing_affinity.api.dra.taints import parse_taint_rule
+from sharing_affinity.api.stored import marks, record
+from sharing_affinity.commands.drain import obstacles
+from sharing_affinity.commands.drain.holders import parse_holder
+
+ETH1 = DeviceName(o.DRIVER, "node-a", "eth1")
+RECORD = record.Record("1", o.EPOCH, (record.RecordedResult("nic", *ETH1, "", ()),))
+
+
+def recorded(**metadata):
+    return o.claim("a", "a", annotations={names.RECORD_ANNOTATION: record.encode(RECORD)}, **metadata)
+
+
+def test_an_unfinished_write_holds_the_device_but_a_released_claim_does_not():
+    begun = parse_holder(recorded(finalizers=[names.DELETE_PROTECTION_FINALIZER]))
+    assert (begun.devices, list(obstacles.of_claim(begun))) == ({ETH1}, [])
+    assert parse_holder(recorded()) is None
+
+
+@pytest.mark.parametrize("consumers", [[], [marks.GUARD_ENTRY]], ids=["unreserved", "guarded"])
+def test_the_operator_releases_its_own_unused_allocation(consumers):
+    raw = o.allocated(recorded(), share=None)
+    raw["status"]["reservedFor"] = consumers
+    holder = parse_holder(raw)
+    assert list(obstacles.of_claim(holder)) == []
+    assert obstacles.awaited(holder) == "claim default/a: the operator has to release it"
+
+
+def test_no_eviction_releases_the_claim_of_a_pod_group():
+    raw = o.allocated(o.claim("a", "a"))
+    group = {"apiGroup": "scheduling.k8s.io", "resource": "podgroups", "name": "gang", "uid": "1"}
+    raw["status"]["reservedFor"] = [group]
+    (obstacle,) = obstacles.of_claim(parse_holder(raw))
+    assert "is reserved for podgroups/gang" in obstacle
+
+
+def test_only_a_rule_for_one_device_with_this_taint_is_a_cordon():
+    rule = cordon_of(ETH1, names.RESOURCE_API_VERSION)
+    assert cordoned_device(parse_taint_rule(rule)) == ETH1
+    for change in (
+        {"deviceSelector": {"driver": ETH1.driver, "pool": ETH1.pool}},
+        {"taint": {**rule["spec"]["taint"], "effect": "NoExecute"}},
+        {"taint": {**rule["spec"]["taint"], "key": names.FENCE_KEY}},
+    ):
+        assert cordoned_device(parse_taint_rule({**rule, "spec": rule["spec"] | change})) is None
+
+
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        ("drain device eth1", "such as node-1/eth1"),
+        ("uncordon device node-1/", "such as node-1/eth1"),
+        ("drain devices a/b", 'did you mean "device"?'),
+        ("drain device a/b --timeout=-1", "must be 0 or a duration"),
+        ("drain device a/b --settle=nan", "must be 0 or a duration"),
+        ("drain device a/b --dry-run=true", "use one of none, client, server"),
+        ("drain device a/b --dry-run none", "unknown argument none"),
+    ],
+)
+def test_bad_arguments(cli, tmp_path, words, said):
+    code, out, err = cli.run(*words.split(), "--kubeconfig", str(tmp_path / "none"))
+    assert (code, out, said in err) == (2, "", True), err

@@ -1,0 +1,79 @@
+"""`explain` names the PodGroup or the budget that prevents a plan."""
+
+import pytest
+from harness.builders import objects as o
+from harness.builders.apps import makers_of
+
+EVICT, REPACK = "--lock-preemption=evict", "--repack=true"
+MEMBER = {"schedulingGroup": {"podGroupName": "train"}}
+
+
+def gang(size):
+    head = {"apiVersion": "scheduling.k8s.io/v1beta1", "kind": "PodGroup", "metadata": {"name": "train"}}
+    return {**head, "spec": {"schedulingPolicy": {"gang": {"minCount": size}}}}
+
+
+def replicas(count, **spec):
+    """One on each device of the cluster."""
+    yield o.device_class()
+    for number in range(count):
+        name, node = f"web-{number}", f"n{number}"
+        pod = o.pod(name, nodeName=node, status={"phase": "Running"}, **spec)
+        owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web", "uid": "web"}
+        pod["metadata"] |= {"ownerReferences": [{**owner, "controller": True}], "labels": {"app": "web"}}
+        mine = {"apiVersion": "v1", "kind": "Pod", "name": name, "uid": pod["metadata"]["uid"]}
+        claim = o.claim(name, "A", ownerReferences=[{**mine, "controller": True}])
+        makers = makers_of(pod, claim, count)
+        yield from (*o.equipped(node, "eth1"), pod, o.allocated(claim, pool=node))
+    yield from makers
+
+
+def waiter(name="waiter", priority=100, **spec):
+    return o.claim(name, "W"), o.pod(name, priority=priority, **spec)
+
+
+def suggestion(cli, raws, *flags):
+    return cli.answer("explain", "pod", "waiter", "-f", cli.file(*raws), *flags, code=1).get("suggestion", {})
+
+
+@pytest.mark.parametrize("flag", [EVICT, REPACK, "--lock-preemption=close"])
+def test_a_gang_gets_no_plan(cli, flag):
+    raws = [*replicas(3), gang(2), *waiter(**MEMBER), *waiter("second", **MEMBER)]
+    assert "because it is in PodGroup train" in suggestion(cli, raws, flag)["reason"]
+    assert suggestion(cli, raws) == {}
+
+
+def test_a_gang_that_lacks_no_device_is_not_blamed(cli):
+    raws = [*replicas(1), gang(1), *waiter(nodeSelector={"zone": "none"}, **MEMBER)]
+    assert suggestion(cli, raws, EVICT) == {}
+
+
+def test_the_advice_to_delete_a_gang_counts_its_pods(cli):
+    raws = [*replicas(2, **MEMBER), gang(2), *waiter()]
+    assert "delete the 2 pod(s) of the group" in str(suggestion(cli, raws, EVICT))
+
+
+def test_a_gang_is_not_evicted(cli):
+    holders = [*replicas(1, **MEMBER), gang(1)]
+    assert (
+        "evicts no pod of PodGroup default/train" in suggestion(cli, [*holders, *waiter()], EVICT)["reason"]
+    )
+    assert suggestion(cli, [*holders, *waiter(priority=0)], EVICT) == {}
+
+
+def test_a_gang_is_not_moved(cli):
+    raws = [*replicas(3, **MEMBER), gang(3), *waiter()]
+    assert "stays because it is in PodGroup default/train" in suggestion(cli, raws, REPACK)["reason"]
+
+
+@pytest.mark.parametrize("flags", [[], ["--lock-preemption=close"]])
+def test_a_budget_stops_repacking(cli, flags):
+    def with_budget(available):
+        head = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "web"}}
+        spec = {"minAvailable": available, "selector": {"matchLabels": {"app": "web"}}}
+        return [*replicas(3), *waiter(), {**head, "spec": spec}]
+
+    reason = suggestion(cli, with_budget(3), REPACK, *flags)["reason"]
+    assert "moving 1 pod(s) would free device" in reason
+    assert "PodDisruptionBudget default/web does not allow their eviction" in reason
+    assert cli.run("explain", "pod", "waiter", "-f", cli.file(*with_budget(2)), REPACK, *flags)[0] == 0

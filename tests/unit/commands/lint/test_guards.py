@@ -1,0 +1,47 @@
+"""``lint`` suggests a guard without failing, and accepts its own suggestion."""
+
+from __future__ import annotations
+
+import pytest
+import yaml
+from harness.builders import objects as o
+
+
+@pytest.fixture
+def warnings(cli):
+    def lint(expression):
+        extractors = [{"name": "key", "expression": expression}]
+        pools = (raw for node in "ab" for raw in o.equipped(node, extractors=extractors))
+        code, _, err = cli.run("lint", cli.file(*pools))
+        assert code == 0
+        return err.splitlines()[:-1]
+
+    return lint
+
+
+@pytest.mark.parametrize(
+    ("expression", "guarded"),
+    [
+        ("parameters.subnet", 'parameters.?subnet.orValue(null) == null ? "" : string(parameters.subnet)'),
+        ("object.a.b", 'parameters.?a.?b.orValue(null) == null ? "" : string(parameters.a.b)'),
+        ("string(parameters.vlan)", 'parameters.?vlan.orValue(null) == null ? "" : string(parameters.vlan)'),
+        ('parameters["a-b"]', 'parameters[?"a-b"].hasValue() ? parameters["a-b"] : ""'),
+        ("parameters.a + 'x'", "parameters.?a.hasValue() ? parameters.a + 'x' : \"\""),
+    ],
+)
+def test_an_unguarded_extractor_gets_one_suggestion(warnings, expression, guarded):
+    (warning,) = warnings(expression)
+    assert yaml.safe_load(warning.partition("; write ")[2]) == guarded
+    assert warnings(guarded) == []
+
+
+def test_an_expression_with_branches_is_not_rewritten(warnings):
+    expression = 'object.kind == "K" ? object.id : "other"'
+    (warning,) = warnings(expression)
+    assert warning.endswith('read the field only if parameters.?id.hasValue(), and return "" otherwise')
+    assert warnings(expression.replace("object.id", '(parameters.?id.hasValue() ? object.id : "")')) == []
+
+
+def test_a_preferred_key_gets_a_suggestion_too(cli):
+    driver = o.affinity_driver([{"name": "key", "expression": "parameters.on", "preferred": True}])
+    assert 'replace the expression with `field: "on"`' in cli.run("lint", cli.file(driver))[2]

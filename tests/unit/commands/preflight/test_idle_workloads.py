@@ -1,0 +1,121 @@
+"""`preflight -f` tries the pod templates of workloads that have no pod now."""
+
+import pytest
+from harness.builders import objects as o
+from harness.builders.apps import template, workload
+from harness.control_plane import extended as x
+
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
+from sharing_affinity.engine import Options
+
+RESOURCE = "example.com/nic"
+CLASS = o.device_class(extendedResourceName=RESOURCE)
+DRIVER = o.affinity_driver([{"name": "subnet", "expression": 'parameters.?subnetID.orValue("")'}])
+ASKS = {"containers": [x.container({RESOURCE: "1"})], "resourceClaims": []}
+IDLE = {
+    "Deployment": {"replicas": 0},
+    "StatefulSet": {"replicas": 0},
+    "ReplicaSet": {"replicas": 0},
+    "ReplicationController": {"replicas": 0},
+    "DaemonSet": {},
+    "Job": {"suspend": True},
+    "CronJob": {},
+}
+
+
+def stored(raw, **metadata):
+    return {**raw, "metadata": o.meta(raw["metadata"]["name"], "default", **metadata)}
+
+
+def idle(kind, pod, **metadata):
+    raw = workload(kind, "w", "nic", pod, **IDLE[kind])
+    if kind == "CronJob":
+        raw["spec"] = {"schedule": "@daily", "jobTemplate": {"spec": raw["spec"]}}
+    return stored(raw, **metadata)
+
+
+def claims(subnet):
+    return stored(template("nic", o.claim("x", subnet)["spec"]))
+
+
+def check(*live, files=(DRIVER,), **options):
+    """The verdicts and texts of the check ``workloads``."""
+    cluster = [o.node(), CLASS, o.device_slice([o.device(fence=False)]), *live]
+    proposal = Proposal((o.DRIVER,) if DRIVER in files else (), files)
+    found = findings(cluster, proposal, Options(), "default", **options)
+    return [f"{one.verdict} {one.found}" for one in found if one.check == "workloads"]
+
+
+def passes(*live, **options):
+    return [line.partition(";")[0] for line in check(*live, **options)] == ["ok no workload would wait"]
+
+
+@pytest.mark.parametrize("kind", IDLE)
+def test_an_extended_resource_needs_the_conversion(kind):
+    (found,) = check(idle(kind, ASKS))
+    assert found.startswith(f"wrong {kind} default/w: the pod requests extended resource {RESOURCE}")
+    converting = o.device_class(config=[o.nic("A")], extendedResourceName=RESOURCE)
+    converting["metadata"]["labels"] = x.CONVERT
+    assert passes(idle(kind, ASKS), converting)
+
+
+@pytest.mark.parametrize("kind", IDLE)
+@pytest.mark.parametrize("pod", [{}, {"nodeSelector": {"pool": "empty"}}], ids=["any node", "no node"])
+def test_a_claim_template_is_named_with_its_workload(kind, pod):
+    (found,) = check(idle(kind, pod), claims(None))
+    assert found.startswith(f"wrong {kind} default/w (template nic): ")
+    assert passes(idle(kind, pod), claims("A"))
+
+
+def test_another_scheduler_is_found():
+    (found,) = check(idle("CronJob", {"schedulerName": "volcano"}), claims("A"))
+    assert found.startswith("wrong CronJob default/w: scheduler volcano cannot allocate")
+
+
+def test_a_device_plugin_helps_only_on_the_selected_nodes():
+    plugin = o.node("plugin", allocatable={RESOURCE: "4"})
+    assert passes(idle("Deployment", ASKS), plugin)
+    elsewhere = {**ASKS, "nodeSelector": {"kubernetes.io/hostname": "node-a"}}
+    assert check(idle("Deployment", elsewhere), plugin)[0].startswith("wrong Deployment default/w")
+
+
+def test_a_changed_class_is_tried_too():
+    changed = o.device_class(selectors=[o.cel("false")])
+    (found,) = check(DRIVER, o.fence_rule(), idle("CronJob", {}), claims("A"), files=(changed,))
+    assert found.startswith("wrong CronJob default/w (template nic): after the change of DeviceClass")
+
+
+def owner(kind):
+    return [{"apiVersion": "apps/v1", "kind": kind, "name": "w", "uid": "w", "controller": True}]
+
+
+@pytest.mark.parametrize(
+    "raw",
+    [
+        idle("ReplicaSet", ASKS, ownerReferences=owner("Deployment")),
+        idle("Deployment", ASKS, deletionTimestamp=o.EPOCH),
+        {**idle("Job", ASKS), "status": {"conditions": [{"type": "Complete", "status": "True"}]}},
+    ],
+    ids=["old revision", "deleted", "complete"],
+)
+def test_a_workload_that_makes_no_more_pods_is_left_out(raw):
+    assert passes(raw)
+
+
+@pytest.mark.parametrize("paused", [False, True])
+def test_a_pod_stands_for_its_deployment_unless_that_is_paused(paused):
+    pod = o.pod("w-1-a", nodeName="node-a", resourceClaims=[])
+    pod["metadata"] |= {"labels": {"pod-template-hash": "1"}, "ownerReferences": owner("ReplicaSet")}
+    pod["metadata"]["ownerReferences"][0]["name"] = "w-1"
+    assert passes(pod, stored(workload("Deployment", "w", "", ASKS, paused=paused))) is not paused
+
+
+def test_nothing_is_promised_for_what_was_not_read():
+    assert check(lacks=["CronJob"])[0].startswith("ok of those that were read, none would wait")
+    unknown, summary = check(idle("Deployment", {"containers": "none"}))
+    assert unknown.startswith("unknown not replayed: ")
+    assert summary.startswith("ok of those that were read, none would wait")
+
+
+def test_the_summary_counts_the_objects():
+    assert check(claims("a"))[0].startswith("ok no workload would wait; checked 1 object. ")

@@ -1,0 +1,187 @@
+"""`preflight -f` on a busy cluster, and what all reporters say of mixed devices."""
+
+import pytest
+from harness.builders import objects as o
+from harness.builders.apps import makers_of, workload
+from harness.cli.commands import Cli
+from harness.engine.preempting import Preempting
+
+from sharing_affinity.checks.catalog import mistakes
+from sharing_affinity.checks.snapshot import Snapshot
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
+from sharing_affinity.engine import Options
+from sharing_affinity.engine.adoption.effects import SEPARATE
+from sharing_affinity.runtime.reporting.driver_conditions import driver_view
+
+LABEL = "example.com/tier"
+TIER = {"name": "tier", "podLabel": LABEL, "default": "none"}
+PREFERRED = {**TIER, "preferred": True}
+
+
+def busy(*devices, cpu="100m"):
+    """What kube-scheduler has placed. Each node has one device. A letter is the tier and subnet of a pod."""
+    found = [o.device_class()]
+    for number, tiers in enumerate(devices):
+        node = f"n{number}"
+        found += (
+            o.node(node, allocatable={"cpu": "4"}),
+            o.device_slice([o.device("gpu", "4", fence=False)], pool=node),
+        )
+        for index, tier in enumerate(tiers):
+            name, containers = (
+                f"{tier}{number}{index}",
+                [{"name": "main", "resources": {"requests": {"cpu": cpu}}}],
+            )
+            pod = o.pod(name, nodeName=node, containers=containers, status={"phase": "Running"})
+            pod["metadata"]["labels"] = {LABEL: tier}
+            found += o.allocated(o.claim(name, tier), "gpu", pool=node), pod
+    return found
+
+
+def preflight(objects, *extractors, **spec):
+    proposal = Proposal((o.DRIVER,), (o.affinity_driver(extractors, **spec),))
+    return list(findings(objects, proposal, Options(), "default"))
+
+
+def waiting(found, verdict="wrong"):
+    subjects = (one.found.partition(":")[0] for one in found if one.verdict == verdict)
+    return [one.removeprefix("pod default/") for one in subjects if one.startswith("pod ")]
+
+
+def of_mixing(found):
+    return [(one.verdict, one.found.partition(": ")[2]) for one in found if one.check == "mixed"]
+
+
+def test_full_devices_of_one_tier_each_are_adopted_without_a_warning():
+    found = preflight(busy("aaaa", "bbbb"), TIER)
+    assert {one.verdict for one in found} == {"ok"}
+    assert of_mixing(found) == [("ok", "no device is mixed")]
+
+
+@pytest.mark.parametrize("key", [TIER, o.SUBNET])
+def test_the_majority_of_a_mixed_device_cannot_be_replaced_either(key):
+    assert waiting(preflight(busy("aab", "b"), key)) == ["a00", "a01"]
+    assert waiting(preflight(busy("aab", "b", ""), key)) == []
+
+
+def test_a_replacement_also_needs_the_cpu_of_its_new_node():
+    assert waiting(preflight(busy("ab", "aa", "b", cpu="1"), TIER)) == []
+    assert waiting(preflight(busy("ab", "aa", "b", cpu="2"), TIER)) == ["a00"]
+
+
+def test_the_advice_is_a_preferred_key_with_which_no_pod_waits():
+    objects = busy("aab", "ab", "b")
+    assert all("preferred: true" in one.remedy for one in preflight(objects, TIER) if one.verdict != "ok")
+    found = preflight(objects, PREFERRED)
+    assert not waiting(found)
+    assert of_mixing(found) == [
+        ("warning", "2 of 3 devices are mixed in key tier: n1/gpu, n0/gpu"),
+        ("ok", "the pods fit when kept apart: they need 2 of 3 devices"),
+    ]
+
+
+@pytest.mark.parametrize("policy", ["Pack", "Spread"])
+@pytest.mark.parametrize(("key", "verdict"), [(TIER, "wrong"), (PREFERRED, "warning")])
+def test_pods_that_do_not_fit_apart(key, verdict, policy):
+    _, apart = of_mixing(preflight(busy("abcd", "", ""), key, allocationPolicy=policy))
+    assert apart == (verdict, "the pods do not fit when kept apart: no room is left for default/d03")
+
+
+def test_what_the_stored_object_causes_already_is_only_a_warning():
+    found = preflight([*busy("aab", "b"), o.affinity_driver([TIER])], TIER, allocationPolicy="Spread")
+    assert (waiting(found), waiting(found, "warning")) == ([], ["a00", "a01", "b02"])
+    assert not any("no workload would wait" in one.found for one in found)
+
+
+@pytest.mark.parametrize(
+    ("other", "unavailable", "stops"), [("b", 0, True), ("b", 1, False), ("bbbb", 0, False)]
+)
+def test_a_rollout_that_only_the_key_would_stop_is_a_warning(other, unavailable, stops):
+    objects = busy("aaaa", other)
+    claim, pod = (raw for raw in objects if raw["metadata"]["name"] == "a00")
+    pod["metadata"]["labels"]["pod-template-hash"] = "5d"
+    pod["metadata"]["ownerReferences"] = [
+        {"kind": "ReplicaSet", "name": "web-5d", "uid": "u", "controller": True}
+    ]
+    web = workload("Deployment", "web", "web-5d", strategy={"rollingUpdate": {"maxUnavailable": unavailable}})
+    web["metadata"]["namespace"] = "default"
+    found = preflight([*objects, web, makers_of(pod, claim)[1]], TIER)
+    said = [(one.verdict, one.found.partition(",")[0]) for one in found if one.verdict != "ok"]
+    assert said == [("warning", "Deployment default/web: its next rollout would stop")] * stops
+
+
+def test_the_advice_names_what_would_keep_replaced_pods_together():
+    def remedy(objects, **spec):
+        return next(one.remedy for one in preflight(objects, PREFERRED, **spec) if one.check == "mixed")
+
+    objects = busy("ab", "")
+    assert remedy(objects) == SEPARATE
+    assert remedy(objects, shareWithin="Namespace").endswith("--clean-reserve=0")
+    pod = next(raw for raw in objects if (raw["kind"], raw["metadata"]["name"]) == ("Pod", "b01"))
+    pod["spec"]["resourceClaims"][0]["resourceClaimName"] = "a00"
+    assert remedy(objects).startswith("give each value its own claim in place of default/a00")
+
+
+def test_pods_with_an_unconverted_extended_resource_need_devices_too():
+    objects = [*busy("ab", ""), o.device_class(extendedResourceName="example.com/gpu")]
+    for pod in (raw for raw in objects if raw["kind"] == "Pod"):
+        pod["spec"]["resourceClaims"] = []
+        pod["spec"]["containers"][0]["resources"] = {"limits": {"example.com/gpu": "1"}}
+        pod["status"]["extendedResourceClaimStatus"] = {"resourceClaimName": pod["metadata"]["name"]}
+    assert of_mixing(preflight(objects, PREFERRED))[1][1].endswith("they need 2 of 2 devices")
+
+
+def test_pods_that_all_count_on_one_clean_device_are_named():
+    found = preflight(busy("aabb", ""), TIER)
+    assert waiting(found, "warning") == ["a00", "a01", "b02", "b03"]
+    assert not any("no workload would wait" in one.found for one in found)
+
+
+def test_locks_shows_where_a_preferred_value_is_alone(tmp_path, capsys):
+    cli = Cli(tmp_path, capsys)
+    file = cli.file(*busy("aa", "ab"), o.affinity_driver([PREFERRED]))
+    pools = cli.answer("locks", "-f", file)["pools"]
+    assert [pool["devices"][0].get("preferred") for pool in pools] == [{"tier": "a"}, None]
+    assert "n0 gpu Locked tier=a " in " ".join(cli.run("locks", "-f", file)[1].split())
+
+
+def test_a_pod_that_kube_scheduler_could_not_replace_is_not_listed():
+    cordoned = o.node("n0") | {"spec": {"unschedulable": True}}
+    assert {one.verdict for one in preflight([*busy("aa", "bbbb"), cordoned], TIER)} == {"ok"}
+
+
+@pytest.mark.parametrize(
+    ("at_first", "label", "key", "lock"),
+    [
+        ([], "b", TIER, {"tier": "(several)"}),
+        ([PREFERRED], "b", PREFERRED, {}),
+        ([TIER], "a", TIER, {"tier": "a"}),
+    ],
+    ids=["older holders", "preferred", "relabelled"],
+)
+def test_all_reporters_agree_on_a_mixed_device_and_raise_no_alarm(
+    tmp_path, capsys, at_first, label, key, lock
+):
+    w = Preempting("off", o.node(), o.affinity_driver(at_first), o.device_slice([o.device()]))
+
+    def conditions():
+        view = driver_view(w.engine.driver_statuses(w.now)[0], rules_served=False)
+        return {one["type"]: one["message"] for one in view["conditions"] if one["status"] == "False"}
+
+    assert w.start("one", None, labels={LABEL: "a"}) == w.start("two", None, labels={LABEL: label})
+    w.show(o.affinity_driver([key]))
+    assert bool(conditions()) is (label == "b")
+    w.change(("default", "two"), "metadata", labels={LABEL: "b"})
+    cli, line = Cli(tmp_path, capsys), "eth1 is mixed (tier=a: default/one; tier=b: default/two)"
+    file = cli.file(*w.objects.values())
+    simulated = cli.answer("simulate", "-f", file, warning=line if key is TIER else "")
+    for pool in cli.answer("locks", "-f", file)["pools"][0], simulated:
+        assert [(one["lock"], one["mixed"]) for one in pool["devices"]] == [(lock, {"tier": ["a", "b"]})]
+    assert line in " ".join(cli.run("locks", "-f", file, "-o", "wide")[1].split())
+    (of_doctor,) = mistakes(Snapshot(w.engine, []))
+    assert of_doctor in preflight(w.objects.values(), key)
+    assert "1 of 1 devices are mixed" in of_doctor.found
+    assert "1 of 1 devices are mixed" in conditions()["PodsSeparated"]
+    assert (len(conditions()), w.engine.mixed_devices(), w.events) == (1, (), [])
+    w.end("two")
+    assert not conditions()

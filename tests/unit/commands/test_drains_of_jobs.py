@@ -1,0 +1,110 @@
+"""`capacity` suggests no drain that can fail a Job or one of its indexes."""
+
+import pytest
+from harness.builders import objects as o
+from harness.builders.apps import makers_of
+from harness.cli.commands import Cli
+from harness.engine.capacity import holder
+
+from sharing_affinity.api.core.replicas import INDEX_FAILURES
+
+
+@pytest.fixture
+def cli(tmp_path, capsys):
+    return Cli(tmp_path, capsys)
+
+
+def job(places, status=None, failures=0, subnet="A", **spec):
+    """A Job with a pod on the device of each of these nodes."""
+    objects = []
+    for number, node in enumerate(places):
+        claim, pod, *_ = holder(f"job-{number}", subnet, f"{node}/eth1")
+        pod["metadata"]["ownerReferences"][0] |= {"apiVersion": "batch/v1", "kind": "Job", "name": "job"}
+        pod["metadata"] |= {"labels": {"app": "job"}, "annotations": {INDEX_FAILURES: str(failures)}}
+        made, template = makers_of(pod, claim)
+        objects += [claim, pod]
+    made["spec"] |= spec
+    return [*objects, {**made, "status": status or {}}, template]
+
+
+def drained(cli, *objects):
+    """The nodes of the suggested drains. All pods with subnet A could join a plain pod on node z."""
+    objects = [*objects, *holder("anchor", "A", "z/eth1", "8", controller=False)]
+    nodes = sorted({raw["spec"]["nodeName"] for raw in objects if raw["kind"] == "Pod"})
+    file = cli.file(o.device_class(), *objects, *(raw for node in nodes for raw in o.equipped(node, "eth1")))
+    return "".join(drain["pool"] for drain in cli.answer("capacity", "-f", file)["drivers"][0]["drains"])
+
+
+def on_exit(action, operator="NotIn"):
+    return {"action": action, "onExitCodes": {"operator": operator, "values": [42]}}
+
+
+def on_condition(action, kind="DisruptionTarget", **status):
+    return {"action": action, "onPodConditions": [{"type": kind, **status}]}
+
+
+@pytest.mark.parametrize(
+    ("rules", "limit", "expected"),
+    [
+        ([on_exit("FailJob")], 6, ""),
+        ([on_exit("FailJob", "In")], 6, ""),
+        ([on_exit("FailIndex")], 6, ""),
+        ([on_condition("FailJob")], 6, ""),
+        ([on_condition("FailJob", "Ready", status="False")], 6, ""),
+        ([on_condition("FailJob", status="False")], 6, "a"),
+        ([on_condition("Ignore"), on_exit("FailJob")], 0, "a"),
+        ([on_exit("FailJob"), on_condition("Ignore")], 6, ""),
+        ([on_condition("Count"), on_exit("FailJob")], 1, "a"),
+        ([on_condition("Count"), on_condition("Ignore")], 0, ""),
+        ([on_exit("Count"), on_condition("Ignore")], 0, ""),
+        ([on_exit("Ignore")], 0, ""),
+        ([on_exit("Ignore")], 1, "a"),
+        ([on_condition("ActionOfTomorrow")], 6, ""),
+    ],
+)
+def test_rules_count_in_their_order_if_they_may_match(cli, rules, limit, expected):
+    assert drained(cli, *job("a", backoffLimit=limit, podFailurePolicy={"rules": rules})) == expected
+
+
+@pytest.mark.parametrize(
+    ("status", "spec", "expected"),
+    [
+        ({}, {}, "a"),
+        ({"failed": 1}, {}, ""),
+        ({"uncountedTerminatedPods": {"failed": ["uid"]}}, {}, ""),
+        ({"terminating": 1}, {"podReplacementPolicy": "Failed"}, ""),
+        ({"failed": 1}, {"backoffLimitPerIndex": 5}, ""),
+        ({"succeeded": 1}, {}, ""),
+        ({"succeeded": 1}, {"completions": 3}, "a"),
+        ({"conditions": [{"type": "FailureTarget", "status": "True"}]}, {}, ""),
+        ({}, {"activeDeadlineSeconds": 600}, ""),
+    ],
+)
+def test_two_pods_on_a_device_need_two_retries(cli, status, spec, expected):
+    assert drained(cli, *job("aa", status, backoffLimit=2, **spec)) == expected
+
+
+@pytest.mark.parametrize(("limit", "expected"), [(1, ""), (2, "a")])
+def test_a_pod_that_is_ending_uses_a_retry_before_the_status_shows_it(cli, limit, expected):
+    objects = job("za", backoffLimit=limit)
+    objects[1]["metadata"]["deletionTimestamp"] = "2099-01-01T00:00:00Z"
+    assert drained(cli, *objects) == expected
+
+
+@pytest.mark.parametrize(
+    ("limit", "failures", "expected"), [(0, 0, ""), (1, 0, "a"), (1, 1, ""), (2, 1, "a")]
+)
+def test_each_index_needs_a_retry_even_if_indexes_may_fail(cli, limit, failures, expected):
+    objects = job("aa", {"failed": 9}, failures, backoffLimitPerIndex=limit, maxFailedIndexes=2)
+    assert drained(cli, *objects) == expected
+
+
+@pytest.mark.parametrize(("limit", "expected"), [(1, "a"), (2, "a"), (3, "ab")])
+def test_drains_add_up_and_a_later_one_may_hit_a_replacement(cli, limit, expected):
+    assert drained(cli, *job("ab", backoffLimit=limit)) == expected
+
+
+@pytest.mark.parametrize(("subnet", "expected"), [("A", "a"), ("B", "ab")])
+def test_only_a_later_drain_of_the_same_lock_may_hit_a_replacement(cli, subnet, expected):
+    others = [*holder("web", subnet, "b/eth1"), *holder("other", subnet, "x/eth1", controller=False)]
+    assert drained(cli, *job("a", backoffLimitPerIndex=1), *others) == expected

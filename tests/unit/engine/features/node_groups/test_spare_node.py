@@ -1,0 +1,265 @@
+"""With `consolidate`, one node whose holders have room elsewhere gets a block pod for its keep pod."""
+
+from itertools import count, islice
+from random import Random
+
+import pytest
+from harness.builders import objects as o
+from harness.builders.apps import makers_of, template
+from harness.engine.node_groups import POOL, ZONE, Scaling, finish, node_group
+
+from sharing_affinity.api.sharing.placeholders import NAMESPACE
+from sharing_affinity.engine import durations
+
+GROUP = {"autoscaler": "ClusterAutoscaler", "consolidate": True}
+REMOVAL = [{"key": "ToBeDeletedByClusterAutoscaler", "effect": "NoSchedule"}]
+LABELS = POOL | {ZONE: "a"}
+
+
+class Shrinking(Scaling):
+    """The nodes n0, n1, ... of an adopted driver. Each has a replica of the listed apps, if it fits.
+
+    The first letter of an app is its subnet. ``specs`` has its slots and further fields of its pods.
+    """
+
+    def __init__(self, *nodes, devices=2, driver=None, **specs):
+        super().__init__(node_group(**GROUP), o.affinity_driver([o.SUBNET], **driver or {}))
+        self.specs, self.apps = specs, {}
+        for number, apps in enumerate(nodes):
+            nics = [o.device(f"eth{index}", "4") | {"taints": [o.FENCE]} for index in range(devices)]
+            self.show(o.node(name := f"n{number}", LABELS), o.device_slice(nics, pool=name))
+            self.wait(10)
+            for app in apps:
+                if not self.devices(pod := self.replica(app)):
+                    self.end(pod)
+            self.show(o.node(name, LABELS, taints=REMOVAL))
+        self.show(*(o.node(f"n{number}", LABELS) for number in range(len(nodes))))
+
+    def replica(self, app):
+        name, spec = f"{app}-{next(self._serial)}", dict(self.specs.get(app, {}))
+        request, self.apps[name] = o.request(slots=spec.pop("slots", "1")), app
+        pod = o.pod(name, status={}, **{"terminationGracePeriodSeconds": 0, **o.cpu("100m"), **spec})
+        owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": app, "uid": app, "controller": True}
+        pod["metadata"] |= {"ownerReferences": [owner], "labels": {"app": app}}
+        owners = [{"apiVersion": "v1", "kind": "Pod", "uid": pod["metadata"]["uid"], "controller": True}]
+        claim = o.claim(name, app[0], requests=[request], ownerReferences=owners)
+        self.show(*makers_of(pod, claim), claim, pod)
+        self.run()
+        return name
+
+    def spare(self):
+        before = self.engine.fingerprint()
+        self.plan()
+        assert self.engine.fingerprint() == before
+        self.steer()
+        assert len(self.blocked()) <= 1
+        assert not self.blocked() & self.kept()
+        return min(self.blocked(), default=None)
+
+    def drain(self, node, shuffle=list.sort):
+        """Do what the autoscaler and the controllers would. Returns the replacements without a device."""
+        self.show(o.node(node, LABELS, taints=REMOVAL))
+        assert self.spare() is None
+        pods = (raw for key, raw in self.objects.items() if key[:2] == ("Pod", "default"))
+        shuffle(old := [raw["metadata"]["name"] for raw in pods if raw["spec"].get("nodeName") == node])
+        new = [self.replica(self.apps[name]) for name in old]
+        for name in old:
+            self.end(name)
+        self.remove(node)
+        self.wait(10)
+        return [name for name in new if not self.devices(name)]
+
+
+@pytest.mark.parametrize(
+    ("nodes", "spare"),
+    [
+        (["aa", "a", "aaa"], "n1"),
+        (["ab", "c"], None),
+        (["aa", "b"], "n1"),
+        (["ab", "ab"], "n0"),
+        (["aaaab", "ac"], None),
+        (["aaaa", "bbbb"], "n0"),
+        (["aaaaa", "aaaa"], None),
+        (["a", ""], None),
+    ],
+)
+def test_the_least_used_node_whose_holders_fit_on_nodes_in_use_is_spare(nodes, spare):
+    assert Shrinking(*nodes).spare() == spare
+
+
+def test_a_node_stays_if_one_of_its_pods_could_take_the_device_that_another_needs():
+    world = Shrinking("ab", ["a-job"], **{"a-job": {"restartPolicy": "Never"}})
+    assert world.spare() is None
+    world = Shrinking("ab", ["a-job"], devices=3, **{"a-job": {"restartPolicy": "Never"}})
+    assert world.spare() == "n0"
+
+
+@pytest.mark.parametrize(("cpu", "spare"), [("2", "n0"), ("2100m", None)])
+def test_all_pods_of_the_node_need_cpu(cpu, spare):
+    assert Shrinking("ab", "ab", a=o.cpu(cpu), b=o.cpu(cpu)).spare() == spare
+
+
+def test_a_node_always_has_a_placeholder_and_is_kept_again_when_the_room_is_taken():
+    world = Shrinking("a", "bb")
+    world.show(node_group(generation=2, autoscaler="ClusterAutoscaler"))
+    assert world.spare() is None
+    world.show(node_group(generation=3, **GROUP))
+    world.writes.clear()
+    assert world.spare() == "n0"
+    world.want("c", "d")
+    assert world.spare() is None
+    assert [f"{verb} {name}" for verb, name in world.writes] == [
+        "create nics-block-n0",
+        "delete nics-keep-n0",
+        "create nics-keep-n0",
+        "delete nics-block-n0",
+    ]
+
+
+def test_a_node_that_the_autoscaler_leaves_gives_the_next_one_a_turn():
+    world = Shrinking("a", "aa", "aaa")
+    for node in "n0", "n1", "n2", "n0":
+        assert world.spare() == node
+        world.now += durations.SPARE_NODE_TURN - 1
+        assert world.spare() == node
+        world.now += 1
+
+
+def turns(world, count, between=lambda: None):
+    """Return the spare nodes of so many turns, in which the autoscaler removes none."""
+    found = []
+    for _ in range(count):
+        found.append(world.spare())
+        world.now += durations.SPARE_NODE_TURN
+        between()
+    return found
+
+
+def test_each_node_gets_its_turns_however_many_the_autoscaler_leaves():
+    least_used = sorted(f"n{number}" for number in range(12))
+    assert turns(Shrinking(*"a" * 12, "aa"), 26) == [*least_used, "n12"] * 2
+
+
+def test_a_new_leader_goes_on_behind_the_node_in_the_status():
+    world = Shrinking("aaa", "a", "aa")
+    assert turns(world, 6, lambda: (world.fail_over(), world.run())) == ["n1", "n2", "n0"] * 2
+
+
+def test_a_turn_that_is_cut_short_counts():
+    world = Shrinking("a", "aa", "aaa")
+    for node in "n0", "n1", "n2", "n0":
+        assert world.spare() == node
+        world.show(o.node("n2", LABELS, taints=REMOVAL))
+        assert world.spare() is None
+        world.show(o.node("n2", LABELS))
+
+
+def test_the_nodes_of_two_groups_take_turns_and_a_break_of_one_group_keeps_its_place():
+    world, other = Shrinking(*"a" * 8, "aa", "aa"), {"pool": "other"}
+    world.show(o.node("n8", other), o.node("n9", other))
+
+    def plans(count):
+        found = []
+        for _ in range(count):
+            found.append(world.plan().spare)
+            world.now += durations.SPARE_NODE_TURN
+        return found
+
+    world.show(node_group("other", nodeSelector=other, **GROUP))
+    assert plans(9) == [f"n{number}" for number in range(9)]
+    world.show(node_group(generation=2, autoscaler="ClusterAutoscaler"))
+    assert plans(1) == ["n9"]
+    world.show(node_group(generation=3, **GROUP))
+    assert plans(10) == [f"n{number}" for number in range(10)]
+
+
+def test_the_status_names_the_node_while_it_is_released():
+    world = Shrinking("a", "bb")
+    assert (world.spare(), world.engine.fleet("nics", NAMESPACE).group.released_node) == ("n0", "n0")
+    world.want("c", "d")
+    assert (world.spare(), world.engine.fleet("nics", NAMESPACE).group.released_node) == (None, "")
+
+
+def test_later_plans_reach_a_node_behind_many_that_must_stay():
+    world = Shrinking(*"j" * 12, "aa", j={"restartPolicy": "Never"})
+    assert [world.plan().spare for _ in range(2)] == ["", "n12"]
+
+
+def test_a_new_leader_keeps_the_node_until_it_has_a_plan():
+    world = Shrinking("a", "aa")
+    assert world.spare() == "n0"
+    world.fail_over()
+    assert world.steering.review(world.engine.fleet("nics", NAMESPACE), None, world.now).keep == ["n0"]
+    world.run()
+    assert world.spare() == "n1"
+
+
+def test_no_node_is_spare_while_the_group_grows():
+    world = Shrinking("ab", "ab")
+    world.want("c")
+    assert world.spare() is None
+
+
+def test_a_node_stays_if_the_replacement_would_get_another_setting():
+    world = Shrinking("ab", "ab")
+    assert world.spare()
+    world.gone("ResourceClaimTemplate", "a", "default")
+    world.show(template("a", o.claim("a", "c")["spec"]) | {"metadata": o.meta("a", "default")})
+    assert world.spare() is None
+
+
+@pytest.mark.parametrize("gone", ["n0", "n1", "a-0", "group"])
+def test_objects_may_go_between_any_two_steps_of_a_plan(gone):
+    for done in count():
+        world = Shrinking("ab", "ab")
+        steps = world.engine.scale_up(world.now, namespace=NAMESPACE)
+        if len(list(islice(steps, done))) < done:
+            break
+        if gone == "group":
+            world.gone("SharingAffinityNodeGroup", "nics")
+        else:
+            (world.end if gone in world.apps else world.remove)(gone)
+        before = world.engine.fingerprint()
+        finish(steps)
+        assert world.engine.fingerprint() == before
+
+
+TERM = {"topologyKey": ZONE, "labelSelector": {"matchLabels": {"app": "other"}}}
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"a": {"topologySpreadConstraints": [TERM | {"maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}]}},
+        {"a": {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [TERM]}}}},
+        {"driver": {"lockLimits": {"default": 2}}},
+    ],
+)
+def test_a_pod_whose_place_depends_on_other_nodes_keeps_its_node(options):
+    world = Shrinking("a", "a", **options)
+    assert (world.spare(), world.kept()) == (None, {"n0", "n1"})
+
+
+@pytest.mark.parametrize("policy", ["Pack", "Spread"])
+@pytest.mark.parametrize("seeds", [15, pytest.param(200, marks=pytest.mark.long)])
+def test_no_order_of_the_replacements_strands_a_pod(policy, seeds):
+    removed = 0
+    for seed in range(seeds):
+        random = Random(seed)
+        apps = random.sample(["a1", "a2", "a3", "b1", "b2", "c", "d"], random.randint(1, 6))
+        specs = {app: {"slots": random.choice("11234"), **o.cpu(random.choice("01123"))} for app in apps}
+        nodes = [random.choices(apps, k=random.randint(1, 4)) for _ in range(random.randint(2, 5))]
+        world = Shrinking(*nodes, devices=random.randint(1, 4), driver={"allocationPolicy": policy}, **specs)
+        while node := world.spare():
+            assert world.drain(node, random.shuffle) == [], f"seed {seed}"
+            removed += 1
+    assert removed > seeds / 2
+
+
+@pytest.mark.parametrize(("allowed", "spare"), [(0, "n1"), (1, "n0")])
+def test_a_node_that_a_budget_keeps_takes_no_turn(allowed, spare):
+    world = Shrinking("a", "bb")
+    budget = {"kind": "PodDisruptionBudget", "metadata": {"namespace": "default", "name": "a", "uid": "a"}}
+    budget |= {"spec": {"selector": {"matchLabels": {"app": "a"}}}, "status": {"disruptionsAllowed": allowed}}
+    world.show(budget)
+    assert world.spare() == spare

@@ -1,0 +1,64 @@
+"""A node whose driver has withdrawn devices in use does not show what a new node will have."""
+
+import pytest
+from harness.builders import objects as o
+from harness.engine.node_groups import POOL, Scaling, node_group
+
+from sharing_affinity.api.sharing.placeholders import NAMESPACE
+
+OLD, GPU = "2025-01-01T00:00:00Z", "gpu.example.com"
+NIC = {"requests": [o.request()]}
+
+
+def nics(node, count):
+    return o.device_slice([{"name": f"eth{number}"} for number in range(count)], pool=node)
+
+
+def holders(node, numbers):
+    return [o.allocated(o.claim(f"{node}-{n}", "A"), f"eth{n}", pool=node, share=None) for n in numbers]
+
+
+def group(*nodes):
+    """Each node has four NICs, and all are in use."""
+    world = Scaling(node_group(), o.affinity_driver(()), o.fence_rule(added=OLD))
+    for name in nodes:
+        world.show(o.node(name, POOL), nics(name, 4), *holders(name, range(4)))
+    return world
+
+
+def test_the_sample_of_a_whole_node_stays():
+    world = group("a", "b")
+    world.plan()
+    world.show(nics("a", 0), nics("b", 1))
+    world.want(*"abcdefgh", claim=NIC)
+    assert len(world.wishes()) == 2
+    world.show(nics("a", 1), nics("b", 0))
+    assert len(world.wishes()) == 2
+
+
+@pytest.mark.parametrize("published", [0, 1])
+def test_a_new_leader_asks_for_one_node_to_learn_from(published):
+    world = group("a")
+    world.show(nics("a", published))
+    world.want(*"abcdefgh", claim=NIC)
+    assert len(world.wishes()) == 1
+
+
+def test_a_node_with_only_its_gpu_left_is_a_sample_for_gpus_alone():
+    world = group("a")
+    world.show(o.device_class("gpu", selectors=[o.cel(f'device.driver == "{GPU}"')]))
+    world.show(o.affinity_driver((), GPU), o.fence_rule(GPU, OLD), nics("a", 0))
+    world.show(o.device_slice([{"name": "gpu-0"}], "gpus", "a", driver=GPU))
+    world.show(node_group(generation=2, deviceClassNames=[o.CLASS, "gpu"]))
+    (name,) = world.want("a", claim=NIC)
+    assert len(world.wishes()) == 1
+    world.end(name)
+    world.want(*"abcd", claim={"requests": [o.request("gpu", "gpu")]})
+    assert len(world.wishes()) == 3
+
+
+def test_a_node_without_published_devices_is_not_starting():
+    world = group("a")
+    world.show(nics("a", 0))
+    unused = world.engine.fleet("nics", NAMESPACE, world.now).unused["a"]
+    assert (unused.bare, unused.has_devices) == (False, True)

@@ -1,0 +1,115 @@
+"""Which judgements refused pods wait for, and that none of them is made twice."""
+
+from itertools import chain, repeat
+from math import inf
+
+import pytest
+from harness.builders.rollout_dumps import rolling
+from harness.engine.rollouts import Rolling, full, nodes, remedies, unjudged
+
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine.features.rollouts import stalls
+from sharing_affinity.engine.features.rollouts.remedies import Remedies
+from sharing_affinity.engine.features.rollouts.verdict import Verdict
+
+
+def without_spare_time(world, seconds):
+    """Let the engine decide, and make only the judgements that are owed."""
+    for _ in range(2 * seconds):
+        world.now += 0.5
+        if world.engine.judge_rollouts_at() <= world.now:
+            world.engine.judge_rollouts(world.now)
+        for one in world.engine.work(world.now, world.new_uuid):
+            world.answers |= dict.fromkeys((key[1] for key in one.pods), one.decision)
+
+
+def beside_a_job():
+    """The rollout has long waited for the pod of a Job."""
+    world = Rolling(*nodes("n1", "n2"))
+    world.declare("Deployment", replicas=3, strategy=rolling(1, 0))
+    world.fill("a", n1=3)
+    assert world.start("job", "j", owner="Job/job")
+    assert not world.replica("web-new", "b")
+    world.wait(24)
+    assert world.answers["web-new"].stall is None
+    assert world.engine.judge_rollouts_at() == inf
+    return world
+
+
+@pytest.mark.parametrize("steps", [1, 1000], ids=["side by side", "one after the other"])
+def test_the_remedies_of_each_sharer_are_searched_once(monkeypatch, steps):
+    names, searches, find = ["web", "api", "db"], [], Remedies.find
+    world = unjudged(monkeypatch, names)
+    monkeypatch.setattr(Remedies, "find", lambda self: searches.append(self) or find(self))
+    for _ in range(200):
+        world.now += 0.05
+        world.engine.plan(world.now, chain([True] * steps, repeat(False)).__next__)
+        world.engine.work(world.now, world.new_uuid)
+    assert len(searches) == len(names)
+    world.engine.renew()
+    assert remedies(world, "db-new")[0] == "add 1 clean device(s)"
+
+
+def test_a_first_verdict_is_owed_and_its_renewal_is_not(monkeypatch):
+    world = full(each=3)
+    without_spare_time(world, 3)
+    assert world.answers["web-new"].stall.cause is Cause.STALLED
+    assert world.engine.judge_rollouts_at() == inf
+    monkeypatch.delattr(Verdict, "find")
+    world.engine.judge_rollouts(world.now + 100)
+
+
+def test_a_verdict_is_owed_again_after_an_old_pod_has_gone():
+    world = full(each=3)
+    assert remedies(world)
+    world.declare("Deployment", replicas=2, strategy=rolling(1, 0))
+    world.release("web-0")
+    without_spare_time(world, 5)
+    assert "set maxUnavailable to 2 " in world.answers["web-new"].message
+
+
+def test_new_remedies_are_owed_when_another_workload_begins_to_wait(monkeypatch):
+    world = full(each=3)
+    assert remedies(world)[0] == "add 1 clean device(s)"
+    monkeypatch.setattr(world.engine, "plan", lambda _: None)
+    assert not world.replica("db-0", "c")
+    without_spare_time(world, 5)
+    assert "add 2 clean device(s)" in world.answers["web-new"].message
+    assert world.engine.judge_rollouts_at() == inf
+
+
+@pytest.mark.parametrize("end", ["deleted", "succeeded"])
+def test_a_verdict_is_owed_when_the_awaited_pod_has_gone_in_vain(end):
+    world = beside_a_job()
+    assert world.start("stays", "j")
+    if end == "deleted":
+        world.release("job")
+    else:
+        world.change(("default", "job"), "status", phase="Succeeded")
+    without_spare_time(world, 7)
+    assert world.answers["web-new"].stall.cause is Cause.STALLED
+
+
+def test_nothing_is_owed_while_a_crowd_of_pods_waits_for_its_turn(monkeypatch):
+    world = unjudged(monkeypatch, ["web", "api", "db"])
+    monkeypatch.setattr(stalls, "CROWD", 2)
+    assert world.engine.judge_rollouts_at() <= world.now
+    world.engine.renew()
+    assert world.engine.judge_rollouts_at() == inf
+    world.engine.work(world.now, world.new_uuid)
+    assert world.engine.judge_rollouts_at() <= world.now
+
+
+def test_remedies_are_owed_again_when_a_waiting_neighbour_loses_its_kept_shares():
+    world = Rolling(*nodes("n1", "n2", slots="3"))
+    for name, node, replicas in (("web", "n1", 3), ("api", "n2", 1), ("db", "n2", 2)):
+        world.declare("Deployment", name, replicas=replicas, strategy=rolling(1, 0))
+        assert all(world.replica(f"{name}-{number}", "a", node=node) for number in range(replicas))
+    world.end("db-0")
+    world.end("db-1")
+    assert not any(world.replica(f"{name}-new", name) for name in ("api", "web", "db"))
+    assert remedies(world)[0] == "add 3 clean device(s)"
+    for _ in range(32):
+        world.engine.plan(world.now, lambda: False)
+        without_spare_time(world, 1)
+    assert world.answers["web-new"].stall.advice.startswith("add 2 clean device(s)")

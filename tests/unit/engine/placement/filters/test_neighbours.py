@@ -1,0 +1,83 @@
+"""Required affinity and spread: namespace labels, minDomains, and the order of binds."""
+
+import pytest
+from harness.builders import objects as o
+from harness.engine.placements import Zones, namespace, requires_pod, spreads
+
+from sharing_affinity.api.findings import Cause
+from sharing_affinity.engine import Placed, Unplaced
+
+OF_TEAM = {"namespaceSelector": {"matchLabels": {"team": "red"}}}
+
+
+def test_a_label_on_a_namespace_wakes_the_pod_that_selects_it():
+    w = Zones(3)
+    w.show(namespace("other"))
+    w.pod("cache", namespace="other", nodeName="n002")
+    name = w.pod("web", **requires_pod("cache", **OF_TEAM))
+    assert w.turns() == {name}
+    assert not w.engine.assumed()
+    w.show(namespace("other", team="red"))
+    assert w.turns() == {name}
+    assert w.engine.pinned_node(("default", name)) == "n002"
+
+
+def test_namespace_labels_exclude_no_node_if_no_namespace_is_known():
+    assert isinstance(Zones(1).ask("web", **requires_pod("cache", **OF_TEAM)), Placed)
+
+
+@pytest.mark.parametrize(("domains", "answer"), [(3, Placed), (4, Unplaced)])
+def test_missing_domains_count_as_empty(domains, answer):
+    w = Zones(3)
+    w.land("web", 3, **spreads("web"))
+    assert isinstance(w.ask("web", **spreads("web", minDomains=domains)), answer)
+
+
+def test_match_label_keys_count_without_an_api_server():
+    spread = spreads("web", labelSelector={}, matchLabelKeys=["app"])
+    assert Zones(3).land("web", 3, **spread) == ["n000", "n001", "n002"]
+
+
+def test_the_second_pod_of_a_zone_waits_for_the_first_of_the_others():
+    w = Zones(3, bind_wait=100.0)
+    first = [w.allocate("web", **spreads("web")) for _ in range(3)]
+    name = w.pod("web", **spreads("web"))
+    for placed in first[1:]:
+        assert name in w.turns()
+        assert w.decide(name).finding == Cause.EARLIER_BINDS()
+        w.bind(placed)
+    w.turns()
+    assert w.engine.pinned_node(("default", name)) == "n000"
+
+
+def test_binds_that_come_one_by_one_leave_no_pause_behind():
+    w = Zones(3, bind_wait=100.0)
+    first = [w.allocate("web", **spreads("web")) for _ in range(3)]
+    name = w.pod("web", **spreads("web"))
+    w.turns()
+    for placed in first:
+        w.bind(placed)
+        w.now += 0.02
+        assert name in [decided.pod[1] for decided in w.engine.work(w.now, w.new_uuid)]
+    assert w.engine.pinned_node(("default", name)) == "n000"
+
+
+def test_a_pod_waits_only_a_while_for_the_pod_that_it_needs():
+    w = Zones(3, bind_wait=10.0)
+    cache = w.allocate("cache")
+    name = w.pod("web", **requires_pod("cache"))
+    assert w.decide(name).retry_at == w.now + 10
+    w.now += 10
+    assert w.decide(name).node == cache.node
+
+
+def test_a_pod_that_must_preempt_waits_for_earlier_binds_too():
+    w = Zones(3, bind_wait=100.0)
+    for node in w.names:
+        w.pod("batch", nodeName=node, **o.cpu("8"))
+    first = [w.allocate("web", priority=10, **spreads("web")) for _ in range(3)]
+    name = w.pod("web", priority=10, **o.cpu("1"), **spreads("web"))
+    assert w.decide(name).finding == Cause.EARLIER_BINDS()
+    for placed in first:
+        w.bind(placed)
+    assert w.decide(name).victims

@@ -1,0 +1,317 @@
+"""With `allocationPolicy: Spread`, a pod gets the least used devices."""
+
+from random import Random
+
+import pytest
+from harness.builders import gpus
+from harness.builders import objects as o
+from harness.engine.node_groups import POOL, node_group
+from harness.engine.placements import HOST, prefers_node
+from harness.engine.spreading import CARD, HALF, SPREAD, WHOLE, Cards, Gpus, asks, nodes_of
+from harness.engine.warm import Warm
+from harness.engine.worlds import devices
+
+from sharing_affinity.api.sharing.node_groups import parse_node_group
+from sharing_affinity.api.sharing.placeholders import Placeholders
+from sharing_affinity.engine import Placed, Unplaced
+
+PREFERRED = o.SUBNET | {"preferred": True}
+
+
+KEYS = {
+    "no key": ((), SPREAD),
+    "a config": ((o.SUBNET,), SPREAD),
+    "a preferred key": ((PREFERRED,), SPREAD),
+    "a label": (({"name": "app", "podLabel": "app"},), SPREAD),
+    "shareWithin": ((), SPREAD | {"shareWithin": "Namespace"}),
+}
+STRATEGIES = [{}, {"least_stranded": False, "most_allocated": True}]
+
+
+@pytest.mark.parametrize("options", STRATEGIES)
+@pytest.mark.parametrize("keys", KEYS)
+def test_four_pods_get_four_devices_on_two_nodes(keys, options):
+    w = Gpus(4, 2, KEYS[keys][0], spec=KEYS[keys][1], **options)
+    found = w.start(4, **o.cpu("1"))
+    assert (len(set(found)), len(nodes_of(found))) == (4, 2)
+
+
+@pytest.mark.parametrize("spec", [{}, {"allocationPolicy": "Pack"}])
+def test_pack_is_the_default(spec):
+    assert Gpus(4, 2, spec=spec).start(4) == ["n000/d0"] * 4
+
+
+def test_a_driver_with_its_own_extractors_spreads_too():
+    w = Warm(2, each=4, keeps=False)
+    w.show(o.affinity_driver([], **SPREAD))
+    assert len({w.start("A") for _ in range(4)}) == 4
+
+
+def test_the_policy_changes_under_running_pods():
+    w = Gpus(1, 8, (o.SUBNET,), spec={})
+    w.start(8)
+    w.show(o.affinity_driver(**SPREAD))
+    assert w.start(5) == [f"n000/d{index}" for index in range(2, 7)]
+    w.show(o.affinity_driver())
+    assert w.start(2) == ["n000/d2"] * 2
+
+
+def test_another_value_withholds_the_pools():
+    refusal = Gpus(1, 2, spec={"allocationPolicy": "Balanced"}).ask("job")
+    assert isinstance(refusal, Unplaced)
+    assert "spec.allocationPolicy: Balanced" in str(refusal.diagnosis)
+
+
+HAMI = {"cores": gpus.amount("100", "100", "1"), "memory": gpus.amount("80Gi", "80Gi", "1Mi")}
+
+
+@pytest.mark.parametrize(
+    ("device", "requests"),
+    [
+        (o.device(slots="4"), [asks()]),
+        (o.device(slots=None), [asks()]),
+        (gpus.by_memory(1)[0], [asks(memory="20Gi"), asks(memory="1Gi")]),
+        (o.device() | {"capacity": HAMI}, [asks(cores="30", memory="1Gi"), asks(cores="5", memory="20Gi")]),
+    ],
+    ids=["shares", "unlimited", "memory", "cores and memory"],
+)
+def test_the_device_with_the_fewest_claims_wins(device, requests):
+    w = Gpus(2, 2, device=device)
+    for number in range(12):
+        w.start(requests=requests[number % len(requests)])
+        assert len(w.claims) == min(4, number + 1)
+        assert w.crowds()[0] - w.crowds()[-1] <= 1
+
+
+def test_a_pod_with_several_devices_takes_the_node_where_all_are_idle():
+    w = Gpus(30, 2)
+    for number in range(29):
+        w.start(nodeSelector={HOST: f"n{number:03}"})
+    assert w.start(requests=asks(2)) == ["n029/d0", "n029/d1"]
+
+
+def test_two_requests_of_a_pod_get_two_devices():
+    assert Gpus(1, 2).start(requests=[o.request("a"), o.request("b")]) == ["n000/d0", "n000/d1"]
+
+
+def test_devices_that_all_nodes_reach_are_spread_too():
+    w = Gpus(0, 0)
+    w.show(o.node("n000"), o.node("n001"), o.device_slice(pool="rack", allNodes=True))
+    assert [one.partition("/")[2] for one in w.start(4)] == ["eth1", "eth2", "eth1", "eth2"]
+
+
+@pytest.mark.parametrize("device", [o.device(slots="4"), o.device(slots=None)], ids=["shares", "unlimited"])
+def test_a_sample_of_a_large_cluster_has_the_least_used_device(device):
+    w = Gpus(110, 1, device=device)
+    w.start(110)
+    assert w.crowds() == [1] * 110
+    w.start(110)
+    assert w.crowds() == [2] * 110
+
+
+# --- devices that stay idle ---
+
+
+def test_the_last_idle_device_stays_for_another_value():
+    w = Gpus(2, 2, (o.SUBNET,))
+    w.start(12)
+    assert w.crowds() == [4, 4, 4]
+    assert w.start(subnet="B") == ["n001/d1"]
+
+
+def test_fewer_devices_stay_idle_as_the_others_fill():
+    w, idle = Gpus(5, 8, (o.SUBNET,)), {}
+    for _ in range(120):
+        w.start()
+        idle.setdefault(w.crowds()[0], 40 - len(w.claims))
+    assert idle == {1: 39, 2: 8, 3: 4, 4: 3}
+
+
+def test_without_keys_a_device_stays_idle_only_while_a_claim_has_a_whole_one():
+    w = Gpus(1, 8)
+    w.start(requests=WHOLE)
+    whole = w.placed.pod[1]
+    assert len(set(w.start(7))) == 6
+    w.release(whole)
+    assert w.start(2) == ["n000/d0", "n000/d7"]
+
+
+def test_a_claim_of_all_memory_keeps_no_device_idle_if_others_can_join_it():
+    memory = {"memory": {"value": "80Gi", "requestPolicy": {"default": "0"}}}
+    w = Gpus(1, 8, device=o.device() | {"capacity": memory})
+    w.start(requests=asks(memory="80Gi"))
+    w.start(7)
+    assert w.crowds() == [1] * 8
+
+
+def test_devices_that_the_pod_cannot_use_are_no_reserve():
+    w = Gpus(4, 2, (o.SUBNET,))
+    assert w.start(2, nodeSelector={HOST: "n001"}) == ["n001/d0"] * 2
+
+
+@pytest.mark.parametrize(("nodes", "count", "used"), [(1, 4, 8), (2, 8, 16), (1, 2, 4)])
+def test_the_reserve_does_not_grow_with_the_size_of_a_pod(nodes, count, used):
+    w = Gpus(nodes, 8, (o.SUBNET,))
+    assert len(set(w.start(2, requests=asks(count)))) == used
+
+
+@pytest.mark.parametrize(("reserve", "idle"), [(1, 8), (0.5, 8), (0.1, 4), (0.01, 1), (0, 0)])
+def test_a_clean_reserve_below_a_fifth_bounds_the_reserve(reserve, idle):
+    w = Gpus(5, 8, (o.SUBNET,), clean_reserve=reserve)
+    w.start(44)
+    assert 40 - len(w.claims) == idle
+
+
+@pytest.mark.parametrize("key", [o.SUBNET, PREFERRED])
+def test_a_key_of_a_config_has_a_reserve_only_while_a_claim_sets_it(key):
+    w = Gpus(1, 3, (key | {"default": "none"},))
+    assert len(set(w.start(3, subnet=None))) == 3
+    w = Gpus(1, 3, (key | {"default": "none"},))
+    w.start()
+    assert w.start(2, subnet=None) == ["n000/d1"] * 2
+
+
+def test_a_label_has_a_reserve_before_a_pod_sets_it():
+    assert Gpus(1, 2, ({"name": "tier", "podLabel": "tier", "default": "none"},)).start(2) == ["n000/d0"] * 2
+
+
+def test_a_partition_that_overlaps_one_in_use_is_no_reserve():
+    w = Cards(2, (o.SUBNET,))
+    w.start(requests=CARD)
+    assert w.start(2, requests=HALF) == ["n000/d1-a"] * 2
+
+
+@pytest.mark.parametrize("nodes", [1, 8])
+def test_half_of_a_lock_limit_stays_unused(nodes):
+    w = Gpus(nodes, 16 // nodes, (o.SUBNET,), spec=SPREAD | {"lockLimits": {"default": 4}})
+    w.start(8)
+    assert w.crowds() == [4, 4]
+
+
+def test_near_its_lock_limit_a_pod_with_two_devices_takes_only_the_one_that_it_lacks():
+    w = Gpus(1, 8, (o.SUBNET,), spec=SPREAD | {"lockLimits": {"default": 3}})
+    w.start()
+    assert w.start(requests=asks(2)) == ["n000/d0", "n000/d1"]
+
+
+def test_an_empty_node_of_a_group_is_used_like_any_other():
+    w = Gpus(3, 1, labels=POOL)
+    w.show(node_group())
+    assert nodes_of(w.start(3, replica=True)) == {"n000", "n001", "n002"}
+
+
+@pytest.mark.parametrize("key", ["DeletionCandidateOfClusterAutoscaler", "karpenter.sh/disrupted"])
+def test_a_node_that_an_autoscaler_has_marked_comes_last_even_if_the_pod_tolerates_that(key):
+    w = Gpus(2, 1)
+    w.show(o.node("n000", taints=[{"key": key, "effect": "PreferNoSchedule"}]))
+    assert w.start(5, tolerations=[{"operator": "Exists"}]) == ["n001/d0"] * 4 + ["n000/d0"]
+
+
+@pytest.mark.parametrize(("roles", "node"), [(["block"], "n001"), (["block", "keep"], "n000"), ([], "n000")])
+def test_a_node_that_consolidate_has_released_comes_last(roles, node):
+    w = Gpus(2, 2, labels=POOL)
+    w.show(group := node_group(autoscaler="ClusterAutoscaler", consolidate=True))
+    w.start(nodeSelector={HOST: "n000"})
+    w.start(2, nodeSelector={HOST: "n001"})
+    for role in roles:
+        pod = Placeholders().pod_on(parse_node_group(group), "n000", role)
+        w.show(pod | {"metadata": pod["metadata"] | {"uid": role}})
+    assert nodes_of(w.start()) == {node}
+
+
+def test_among_equally_used_devices_a_replica_avoids_those_of_its_siblings():
+    w = Gpus(1, 2)
+    first = w.start(app="web", replica=True)
+    w.start()
+    assert w.start(app="web", replica=True) != first
+
+
+def test_spreading_over_gpus_leaves_a_nic_for_another_subnet():
+    w = Gpus(3, 1)
+    w.show(o.affinity_driver(driver="nic.example.com"))
+    w.show(o.device_class("nic", selectors=[o.cel('device.driver == "nic.example.com"')]))
+    for node in ("n000", "n001", "n002"):
+        w.show(o.device_slice([o.device()], name=f"{node}-nic", pool=node, driver="nic.example.com"))
+    claim = {
+        "requests": [o.request("gpu"), o.request("nic", "nic")],
+        "configs": [o.config(o.nic("A"), driver="nic.example.com")],
+    }
+    assert sorted(w.land("job", 4, claim=claim)) == ["n000", "n000", "n001", "n001"]
+
+
+# --- what counts more ---
+
+
+def test_a_preference_of_the_pod_comes_first():
+    w = Gpus(2, 2)
+    assert w.start(4, **prefers_node(HOST, "n001")) == ["n001/d0", "n001/d1"] * 2
+
+
+@pytest.mark.parametrize("nodes", [1, 2])
+def test_a_preferred_key_comes_first(nodes):
+    w = Gpus(nodes, 2 // nodes, (PREFERRED,))
+    first = w.start(3)
+    assert len(set(first)) == 1
+    assert w.start(subnet="B") != first[:1]
+    assert w.start() == first[:1]
+
+
+def test_an_idle_device_wins_over_a_warm_one_in_use_and_a_warm_one_among_the_idle():
+    w = Warm(2, each=4)
+    w.show(o.affinity_driver([], **SPREAD))
+    used = [w.start(subnet, on="n001") for subnet in "BA"]
+    w.end(*used)
+    assert w.start("A") == used[1]
+    assert w.start("A") not in used
+
+
+def test_a_pod_that_preempts_gets_an_idle_device_of_that_node():
+    w = Gpus(1, 2)
+    w.start(priority=10)
+    w.pod("batch", nodeName="n000", **o.cpu("8"))
+    placed = w.ask("job", priority=10, **o.cpu("1"))
+    assert placed.victims
+    assert devices(placed) == ["d1"]
+
+
+def test_without_packing_kube_scheduler_chooses_the_node_and_spread_the_device():
+    found = Gpus(2, 2, packing=False).start(4, **o.cpu("1"))
+    assert found == ["n000/d0", "n001/d0", "n000/d1", "n001/d1"]
+
+
+def test_only_a_refused_pod_counts_conflicts_because_an_alert_expects_others_to_join_locks():
+    w = Gpus(1, 2, (o.SUBNET,))
+    w.start()
+    w.start(subnet="B")
+    assert (w.placed.excluded.conflicts, w.ask("job", subnet="C").excluded.conflicts) == (0, 2)
+
+
+def test_the_ranking_names_the_policy():
+    w = Gpus(2, 1, ranked=True)
+    w.start(2)
+    assert w.placed.ranking.decided_by == "device use"
+    assert w.placed.ranking.why.startswith("allocationPolicy Spread: the devices of n000 have more claims")
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_the_policy_admits_and_refuses_nothing_and_its_index_stays_exact(seed):
+    random = Random(seed)
+    keys = [(), (o.SUBNET,), (PREFERRED,)][seed]
+    w, running = Gpus(3, 3, keys, ranked=True), []
+    for _ in range(40):
+        request = o.request(slots=random.choice("11124"), count=random.choice((1, 1, 1, 2)))
+        name = w.pod("job", random.choice("AAB"), random.random() < 0.5, {"requests": [request]})
+        packing = w.restarted()
+        afresh, decision = packing.decide(name), w.decide(name)
+        packing.show(o.affinity_driver(keys))
+        assert type(packing.decide(name)) is type(decision)
+        if isinstance(decision, Placed):
+            assert (afresh.node, devices(afresh)) == (decision.node, devices(decision))
+            w.engine.assume(decision)
+            w.write(decision)
+            w.bind(decision)
+            running.append(name)
+        else:
+            w.release(name)
+        if running and random.random() < 0.4:
+            w.release(running.pop(random.randrange(len(running))))

@@ -1,0 +1,194 @@
+"""With `allocationPolicy: Spread`, devices stay idle for pending pods only if that helps them."""
+
+import pytest
+from harness.builders import objects as o
+from harness.engine.placements import HOST
+from harness.engine.spreading import CARD, HALF, JOB, WHOLE, Cards, Gpus, asks, nodes_of
+
+from sharing_affinity.engine.placement.ranking.trials import Trials
+
+NODE = [o.request(slots="4", count=4)]
+
+
+def refused(w, **pod):
+    names = w.queue(**pod)
+    assert w.waiting_after_all_turns(names) == names
+    return names[0]
+
+
+@pytest.mark.parametrize(
+    ("keys", "later"),
+    [
+        ((), [{"requests": WHOLE}] * 3),
+        ((), [{"requests": [o.request(slots="3")]}] * 3),
+        ((), [{"requests": [o.request(slots="4", count=2)]}]),
+        ((), [{"requests": [o.request("a", slots="4"), o.request("b", slots="4")]}]),
+        ((), [{"requests": WHOLE, "nodeSelector": {HOST: "n001"}}] * 2),
+        ((o.SUBNET,), [{"subnet": subnet} for subnet in "BCD"]),
+        ((o.SUBNET,), [{"requests": WHOLE}] * 3),
+    ],
+    ids=["whole", "large", "a node", "two requests", "its node", "other values", "whole, same value"],
+)
+def test_no_device_is_taken_that_a_pending_pod_needs(keys, later):
+    w = Gpus(2, 2, keys)
+    w.start(nodeSelector={HOST: "n000"})
+    names = [*w.queue(3), *(name for one in later for name in w.queue(**one))]
+    assert w.waiting_after_all_turns(names) == []
+
+
+@pytest.mark.parametrize("later", [{"requests": WHOLE}, {"subnet": "B", "requests": WHOLE}])
+def test_a_long_queue_is_counted_and_not_tried(later, monkeypatch):
+    trials, place = [], Trials.place
+    monkeypatch.setattr(Trials, "place", lambda *given: trials.append(1) or place(*given))
+    w = Gpus(10, 8, (o.SUBNET,))
+    small = w.queue(40)
+    large = w.queue(70, **later)
+    w.decide(small[0])
+    assert len(trials) <= 2
+    assert w.waiting_after_all_turns(small + large) == []
+
+
+def test_no_pod_is_tried_while_idle_devices_abound(monkeypatch):
+    monkeypatch.delattr(Trials, "place")
+    w = Gpus(4, 8, (o.SUBNET,))
+    assert w.waiting_after_all_turns([*w.queue(4), *w.queue(4, "B", asks(2))]) == []
+
+
+@pytest.mark.parametrize("count", [8, 40])
+def test_pods_that_could_share_need_no_device_of_their_own(count):
+    w = Gpus(count // 4, 2)
+    for number in range(count):
+        w.show(o.claim("one", f"S{number}", namespace=f"t{number}"), o.pod("one", namespace=f"t{number}"))
+    w.turns()
+    assert {len(row.holders) for pool in w.engine.lock_table() for row in pool.devices} == {2}
+
+
+@pytest.mark.parametrize(("priority", "used"), [(-1, 3), (0, 1), (1, 1)])
+def test_a_pending_pod_keeps_no_device_against_a_higher_priority(priority, used):
+    w = Gpus(1, 3)
+    w.queue(2, requests=WHOLE, priority=priority)
+    assert len(set(w.start(3))) == used
+
+
+@pytest.mark.parametrize("pod", [o.cpu("9"), {"nodeSelector": {HOST: "other"}}, {"requests": asks(3)}])
+@pytest.mark.parametrize("is_refused", [False, True])
+def test_a_pod_that_can_never_run_keeps_no_device(pod, is_refused):
+    w = Gpus(2, 2)
+    w.start(**JOB)
+    (refused if is_refused else Gpus.queue)(w, **{"requests": asks(2, **{o.SLOTS: "4"})} | pod)
+    w.start(3, **JOB)
+    assert w.crowds() == [1] * 4
+
+
+def test_only_the_devices_that_a_pending_pod_selects_stay_idle():
+    w = Gpus(0, 0)
+    listed = [o.device(f"d{n}", "4", attributes={"large": {"bool": n == 0}}) for n in range(3)]
+    w.show(o.node("n000"), o.device_slice(listed, pool="n000"))
+    selector = o.cel(f'device.attributes["{o.DRIVER}"].large')
+    w.decide(*w.queue(requests=[o.request(slots="4", selectors=[selector])]))
+    assert w.start(3) == ["n000/d1", "n000/d2", "n000/d1"]
+
+
+def test_a_pod_leaves_the_cpu_that_a_pending_pod_needs():
+    w = Gpus(2, 2)
+    w.start(2, nodeSelector={HOST: "n000"})
+    names = [*w.queue(**o.cpu("4")), *w.queue(requests=WHOLE, **o.cpu("8"))]
+    assert w.waiting_after_all_turns(names) == []
+
+
+@pytest.mark.parametrize(("members", "used"), [(2, 2), (4, 4)])
+def test_a_gang_keeps_devices_only_if_enough_of_its_members_get_one(members, used):
+    w = Gpus(1, 4)
+    spec = {"schedulingPolicy": {"gang": {"minCount": members}}}
+    group = {"apiVersion": "scheduling.k8s.io/v1beta1", "kind": "PodGroup", "spec": spec}
+    w.show(group | {"metadata": o.meta("gang", "default")})
+    w.queue(members, requests=WHOLE, schedulingGroup={"podGroupName": "gang"})
+    assert len(set(w.start(4))) == used
+
+
+# --- pods that fit only later ---
+
+
+def test_a_refused_pod_keeps_the_node_that_is_nearest_to_serving_it():
+    w = Gpus(3, 4)
+    for node, count in (("n000", 3), ("n001", 1), ("n002", 2)):
+        w.start(count, nodeSelector={HOST: node}, **JOB)
+    refused(w, requests=NODE)
+    assert nodes_of(w.start(12, **JOB)) == {"n000", "n002"}
+
+
+def test_idle_devices_of_other_nodes_do_not_wait_for_it():
+    w = Gpus(2, 4)
+    for node in ("n000", "n001"):
+        w.start(nodeSelector={HOST: node}, **JOB)
+    refused(w, requests=NODE)
+    found = w.start(7, **JOB)
+    assert (len(nodes_of(found)), w.crowds()) == (1, [2, 2, 2, 2, 1])
+
+
+def test_it_keeps_the_node_whose_holders_end_and_then_runs_there():
+    w = Gpus(2, 4)
+    w.start(nodeSelector={HOST: "n000"})
+    w.start(nodeSelector={HOST: "n001"}, **JOB)
+    job, large = w.placed.pod[1], refused(w, requests=NODE)
+    assert nodes_of(w.start(6)) == {"n000"}
+    w.release(job)
+    assert w.waiting_after_all_turns([large]) == []
+
+
+@pytest.mark.parametrize(
+    ("holder", "new", "used"),
+    [(JOB, JOB, 1), ({}, JOB, 4), (JOB, {}, 4), (JOB, JOB | {"priority": 1}, 4)],
+    ids=["all end", "a service is in its way", "the new pods are in its way anyway", "higher priority"],
+)
+def test_on_the_only_node_devices_stay_idle_only_if_that_helps(holder, new, used):
+    w = Gpus(1, 4)
+    w.start(**holder)
+    refused(w, requests=NODE)
+    w.start(3, **new)
+    assert len(w.claims) == used
+
+
+@pytest.mark.parametrize(("other", "used"), [(JOB, 1), ({}, 4)])
+def test_no_device_stays_idle_if_a_long_running_pod_has_the_cpu(other, used):
+    w = Gpus(1, 4)
+    w.start(**JOB)
+    w.pod("other", nodeName="n000", **o.cpu("6"), **other)
+    refused(w, requests=NODE, **o.cpu("4"))
+    w.start(3, **JOB)
+    assert len(w.claims) == used
+
+
+# --- partitions ---
+
+
+def test_halves_leave_a_card_to_a_pending_pod():
+    w = Cards(2)
+    names = [*w.queue(3, requests=HALF), *w.queue(requests=CARD)]
+    list(w.engine.run_until_settled(w.now, w.new_uuid))
+    assert w.waiting_after_all_turns(names) == []
+
+
+def test_a_half_that_overlaps_no_needed_card_does_not_stay_idle():
+    w = Cards(2)
+    w.start(requests=HALF)
+    w.decide(*w.queue(requests=CARD))
+    assert w.start(2, requests=HALF) == ["n000/d0-b", "n000/d0-a"]
+
+
+@pytest.mark.parametrize(("holder", "device"), [(JOB, "n000/d0-a"), ({}, "n000/d0-b")])
+def test_a_refused_pod_keeps_the_other_half_if_the_first_gets_free(holder, device):
+    w = Cards(1)
+    w.start(requests=HALF, **holder)
+    refused(w, requests=CARD)
+    assert w.start(requests=HALF, **JOB) == [device]
+
+
+def test_trials_change_nothing_and_the_ranking_names_the_pod():
+    w = Gpus(2, 1, ranked=True)
+    w.start()
+    (whole,), name = w.queue(requests=WHOLE), w.pod("job")
+    before = w.engine.fingerprint()
+    why = w.decide(name).ranking.why
+    assert why == f"allocationPolicy Spread: pending pod default/{whole} needs the less used devices"
+    assert w.engine.fingerprint() == before

@@ -1,0 +1,158 @@
+"""What wins over packing, and what packing wins over."""
+
+import itertools
+
+import pytest
+from harness.builders import objects as o
+from harness.engine.placements import HOST, SHUNNED, Zones, prefers_node, prefers_pod, spreads
+
+from sharing_affinity.engine import Placed
+
+
+def locked_on_first(**options):
+    w = Zones(3, **options)
+    assert w.land("web", **o.cpu("6")) == ["n000"]
+    return w
+
+
+@pytest.mark.parametrize(
+    ("options", "node"),
+    [({}, "n000"), ({"packing": False}, "n001"), ({"packing": False, "most_allocated": True}, "n000")],
+)
+def test_packing_wins_over_free_cpu(options, node):
+    assert locked_on_first(**options).land("web") == [node]
+
+
+def test_packing_wins_among_nodes_that_the_pod_likes_equally():
+    assert locked_on_first().land("web", **prefers_node(HOST, "n000", "n001")) == ["n000"]
+
+
+def test_with_least_allocated_free_cpu_decides_among_nodes_with_the_lock():
+    w = locked_on_first(least_stranded=False)
+    w.land("web", nodeSelector={HOST: "n002"})
+    assert w.land("web") == ["n002"]
+
+
+@pytest.mark.parametrize(
+    "stated",
+    [
+        prefers_node(HOST, "n001"),
+        prefers_pod("web", "podAntiAffinity"),
+        spreads("web", when="ScheduleAnyway"),
+    ],
+)
+@pytest.mark.parametrize(("scoring", "node"), [(True, "n001"), (False, "n000")])
+def test_what_a_pod_states_wins_over_packing_and_the_reserve(stated, scoring, node):
+    assert locked_on_first(clean_reserve=1.0, scoring=scoring).land("web", **stated) == [node]
+
+
+def test_a_running_pod_draws_the_pods_that_it_prefers():
+    w = locked_on_first()
+    w.pod("cache", nodeName="n002", **prefers_pod("web"))
+    assert w.land("web") == ["n002"]
+
+
+@pytest.mark.parametrize(("tolerations", "node"), [([], "n001"), ([{"operator": "Exists"}], "n000")])
+def test_a_soft_taint_wins_over_packing(tolerations, node):
+    w = locked_on_first()
+    w.show(o.node("n000", taints=SHUNNED))
+    assert w.land("web", tolerations=tolerations) == [node]
+
+
+@pytest.mark.parametrize(("reserve", "nodes"), [(0.5, 6), (0.75, 3), (1.0, 1)])
+def test_replicas_spread_while_the_reserve_stays_clean(reserve, nodes):
+    landed = Zones(6, clean_reserve=reserve, spread_devices=0).land("web", 6, replica=True)
+    assert [landed.count(node) for node in set(landed)] == [6 // nodes] * nodes
+
+
+def test_the_reserve_leaves_a_device_for_every_subnet():
+    w = Zones(6)
+    assert [len(set(w.land(app, 6, subnet=app, replica=True))) for app in "abcdef"] == [3, 3, 1, 1, 1, 1]
+
+
+def test_a_device_with_an_unknown_lock_is_no_reserve():
+    w = Zones(2)
+    w.show(o.allocated(o.claim("legacy"), "eth2", pool="n000"))
+    assert w.land("web", 2, replica=True) == ["n000", "n000"]
+
+
+def test_a_service_spreads_its_pods_until_it_is_deleted():
+    w = Zones(3)
+    w.show({"kind": "Service", "metadata": o.meta("web", "default"), "spec": {"selector": {"app": "web"}}})
+    assert w.land("web", 2) == ["n000", "n001"]
+    w.gone("Service", "web", "default")
+    assert w.land("web") == ["n000"]
+
+
+def test_the_next_best_node_wins_if_the_best_has_too_few_devices():
+    w = locked_on_first()
+    w.land("other", subnet="B", nodeSelector={HOST: "n001"})
+    two = {"requests": [o.request(count=2)]}
+    assert w.land("web", claim=two, **prefers_node(HOST, "n001")) == ["n000"]
+
+
+@pytest.mark.parametrize("size", [12, 120])
+@pytest.mark.parametrize(
+    ("options", "nodes"), [({}, 3), ({"spread_devices": 2}, 2), ({"spread_devices": 0}, 12)]
+)
+def test_replicas_spread_over_few_devices_in_different_zones_and_then_pack(size, options, nodes):
+    w = Zones(size, **options)
+    landed = w.land("web", 12, replica=True)
+    assert [landed.count(node) for node in set(landed)] == [12 // nodes] * nodes
+    assert len({w.zones[node] for node in landed}) == min(nodes, 3)
+
+
+def test_another_zone_counts_more_than_free_cpu():
+    w = Zones(6)
+    for node in w.names[2:]:
+        w.pod("batch", nodeName=node, **o.cpu("8"))
+    assert [w.zones[node] for node in w.land("web", 3, replica=True)] == ["z0", "z1", "z2"]
+
+
+def test_a_stated_spread_has_no_limit():
+    assert len(set(Zones(6).land("web", 6, replica=True, **spreads("web", HOST, "ScheduleAnyway")))) == 6
+
+
+def slots(number):
+    return {"requests": [o.request(slots=str(number))]}
+
+
+@pytest.mark.parametrize(
+    ("values", "replicas", "claim", "nodes"),
+    [(9, 1, None, 3), (10, 1, None, 2), (11, 1, None, 1), (9, 16, None, 3), (5, 3, slots(8), 2)],
+)
+def test_spreading_leaves_the_clean_devices_that_pending_pods_need(values, replicas, claim, nodes):
+    w = Zones(6)
+    for value, _ in itertools.product(range(values), range(replicas)):
+        w.pod("later", subnet=f"v{value}", claim=claim)
+    assert len(set(w.land("web", 3, replica=True))) == nodes
+
+
+@pytest.mark.parametrize(
+    ("least_stranded", "nodes"), [(False, ["n000", "n004", "n003"]), (True, ["n003", "n000", "n004"])]
+)
+def test_spreading_leaves_the_only_device_that_a_pending_pod_can_use(least_stranded, nodes):
+    w = Zones(6, least_stranded=least_stranded)
+    w.land("other", subnet="B", nodeSelector={HOST: "n002"})
+    pinned = w.pod("pinned", subnet="C", nodeSelector={HOST: "n002"})
+    w.land("other", subnet="B", nodeSelector={HOST: "n003"}, **o.cpu("8"))
+    assert w.land("web", 3, replica=True) == nodes
+    assert w.decide(pinned).node == "n002"
+
+
+@pytest.mark.parametrize("kind", ["equal", "refused", "of another driver"])
+def test_pending_pods_that_need_no_clean_device_leave_spreading_alone(kind):
+    w = Zones(6)
+    w.show(o.device_class("gpu", selectors=['device.driver == "gpu.example.com"']))
+    for number in range(20):
+        if kind == "equal":
+            w.pod("twin", claim=slots(16))
+        elif kind == "refused":
+            w.pod("huge", subnet=f"v{number}", **o.cpu("1000"))
+        else:
+            w.pod("train", subnet=f"v{number}", claim={"requests": [o.request(device_class="gpu")]})
+    if kind == "refused":
+        assert not any(
+            isinstance(one.decision, Placed) for one in w.engine.run_until_settled(w.now, w.new_uuid)
+        )
+    assert len(set(w.land("web", 3, replica=True))) == 3

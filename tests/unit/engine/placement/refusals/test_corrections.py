@@ -1,0 +1,163 @@
+"""A refusal says what to change in the claim, and the changed claim is placed."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+from harness.builders import objects as o
+from harness.engine.bounds import bounded
+from harness.engine.worlds import World
+
+from sharing_affinity.engine import Reason, durations
+from sharing_affinity.engine.placement.refusals import corrections
+
+GUARDED = 'parameters.?subnetID.orValue("")'
+WHERE = f'field "subnetID" in a config of kind NICConfig (API group {o.DRIVER}) for driver {o.DRIVER}'
+
+
+def reading(expression):
+    extractor = {"name": "subnet", "apiGroup": o.DRIVER, "kind": "NICConfig", "expression": expression}
+    return World(o.device_class(), *o.equipped("node-a", extractors=[extractor]))
+
+
+def asking(slots):
+    return {"requests": [o.request(slots=str(slots))]}
+
+
+def with_policy(**policy):
+    slots = {"value": "16"} | ({"requestPolicy": policy} if policy else {})
+    device = {**o.device(), "capacity": {o.SLOTS: slots}}
+    return World(o.device_class(), o.node(), o.metadata_slice(), o.device_slice([device]))
+
+
+@pytest.mark.parametrize(
+    "configs",
+    [[], [o.config(o.nic())], [o.config(o.nic("A", kind="NicConfig"))], [o.config(o.nic("A"), driver="a.b")]],
+    ids=["no config", "no field", "other kind", "other driver"],
+)
+def test_a_missing_value_names_driver_kind_and_field(configs):
+    assert WHERE in reading(GUARDED).refuse("pod", configs=configs).message
+
+
+@pytest.mark.parametrize(
+    ("wrong", "says"),
+    [
+        (
+            {"kind": "NicConfig"},
+            'kind, "NicConfig"; if that is right, an administrator has to correct the extractor of key '
+            "subnet",
+        ),
+        ({"apiVersion": "v1"}, "API group in apiVersion"),
+    ],
+)
+def test_a_config_that_no_extractor_reads_is_pointed_out(wrong, says):
+    w = reading(GUARDED)
+    message = w.refuse("pod", configs=[o.config(o.nic("A", **wrong))]).message
+    assert message.endswith(f"its config has another {says}.")
+    assert "another" not in w.refuse("no-field", configs=[o.config(o.nic())]).message
+
+
+def test_a_request_above_the_whole_lock_limit_is_told_the_count_that_fits():
+    w = World(o.device_class(), *o.equipped("node-a", "eth1", "eth2", "eth3", "eth4"), bounded(2))
+    message = w.refuse("pod", "A", requests=[o.request(count=3)]).message
+    assert "asks for 3 devices, which is more than the whole lock limit: ask for at most 2" in message
+    w.place("corrected", "A", requests=[o.request(count=2)])
+    assert w.refuse("next", "B", requests=[o.request(count=2)]).corrections == ()
+
+
+@pytest.mark.parametrize("typo", ["subnt", "SUBNETID", "subnet_id"])
+@pytest.mark.parametrize(
+    ("expression", "reason"), [(GUARDED, Reason.NO_NODE), ("parameters.subnetID", Reason.SLICE_ERROR)]
+)
+def test_a_misspelt_field_keeps_its_failure_class_and_gets_the_spelling(expression, reason, typo):
+    refused = reading(expression).refuse("pod", configs=[o.config(o.nic(**{typo: "secret"}))])
+    assert refused.reason is reason
+    assert f'{WHERE}: field "{typo}" is not read; did you mean "subnetID"?' in refused.message
+    assert "secret" not in refused.message
+
+
+def test_another_error_of_an_extractor_is_the_drivers_alone():
+    refused = reading("string(int(parameters.subnetID))").refuse("pod", "A")
+    assert (refused.reason, refused.corrections, refused.claim) == (Reason.SLICE_ERROR, (), "")
+
+
+def test_the_mistake_of_a_second_claim_is_found():
+    w = reading(GUARDED)
+    w.show(o.claim("good", "A"), o.claim("bad"), o.pod("pod", ["good", "bad"]))
+    (correction,) = w.decide("pod").corrections
+    assert correction.text.startswith("for request nic of spec.resourceClaims[1], ")
+
+
+@pytest.mark.parametrize(
+    ("policy", "held", "asked", "says"),
+    [
+        ({}, 3, 15, "asks for 15 of SLOTS, and a device that it may share had 13 free"),
+        ({}, 3, None, "names no amount of SLOTS, so it takes 16, and"),
+        ({}, 0, 17, "asks for 17 of SLOTS, and an empty device allows 16"),
+        ({"default": "2", "validRange": {"min": "2", "step": "3"}}, 5, 12, "12 of SLOTS (rounded up to 14)"),
+        ({"default": "3", "validRange": {"min": "3", "step": "3"}}, 3, 13, "had 13 free"),
+        ({"default": "1", "validRange": {"min": "1", "max": "8"}}, 0, 9, "allows 8"),
+        ({"default": "1", "validValues": ["1", "4", "16"]}, 1, 5, "had 15 free"),
+    ],
+)
+def test_the_advised_amount_is_the_largest_that_fits(policy, held, asked, says):
+    w = with_policy(**policy)
+    if held:
+        w.place("holder", "A", **asking(held))
+    message = w.refuse("pod", "A", **(asking(asked) if asked else {})).message
+    assert says.replace("SLOTS", o.SLOTS) in message
+    most = int(re.search(r"at most (\d+)", message)[1])
+    w.refuse("more", "A", **asking(most + 1))
+    w.place("corrected", "A", **asking(most))
+
+
+@pytest.mark.parametrize(
+    ("name", "says"), [("slot", f'did you mean "{o.SLOTS}"?'), ("memory", f"the devices have {o.SLOTS}")]
+)
+def test_an_unknown_capacity_gets_the_spelling(name, says):
+    message = (
+        with_policy().refuse("pod", "A", requests=[o.request(capacity={"requests": {name: "1"}})]).message
+    )
+    assert says in message
+    assert "policy" not in message
+
+
+def test_amounts_do_not_split_the_reasons_and_omit_devices_with_other_locks():
+    w = World(o.device_class(), *(raw for n in range(4) for raw in o.equipped(f"n{n}", "eth1")))
+    w.place("other", "B")
+    for slots in (9, 10, 11):
+        w.place(f"holder-{slots}", "A", **asking(slots))
+    refused = w.refuse("pod", "A", **asking(12))
+    assert sorted(refused.diagnosis.counts().values()) == [1, 3]
+    assert re.findall(r"had (\d+) free", refused.message) == ["7"]
+
+
+def test_free_amounts_alone_change_a_message_only_every_five_minutes():
+    w = with_policy(default="1", validRange={"min": "1"})
+    for number in range(8):
+        w.place(f"holder-{number}", "A")
+    for name, slots in (("a", 16), ("b", 16), ("c", 15)):
+        w.add(name, "A", **asking(slots))
+
+    def told(after):
+        w.now += after
+        answers = [one for turn in iter(lambda: w.engine.work(w.now, w.new_uuid), ()) for one in turn]
+        return {free for one in answers for free in re.findall(r"had (\d+) free", one.decision.message)}
+
+    assert told(0) == {"8"}
+    for number in range(5):
+        w.release(f"holder-{number}")
+        assert told(2 * durations.MAX_POD_BACKOFF) == {"8"}
+    assert told(durations.MAX_IN_UNSCHEDULABLE) == {"13"}
+
+
+def test_only_a_refusal_for_a_request_computes_corrections(monkeypatch):
+    w, calls = reading(GUARDED), []
+    monkeypatch.setattr(corrections, "_subject", lambda *given: calls.append(given))
+    w.place("first", "A", **asking(9))
+    w.place("second", "A", **asking(9))
+    w.refuse("locked-out", "B")
+    assert not calls
+    w.refuse("third", "A", **asking(9))
+    assert len(calls) == 1

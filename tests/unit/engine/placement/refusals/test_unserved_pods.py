@@ -1,0 +1,65 @@
+"""A pod that the operator does not serve is told so, if nobody else can give it a device."""
+
+import pytest
+from harness.builders import objects as o
+from harness.engine.worlds import World
+
+from sharing_affinity.engine import Placed
+
+OTHER = {"schedulerName": "other"}
+ORDINARY = o.device_slice([o.device(fence=False)], pool="node-b")
+
+
+def told(world):
+    """The last message for each pod that the operator decides on by itself."""
+    decided = world.engine.run_until_settled(world.now, world.new_uuid)
+    return {one.pod[1]: one.decision.message for one in decided}
+
+
+def fenced(*more):
+    return World(o.device_class(), *o.equipped("node-a", "nic"), o.claim("pod", "A"), *more)
+
+
+@pytest.mark.parametrize(
+    ("spec", "says"),
+    [(OTHER, "scheduler other places the pod"), ({"nodeName": "node-a"}, "spec.nodeName is set")],
+)
+def test_it_is_told_and_gets_no_device(spec, says):
+    w = fenced(o.pod("pod", **spec))
+    message = told(w)["pod"]
+    assert says in message
+    assert "--scheduler-names" not in message
+    assert w.engine.assumed() == ()
+
+
+def test_it_is_not_told_if_an_ordinary_pool_can_serve_it():
+    assert told(fenced(o.node("node-b"), ORDINARY, o.pod("pod", **OTHER))) == {"pod": ""}
+
+
+def test_it_is_told_when_the_last_ordinary_pool_is_fenced():
+    w = World(o.device_class(), o.node("node-b"), ORDINARY, o.claim("pod", "A"), o.pod("pod", **OTHER))
+    assert (told(w), w.engine.pending()) == ({"pod": ""}, 0)
+    w.show(o.affinity_driver(), o.fence_rule())
+    assert "scheduler other" in told(w)["pod"]
+    assert w.engine.pending() == 1
+
+
+def test_it_is_not_told_if_its_scheduler_may_allocate_the_device():
+    admin = o.request(adminAccess=True, tolerations=[{"operator": "Exists"}])
+    assert told(fenced(o.claim("admin", requests=[admin]), o.pod("admin", **OTHER))) == {"admin": ""}
+
+
+def test_it_is_told_of_an_extended_resource():
+    raw = o.pod(
+        "pod", containers=[{"name": "c", "resources": {"requests": {"example.com/nic": "1"}}}], **OTHER
+    )
+    del raw["spec"]["resourceClaims"]
+    assert (
+        "scheduler other"
+        in told(fenced(o.device_class("nics", extendedResourceName="example.com/nic"), raw))["pod"]
+    )
+
+
+def test_the_profile_of_gke_is_served():
+    w = fenced(o.pod("pod", schedulerName="gke.io/optimize-utilization-scheduler"))
+    assert isinstance(w.decide("pod"), Placed)
