@@ -90,7 +90,8 @@ def _of_files(args: argparse.Namespace) -> dict[str, Any]:
 
 
 def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
-    from sharing_affinity.cli import _access, _live, simulate
+    from sharing_affinity.cli import simulate
+    from sharing_affinity.cli._cluster import _access, _live
     from sharing_affinity.commands import capacity
     from sharing_affinity.commands.cluster import down_nodes, partial_view
     from sharing_affinity.engine import Applied

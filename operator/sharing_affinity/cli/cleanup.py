@@ -51,7 +51,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 nothing is left, 1 something is left or an operator runs, 3 no access to the cluster."""
-    from sharing_affinity.cli import _access
+    from sharing_affinity.cli._cluster import _access
     from sharing_affinity.commands.cleanup import OperatorRunsError
 
     try:

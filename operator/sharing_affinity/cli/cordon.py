@@ -34,7 +34,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 the device has a cordon, 1 its rule was changed, 2 bad input, 3 no access."""
-    from sharing_affinity.cli import _access
+    from sharing_affinity.cli._cluster import _access
 
     _access.ask(args, lambda client: _cordon(client, args))
     return GOOD

@@ -60,7 +60,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 no problems, 1 problems, 3 no access to the cluster."""
     from sharing_affinity.checks.findings import UNKNOWN
-    from sharing_affinity.cli import _access
+    from sharing_affinity.cli._cluster import _access
     from sharing_affinity.cli._printing import check_results
     from sharing_affinity.commands.cluster.rights import Denied
     from sharing_affinity.commands.doctor import cluster, waiting

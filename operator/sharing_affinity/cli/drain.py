@@ -62,7 +62,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 drained, 1 not finished, 2 bad input, 3 no access to the cluster."""
-    from sharing_affinity.cli import _outage
+    from sharing_affinity.cli._cluster import _outage
     from sharing_affinity.commands.drain import obstacles, procedure
 
     consent = obstacles.Consent(args.force, args.delete_emptydir_data)

@@ -136,7 +136,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _run(target: Target, args: argparse.Namespace) -> int:
-    from sharing_affinity.cli import _access
+    from sharing_affinity.cli._cluster import _access
     from sharing_affinity.commands.cluster import partial_view
     from sharing_affinity.commands.explain.explanation import finding_fields, is_fine
     from sharing_affinity.simulator import foresight
@@ -277,7 +277,7 @@ async def _of_cluster(
 ) -> tuple[_Question, Simulation, list[JSON], list[str]]:
     """Read the cluster, and why the pods in question lack claims or do not start."""
     from sharing_affinity.api.apps.controllers import Ref
-    from sharing_affinity.cli import _access, _live
+    from sharing_affinity.cli._cluster import _access, _live
     from sharing_affinity.commands.cluster import partial_view
     from sharing_affinity.commands.explain import (
         claim_creation,
@@ -322,7 +322,7 @@ def _complete(prefix: str, parsed_args: argparse.Namespace, **_: Any) -> list[st
         return list(_explain_target.KIND_WORDS)
     if _explain_target.workload_kind(parsed_args.target[0]):
         return []
-    from sharing_affinity.cli import _access
+    from sharing_affinity.cli._cluster import _access
     from sharing_affinity.kube import kinds
 
     async def names(client: Client) -> list[str]:

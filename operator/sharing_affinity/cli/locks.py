@@ -88,7 +88,7 @@ def run(args: argparse.Namespace) -> int:
     if args.filename:
         _from_files(args)
         return GOOD
-    from sharing_affinity.cli import _outage
+    from sharing_affinity.cli._cluster import _outage
 
     with contextlib.suppress(KeyboardInterrupt):
         _outage.ask(args, lambda client: _from_cluster(client, args))
@@ -131,7 +131,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     import asyncio
     from dataclasses import replace
 
-    from sharing_affinity.cli import _access, _lock_pods
+    from sharing_affinity.cli._cluster import _access, _lock_pods
     from sharing_affinity.commands.cluster import last_settings, leadership
     from sharing_affinity.engine import Applied, Engine
     from sharing_affinity.kube import snapshot

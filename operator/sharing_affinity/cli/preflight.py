@@ -83,7 +83,7 @@ def _namespace(text: str) -> str:
 
 def run(args: argparse.Namespace) -> int:
     """0: nothing is wrong; 1: something is; 2: bad manifests; 3: no access to the cluster."""
-    from sharing_affinity.cli import _access
+    from sharing_affinity.cli._cluster import _access
     from sharing_affinity.cli._printing import check_results
     from sharing_affinity.commands.cluster.rights import Denied
 
@@ -98,7 +98,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 async def _check_all(client: Client, checks: list[Check], lease: str | None) -> list[Finding]:
-    from sharing_affinity.cli import _outage
+    from sharing_affinity.cli._cluster import _outage
     from sharing_affinity.commands.cluster import leadership
 
     findings = [finding for check in checks for finding in await check(client)]

@@ -132,7 +132,7 @@ def run(args: argparse.Namespace) -> int:
 
     _arguments.require_files(args)
     if args.cluster:
-        from sharing_affinity.cli import _what_if
+        from sharing_affinity.cli._cluster import _what_if
 
         simulation = _what_if.load(args)
     else:
@@ -198,7 +198,7 @@ def _show(simulation: Simulation, args: argparse.Namespace, checked: dict[str, A
         formats.write(content, args.output)
         return
     if args.cluster:
-        from sharing_affinity.cli import _what_if
+        from sharing_affinity.cli._cluster import _what_if
 
         content = _what_if.of_pending_pods(simulation, content)
     pods.show(simulation, content["pods"], wide=args.output == "wide")

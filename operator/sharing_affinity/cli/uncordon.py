@@ -35,7 +35,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 the device has no cordon, 2 bad input, 3 no access to the cluster."""
-    from sharing_affinity.cli import _access
+    from sharing_affinity.cli._cluster import _access
 
     _access.ask(args, lambda client: _uncordon(client, args))
     return GOOD

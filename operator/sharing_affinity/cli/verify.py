@@ -49,7 +49,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """0: the driver works; 1: a fault, or no result; 2: bad input; 3: no access to the cluster."""
-    from sharing_affinity.cli import _outage
+    from sharing_affinity.cli._cluster import _outage
     from sharing_affinity.cli._printing import check_results
     from sharing_affinity.commands.verify import samples, trial
     from sharing_affinity.simulator.files import sources

@@ -65,6 +65,7 @@ _FOLDERS: Final = {
     "heartbeats kinds login outcome reflector snapshot wire workloads",
     ("runtime.process", "process"): "clock logs memory pacing probes revisions spare_time",
     ("webhook", "runtime.app.webhook"): "app certificates judging keeper metrics peers pods server",
+    ("cli", "cli._cluster"): "_access _live _lock_pods _outage _what_if",
 }
 """By old and new folder, the modules that have kept their names."""
 MOVED: Final = {

@@ -10,7 +10,7 @@ from typing import Any
 import aiohttp
 
 from affinity_driver import kube
-from sharing_affinity.cli import _access
+from sharing_affinity.cli._cluster import _access
 from sharing_affinity.kube.client import AccessError
 from sharing_affinity.kube.login import Login
 from sharing_affinity.process.command_errors import CommandError

@@ -19,7 +19,8 @@ from harness.login import certificates, clients
 from harness.login.endpoints import Endpoints
 
 from e2e import build, versions
-from sharing_affinity.cli import _access, make_parser
+from sharing_affinity.cli import make_parser
+from sharing_affinity.cli._cluster import _access
 
 pytestmark = pytest.mark.integration
 

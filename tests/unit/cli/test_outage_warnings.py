@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from sharing_affinity.cli import _outage
+from sharing_affinity.cli._cluster import _outage
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.leader.leader_report import Leader
 

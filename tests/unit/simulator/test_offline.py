@@ -12,7 +12,7 @@ from harness.builders import objects as o
 from harness.cli.commands import Cli
 
 from sharing_affinity.api.keys import shorten
-from sharing_affinity.cli import _live
+from sharing_affinity.cli._cluster import _live
 from sharing_affinity.commands.explain import explanation
 from sharing_affinity.engine import Options
 from sharing_affinity.simulator import offline

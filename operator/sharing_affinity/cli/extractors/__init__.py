@@ -111,7 +111,7 @@ def _action(
 def run(args: argparse.Namespace) -> int:
     """0: done; 1: a device would take no new claims, or a pool was skipped; 2: bad input; 3: no access."""
     from sharing_affinity.affinity.extractors_file import FileError
-    from sharing_affinity.cli import _outage
+    from sharing_affinity.cli._cluster import _outage
     from sharing_affinity.cli.extractors.actions import ACTIONS
 
     if args.action == "expand":

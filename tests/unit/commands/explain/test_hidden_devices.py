@@ -6,7 +6,7 @@ import pytest
 import yaml
 from harness.builders import objects as o
 
-from sharing_affinity.cli import _live
+from sharing_affinity.cli._cluster import _live
 from sharing_affinity.commands.explain.explanation import explanation
 from sharing_affinity.engine import Options
 from sharing_affinity.simulator.offline import EPOCH

@@ -7,7 +7,7 @@ from harness.builders import objects as o
 from harness.engine.worlds import nics
 
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.cli._live import of_objects
+from sharing_affinity.cli._cluster._live import of_objects
 from sharing_affinity.engine.core import is_decided
 from sharing_affinity.simulator import offline
 

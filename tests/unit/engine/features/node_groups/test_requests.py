@@ -4,7 +4,7 @@ import pytest
 from harness.builders import objects as o
 from harness.engine.node_groups import Scaling, machine, node_group
 
-from sharing_affinity.cli._live import of_objects
+from sharing_affinity.cli._cluster._live import of_objects
 from sharing_affinity.cli._printing import explanations
 from sharing_affinity.commands.explain.explanation import explanation
 

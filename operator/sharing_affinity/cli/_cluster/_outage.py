@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
 from sharing_affinity.api.findings import Finding
-from sharing_affinity.cli import _access
+from sharing_affinity.cli._cluster import _access
 from sharing_affinity.cli._printing import formats
 from sharing_affinity.commands.cluster import leadership
 from sharing_affinity.kube.client import AccessError, Client

@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 from sharing_affinity.api import parse_class, parse_pod
 from sharing_affinity.api.parsing.unseen import marker
-from sharing_affinity.cli import _access
+from sharing_affinity.cli._cluster import _access
 from sharing_affinity.cli._flags._engine_options import options_of
 from sharing_affinity.commands.cluster import last_settings, leadership, partial_view
 from sharing_affinity.engine import Options

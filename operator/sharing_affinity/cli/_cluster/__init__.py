@@ -1,0 +1,1 @@
+"""How commands reach a cluster: login, rights, warnings about an outage, and loading it into an engine."""
