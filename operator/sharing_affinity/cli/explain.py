@@ -279,6 +279,7 @@ async def _of_cluster(
     from sharing_affinity.api.apps.controllers import Ref
     from sharing_affinity.cli._cluster import _access, _live
     from sharing_affinity.commands.cluster import partial_view
+    from sharing_affinity.commands.cluster.reader import Sight
     from sharing_affinity.commands.explain import (
         claim_creation,
         failed_starts,
@@ -287,7 +288,6 @@ async def _of_cluster(
         workload_pods,
     )
     from sharing_affinity.kube.kinds import NODE_GROUPS, NODES
-    from sharing_affinity.kube.snapshot import Sight
 
     whole = args.all_namespaces and not target.name
     namespace, simulation, unseen = await _live.load(client, target.namespace, args, whole=whole)
@@ -305,9 +305,10 @@ async def _of_cluster(
         await reported.read(client, simulation, pods)
     is_waiting = any(pod.claims and not pod.node_name for pod in pods)
     if is_waiting and simulation.unseen.isdisjoint((NODES.kind, NODE_GROUPS.kind)):
-        from sharing_affinity.commands.cluster.reading import Reading
+        from sharing_affinity.commands.cluster.checked_objects import CheckedObjects
+        from sharing_affinity.commands.cluster.reader import ClusterReader
 
-        simulation.autoscaler = await Reading(client).autoscaler()
+        simulation.autoscaler = await CheckedObjects(ClusterReader(client)).autoscaler()
     if not await claim_creation.read(client, simulation, pods):
         unseen += _access.as_json(Sight([], (), (claim_creation.EVENTS,)))
     if not await failed_starts.read(client, simulation, pods):

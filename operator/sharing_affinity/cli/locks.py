@@ -133,27 +133,28 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
 
     from sharing_affinity.cli._cluster import _access, _lock_pods
     from sharing_affinity.commands.cluster import last_settings, leadership
+    from sharing_affinity.commands.cluster.reader import ClusterReader, follow, settle
     from sharing_affinity.engine import Applied, Engine
-    from sharing_affinity.kube import snapshot
+    from sharing_affinity.kube.kinds import FOR_LOCKS
 
     options = await leadership.options(client, args.lease)
     version = args.kubernetes_version or options.kubernetes_version
     fences = args.rule_fences or options.rule_fences
     engine = Engine(replace(options, rule_fences=fences, kubernetes_version=version))
     namespace = args.namespace or await client.login.namespace()
-    sight = await snapshot.look(client, snapshot.LOCK_KINDS, namespace)
-    _access.require(sight.unseen, [kind.kind for kind in snapshot.LOCK_KINDS])
+    sight = await ClusterReader(client).look(FOR_LOCKS, namespace)
+    _access.require(sight.unseen, [kind.kind for kind in FOR_LOCKS])
     sight = await last_settings.add(client, sight)
     for raw in sight.objects:
         engine.observe(Applied(raw), time.time())
-    snapshot.settle(engine)
+    settle(engine)
     pods = _lock_pods.LockPods(client, namespace, engine, args.driver, args.label_columns)
     await pods.read(options)
     shown: object = None
 
     def show_changes() -> None:
         nonlocal shown
-        snapshot.settle(engine)  # pods can be read just after a claim has come, before its keys are extracted
+        settle(engine)  # pods can be read just after a claim has come, before its keys are extracted
         _select(view := pods.view(), engine, args)
         content = view.shown(args.label_columns, users=args.output not in _DATA) if args.watch else ()
         if content != shown:
@@ -161,7 +162,7 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
             _show(view, engine, [*_access.as_json(sight), *pods.unseen], args)
 
     async def follow_locks() -> None:
-        async for _ in snapshot.follow(client, engine, sight.kinds, time.time(), ordinary=bool(args.driver)):
+        async for _ in follow(client, engine, sight.kinds, time.time(), ordinary=bool(args.driver)):
             show_changes()
 
     _access.warn([*_access.as_json(sight), *pods.unseen])

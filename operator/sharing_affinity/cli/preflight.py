@@ -13,10 +13,11 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from sharing_affinity.checks.findings import Finding
+    from sharing_affinity.commands.cluster.reader import ClusterReader
     from sharing_affinity.engine import Options
     from sharing_affinity.kube.client import Client
 
-    Check = Callable[[Client], Awaitable[list[Finding]]]
+    Check = Callable[[ClusterReader], Awaitable[list[Finding]]]
 
 _EPILOG = """\
 examples:
@@ -100,8 +101,10 @@ def run(args: argparse.Namespace) -> int:
 async def _check_all(client: Client, checks: list[Check], lease: str | None) -> list[Finding]:
     from sharing_affinity.cli._cluster import _outage
     from sharing_affinity.commands.cluster import leadership
+    from sharing_affinity.commands.cluster.reader import ClusterReader
 
-    findings = [finding for check in checks for finding in await check(client)]
+    reader = ClusterReader(client)
+    findings = [finding for check in checks for finding in await check(reader)]
     if lease or await leadership.is_installed(client):  # before an install, no leader is expected
         await _outage.warn(client, lease)
     return findings
@@ -112,9 +115,11 @@ def _install(args: argparse.Namespace) -> Check:
 
     install = workloads.read(args.manifests, args.namespace)
 
-    async def check(client: Client) -> list[Finding]:
+    async def check(reader: ClusterReader) -> list[Finding]:
         served = workloads.schedulers(install) if args.scheduler_names is None else None
-        return await cluster.check(client, install, served or (await _options(client, args)).scheduler_names)
+        return await cluster.check(
+            reader, install, served or (await _options(reader.client, args)).scheduler_names
+        )
 
     return check
 
@@ -124,8 +129,8 @@ def _adoption(args: argparse.Namespace) -> Check:
 
     proposal = adoption.read(args.filename, args.recursive)
 
-    async def check(client: Client) -> list[Finding]:
-        return await adoption.check(client, proposal, await _options(client, args), args.lease)
+    async def check(reader: ClusterReader) -> list[Finding]:
+        return await adoption.check(reader, proposal, await _options(reader.client, args), args.lease)
 
     return check
 

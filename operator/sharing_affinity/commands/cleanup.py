@@ -27,11 +27,12 @@ from sharing_affinity.api.sharing import extended_resources, placeholders
 from sharing_affinity.api.sharing.policy_parameter import NAME as PARAMETER
 from sharing_affinity.api.stored import marks
 from sharing_affinity.api.stored.record import decode, matches
+from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.drain.holders import claim_names
 from sharing_affinity.engine import Release
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import MERGE_PATCH, STRATEGIC_PATCH, Client
-from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.errors import ApiError, unless_forbidden
 from sharing_affinity.kube.kinds import (
     CLAIMS,
     CLASSES,
@@ -198,16 +199,11 @@ async def _of_conversion(client: Client, pods: Iterable[Mapping[str, Any]]) -> l
 
 async def unseen(client: Client) -> tuple[Kind, ...]:
     """The kinds that `find` skips, because the caller may not list them."""
-    return (await snapshot.look(client, (NODE_GROUPS, MUTATING_BINDINGS, TEMPLATES), "default")).unseen
+    return (await ClusterReader(client).look((NODE_GROUPS, MUTATING_BINDINGS, TEMPLATES), "default")).unseen
 
 
 async def _if_allowed(client: Client, kind: Kind) -> list[dict[str, Any]]:
-    try:
-        return await snapshot.read(client, [kind])
-    except ApiError as error:
-        if error.status != 403:  # a role for an earlier version lacks the kind
-            raise
-        return []
+    return await unless_forbidden(snapshot.read(client, [kind])) or []  # an earlier version's role lacks it
 
 
 async def fenced_devices(client: Client) -> dict[str, int]:

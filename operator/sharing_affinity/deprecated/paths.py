@@ -28,7 +28,7 @@ _FOLDERS: Final = {
     "node_groups placeholders policy_parameter rollout",
     ("api", "api.stored"): "marks plans record",
     ("checks", "commands"): "doctor driver_manifests lint preflight verify",
-    ("checks", "commands.cluster"): "reading rights",
+    ("checks", "commands.cluster"): "rights",
     ("checks", "commands.components"): "conversion dry_run extended_resources placeholders",
     ("checks.conversion", "commands.components.conversion"): "mentions samples trials",
     ("checks.doctor", "commands.doctor"): "cluster conditions guards installation objects pod_webhook pods "
@@ -62,7 +62,7 @@ _FOLDERS: Final = {
     ("runtime", "commands"): "drain",
     ("runtime.drain", "commands.drain"): "cordons evictor holders jobs obstacles procedure rights",
     ("runtime.kube", "kube"): "access client command_client connections decoders errors evictions "
-    "heartbeats kinds login outcome reflector snapshot wire workloads",
+    "heartbeats kinds login outcome reflector wire workloads",
     ("runtime.process", "process"): "clock logs memory pacing probes revisions spare_time",
     ("webhook", "runtime.app.webhook"): "app certificates judging keeper metrics peers pods server",
     ("cli", "cli._cluster"): "_access _live _lock_pods _outage _what_if",
@@ -80,6 +80,7 @@ MOVED: Final = {
     "checks.doctor.autoscalers": "checks.autoscaling.autoscalers",
     "checks.doctor.node_groups": "checks.autoscaling.node_groups",
     "checks.doctor.queueing": "checks.kueue",
+    "checks.reading": "commands.cluster.checked_objects",
     "checks.verdicts": "checks.findings commands.cluster.rights",
     "cli._admission": "simulator.api_server.admission",
     "cli._doctor": "commands.doctor.cluster checks.findings commands.cluster.rights "
@@ -129,6 +130,7 @@ MOVED: Final = {
     "runtime.events": "runtime.reporting.events",
     "runtime.kinds": "kube.kinds",
     "runtime.kube": "kube",
+    "runtime.kube.snapshot": "kube.snapshot commands.cluster.reader",
     "runtime.lease": "runtime.leader.lease",
     "runtime.leftovers": "commands.cleanup",
     "runtime.logs": "process.logs",
@@ -140,7 +142,7 @@ MOVED: Final = {
     "runtime.probes": "process.probes",
     "runtime.process": "process",
     "runtime.reflector": "kube.reflector",
-    "runtime.snapshot": "kube.snapshot",
+    "runtime.snapshot": "kube.snapshot commands.cluster.reader",
     "runtime.take_over": "runtime.leader.take_over",
     "runtime.views": "runtime.reporting.views runtime.reporting.statuses",
     "runtime.wire": "kube.wire",

@@ -12,7 +12,10 @@ Callers have to handle two errors differently:
 from __future__ import annotations
 
 import json
-from typing import Final
+from collections.abc import Awaitable
+from typing import Final, TypeVar
+
+T = TypeVar("T")
 
 THROTTLED: Final = 429
 _LONGEST_PAUSE: Final = 60.0
@@ -85,3 +88,13 @@ def error_of(
         except (TypeError, ValueError):
             continue
     return ApiError(status, str(body.get("reason") or ""), message, causes, seconds)
+
+
+async def unless_forbidden(request: Awaitable[T]) -> T | None:
+    """Return the answer, or None if the caller lacks the right. Other errors are raised."""
+    try:
+        return await request
+    except ApiError as error:
+        if error.status != 403:
+            raise
+        return None

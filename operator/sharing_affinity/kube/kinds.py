@@ -98,6 +98,7 @@ MUTATING_POLICIES: Final = Kind(
 MUTATING_BINDINGS: Final = Kind(
     "MutatingAdmissionPolicyBinding", POLICIES.group_version, "mutatingadmissionpolicybindings"
 )
+CRON_JOBS: Final = Kind("CronJob", "batch/v1", "cronjobs", namespaced=True)
 CONFIG_MAPS: Final = Kind("ConfigMap", "v1", "configmaps", namespaced=True)
 EVENTS: Final = Kind("Event", "events.k8s.io/v1", "events", namespaced=True)
 NAMESPACES: Final = Kind("Namespace", "v1", "namespaces")
@@ -141,3 +142,5 @@ ESSENTIAL: Final = (
 )
 
 FEEDS: Final = (*ESSENTIAL, *ADVISORY)
+#: The kinds that the lock table depends on.
+FOR_LOCKS: Final = (SLICES, METADATA, DRIVERS, TAINT_RULES, CLAIMS)

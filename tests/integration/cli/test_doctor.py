@@ -6,9 +6,11 @@ import contextlib
 import io
 import json
 import os
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 from harness.driver.nic import DRIVER
@@ -21,6 +23,7 @@ from e2e.options import Options
 from e2e.product import DRIVER_NAMESPACE, MANIFESTS, Product
 from sharing_affinity.cli import main
 from sharing_affinity.commands.doctor import cluster as doctor
+from sharing_affinity.kube import kinds, snapshot
 
 pytestmark = pytest.mark.integration
 ROLE = "/apis/rbac.authorization.k8s.io/v1/clusterroles/affinity-driver-nic"
@@ -68,6 +71,17 @@ def test_a_missing_right(control_plane: Cluster) -> None:
         control_plane.request(
             "PUT", ROLE, {**role, "metadata": {key: role["metadata"][key] for key in ("name", "labels")}}
         )
+
+
+@pytest.mark.parametrize(
+    "words", [["doctor"], ["preflight"], ["preflight", "-f", "examples/two-subnets.yaml"]]
+)
+def test_each_kind_is_listed_once(control_plane: Cluster, words: list[str]) -> None:
+    with mock.patch.object(snapshot, "pages", wraps=snapshot.pages) as pages:
+        main([*words, f"--kubeconfig={control_plane.kubeconfig}"])
+    listed = Counter((call.args[1].path, *call.args[2:]) for call in pages.call_args_list)
+    assert listed[kinds.CLAIMS.path, ""] == 1
+    assert max(listed.values()) == 1, listed
 
 
 @pytest.fixture(scope="module")

@@ -7,6 +7,7 @@ from harness.builders.kueue_objects import GROUP, config_map, flavor, topology, 
 from harness.cli.health import doctor
 from harness.control_plane.operator import MERGE, SYSTEM, eventually
 
+from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.doctor import objects
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.types import LockPreemption
@@ -61,7 +62,7 @@ def define(control_plane, namespace):
 def found(kubeconfig, preemption=LockPreemption.EVICT):
     async def ask():
         async with Client(Login(str(kubeconfig))) as client:
-            findings = objects.check(client, None, None, Options(lock_preemption=preemption))
+            findings = objects.check(ClusterReader(client), None, None, Options(lock_preemption=preemption))
             return [one async for one in findings if one.check == "Kueue"]
 
     return [f"{finding.verdict}: {finding.found}" for finding in asyncio.run(ask())]

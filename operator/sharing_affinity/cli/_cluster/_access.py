@@ -14,9 +14,9 @@ from sharing_affinity.cli._flags._arguments import impersonation
 from sharing_affinity.process.command_errors import NO_ACCESS, CommandError
 
 if TYPE_CHECKING:
+    from sharing_affinity.commands.cluster.reader import Sight
     from sharing_affinity.kube.client import Client
     from sharing_affinity.kube.kinds import Kind
-    from sharing_affinity.kube.snapshot import Sight
 
 T = TypeVar("T")
 

@@ -11,8 +11,9 @@ from sharing_affinity.api import parse_pod
 from sharing_affinity.cli._cluster import _access
 from sharing_affinity.cli._flags._engine_options import options_of
 from sharing_affinity.commands.cluster import last_settings, leadership, partial_view, workloads
+from sharing_affinity.commands.cluster.reader import ClusterReader, settle
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.kube import kinds, snapshot
+from sharing_affinity.kube import kinds
 from sharing_affinity.kube.client import Client
 from sharing_affinity.process.command_errors import NO_ACCESS, CommandError
 from sharing_affinity.simulator import kueue, offline
@@ -27,7 +28,7 @@ async def load(
     namespace = namespace or await client.login.namespace()
     # The leader first: to find out that it was killed takes seconds, and the objects have to be fresh.
     leader = await leadership.find(client, args.lease, quick=True)
-    sight = await snapshot.look(client, kinds.FEEDS, namespace)
+    sight = await ClusterReader(client).look(kinds.FEEDS, namespace)
     if whole:
         _access.require(sight.unseen, partial_view.FOR_DEVICES)
     elif denied := ", ".join(kind.resource for kind in (kinds.CLAIMS, kinds.PODS) if kind in sight.unseen):
@@ -85,5 +86,5 @@ def of_objects(objects: list[dict[str, Any]], options: Options, now: float) -> S
     for pod in pods:
         simulation.add(pod if pod.claims == claims[pod.key] else replace(pod, claims=claims[pod.key]))
     engine.resume_plans(now)
-    snapshot.settle(engine)
+    settle(engine)
     return simulation

@@ -32,7 +32,7 @@ from sharing_affinity.engine.reports.reservations import Reserved
 from sharing_affinity.engine.types import Options, makes_plans
 from sharing_affinity.kube import snapshot, workloads
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.errors import ApiError, NoAnswerError, unless_forbidden
 from sharing_affinity.kube.kinds import CLASSES, NODE_GROUPS
 from sharing_affinity.simulator.workloads.workload import valid
 
@@ -98,14 +98,11 @@ class LockPods:
     ) -> dict[DeviceId, IdleReason]:
         if not (pods and any(driver.spreads for driver in self._engine.inventory().drivers.values())):
             return {}
-        engine = reservations.with_pods(self._engine, options, pods, now, nodes)
-        try:
-            for raw in await snapshot.read(self._client, [CLASSES, NODE_GROUPS]):
-                engine.observe(Applied(raw), now)
-        except ApiError as error:
-            if error.status != 403:
-                raise
+        if (further := await unless_forbidden(snapshot.read(self._client, [CLASSES, NODE_GROUPS]))) is None:
             return {}
+        engine = reservations.with_pods(self._engine, options, pods, now, nodes)
+        for raw in further:
+            engine.observe(Applied(raw), now)
         return why_idle(engine, now)
 
     def _take(self, pods: list[Pod], now: float) -> None:

@@ -13,12 +13,12 @@ from sharing_affinity.api.parsing.unseen import marker
 from sharing_affinity.cli._cluster import _access
 from sharing_affinity.cli._flags._engine_options import options_of
 from sharing_affinity.commands.cluster import last_settings, leadership, partial_view
+from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.types import uses_evictions
 from sharing_affinity.engine.workloads.reader import lineage_of
-from sharing_affinity.kube import kinds, snapshot, workloads
+from sharing_affinity.kube import kinds, workloads
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.kube.kinds import Kind
 from sharing_affinity.process.command_errors import NO_ACCESS, CommandError
 from sharing_affinity.simulator import offline
@@ -61,7 +61,8 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
     # The answer is the state after all waiting.
     learnt = replace((leader.options if leader else None) or Options(), fence_settle=0.0)
     options = options_of(args, await leadership.for_server(client, learnt))
-    sight = await snapshot.look(client, kinds.ESSENTIAL, namespace)
+    reader = ClusterReader(client)
+    sight = await reader.look(kinds.ESSENTIAL, namespace)
     _access.require(sight.unseen, {*partial_view.FOR_DEVICES, kinds.NODES.kind}, _access.ADMIN_ROLE)
     if await leadership.is_absent(client, leader):
         leader = None
@@ -77,10 +78,12 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
         *_workload_kinds(documents, namespace),
         *([kinds.MUTATING_BINDINGS] if _converts([*stored, *(one.raw for one in documents)]) else ()),
     ]
-    lists = await asyncio.gather(*(_listed(client, kind, namespace) for kind in further))
-    for kind, objects in zip(further, lists, strict=True):
-        stored += objects or []
-        if objects is None:
+    lists = await asyncio.gather(
+        *(reader.visible(k, "" if k in kinds.STORAGE else namespace) for k in further)
+    )
+    for kind, (listed, objects) in zip(further, lists, strict=True):
+        stored += objects
+        if listed is None:
             unseen.append(kind)
             stored += [marker(kind.kind)] if kind.advisory else []
     if uses_evictions(options):
@@ -129,19 +132,6 @@ def _workload_kinds(documents: Sequence[Document], namespace: str) -> list[Kind]
         Kind(kind, VERSIONS[kind], f"{kind.lower()}s", namespaced=True, within=quote(within, safe=""))
         for kind, within in sorted(wanted)
     ]
-
-
-async def _listed(client: Client, kind: Kind, namespace: str) -> list[JSON] | None:
-    """The objects of a kind, or else those of one namespace. None: the caller may list neither."""
-    narrower = kind.namespaced and not kind.within and kind not in kinds.STORAGE
-    for attempt in (kind, replace(kind, within=namespace)) if narrower else (kind,):
-        try:
-            return await snapshot.read(client, [attempt])
-        except ApiError as error:
-            if error.status != 403:
-                raise
-    # A caller without the right gets 403 also for a kind that does not exist.
-    return [] if kind == kinds.NODE_GROUPS and not await snapshot.serves(client, kind) else None
 
 
 def of_pending_pods(simulation: Simulation, content: JSON) -> JSON:

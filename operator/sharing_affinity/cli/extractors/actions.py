@@ -262,6 +262,7 @@ async def _changes(
     from sharing_affinity.affinity.extraction import CelEvaluator
     from sharing_affinity.api.extractors import label_keys
     from sharing_affinity.commands.cluster import holder_pods
+    from sharing_affinity.commands.cluster.reader import ClusterReader
     from sharing_affinity.commands.extractors.impact import impact
 
     devices = {name: pool.devices for name, pool in now.pools.items()}
@@ -269,7 +270,7 @@ async def _changes(
     after = {name: wanted(name, pool) for name, pool in now.pools.items()}
     scopes = (now.by_namespace, now.by_namespace if by_namespace is None else by_namespace)
     reads_labels = any(map(label_keys, (*before.values(), *after.values())))
-    pods = await holder_pods.read_all(client) if reads_labels else ()
+    pods = await holder_pods.read_all(ClusterReader(client)) if reads_labels else ()
     return impact(driver, devices, before, after, now.claims, CelEvaluator(), scopes, pods)
 
 

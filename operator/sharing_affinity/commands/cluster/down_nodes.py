@@ -7,6 +7,7 @@ of one node.
 from __future__ import annotations
 
 from sharing_affinity.api.core.nodes import UNREACHABLE
+from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine.types import NODE_DOWN
 from sharing_affinity.kube import kinds, snapshot
 from sharing_affinity.kube.client import Client
@@ -16,7 +17,7 @@ from sharing_affinity.simulator.simulation import JSON
 
 async def nodes(client: Client) -> list[JSON]:
     """List all nodes, or else those that the operator reports as down. Raises `ApiError`, `NoAnswerError`."""
-    sight = await snapshot.look(client, [kinds.NODES], "")
+    sight = await ClusterReader(client).look([kinds.NODES])
     return await reported(client) if sight.unseen else sight.objects
 
 

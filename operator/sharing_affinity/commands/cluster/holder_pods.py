@@ -7,7 +7,8 @@ from typing import Final
 
 from sharing_affinity.api import Claim, Pod, parse_pod
 from sharing_affinity.api.sharing.placeholders import GROUP_LABEL
-from sharing_affinity.kube import kinds, snapshot
+from sharing_affinity.commands.cluster.reader import ClusterReader
+from sharing_affinity.kube import kinds
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import Kind
 from sharing_affinity.simulator.simulation import JSON
@@ -25,7 +26,7 @@ async def read(
     A cluster may have many finished pods. They are read only if one of the allocated ``claims`` lacks a pod.
     Raises `ApiError`, `NoAnswerError`.
     """
-    sight = await snapshot.look(client, [kinds.PODS], namespace, _NOT_FINISHED)
+    sight = await ClusterReader(client).look([kinds.PODS], namespace, _NOT_FINISHED)
     wanted = (
         raw
         for raw in sight.objects
@@ -34,14 +35,14 @@ async def read(
     pods = list(valid(parse_pod, wanted))
     missing = {uid for claim in claims for uid in claim.reserved_for} - {pod.meta.uid for pod in pods}
     for fields in _FINISHED if missing else ():
-        finished = (await snapshot.look(client, [kinds.PODS], namespace, fields)).objects
+        finished = (await ClusterReader(client).look([kinds.PODS], namespace, fields)).objects
         pods += valid(parse_pod, (raw for raw in finished if raw["metadata"]["uid"] in missing))
     return pods, sight.unseen
 
 
-async def read_all(client: Client) -> list[Pod]:
+async def read_all(reader: ClusterReader) -> list[Pod]:
     """Return the pods with claims of all namespaces. Raises `ApiError`, `NoAnswerError`."""
-    return list(valid(parse_pod, filter(has_claims, await snapshot.read(client, [kinds.PODS]))))
+    return list(valid(parse_pod, filter(has_claims, await reader.read([kinds.PODS]))))
 
 
 def has_claims(raw: JSON) -> bool:

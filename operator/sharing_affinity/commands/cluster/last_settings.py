@@ -10,13 +10,14 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from sharing_affinity.api import names
+from sharing_affinity.commands.cluster.reader import Sight
 from sharing_affinity.kube import kinds, snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.simulator.simulation import JSON
 
 
-async def add(client: Client, sight: snapshot.Sight) -> snapshot.Sight:
+async def add(client: Client, sight: Sight) -> Sight:
     """Add the SharingAffinityPools after all other objects, or else note that they are unseen."""
     if not _any_keeps_setting(sight.objects):
         return sight

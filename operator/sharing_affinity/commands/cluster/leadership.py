@@ -9,7 +9,7 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import Options
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.errors import unless_forbidden
 from sharing_affinity.kube.kinds import LEASES, METADATA
 from sharing_affinity.runtime.leader import leader_report
 from sharing_affinity.runtime.leader.leader_report import Leader
@@ -25,14 +25,8 @@ _BINDING: Final = f"/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{_NAM
 
 async def find(client: Client, lease: str | None, *, quick: bool = False) -> Leader | None:
     """Find the leader by the value of ``--lease``. ``None``: there is no Lease to read, or no right to."""
-    if lease == "":
-        return None
-    try:
-        return await leader_report.find(client, *await locate(client, lease), quick=quick)
-    except ApiError as error:
-        if error.status != 403:
-            raise
-        return None
+    place = await unless_forbidden(locate(client, lease)) if lease != "" else None
+    return await unless_forbidden(leader_report.find(client, *place, quick=quick)) if place else None
 
 
 async def is_absent(client: Client, leader: Leader | None) -> bool:
@@ -42,33 +36,20 @@ async def is_absent(client: Client, leader: Leader | None) -> bool:
 
 async def is_installed(client: Client) -> bool:
     """Whether the cluster is known to have the operator's manifests."""
-    try:
-        return await snapshot.get(client, _BINDING) is not None
-    except ApiError as error:
-        if error.status != 403:
-            raise
-        return False
+    return await unless_forbidden(snapshot.get(client, _BINDING)) is not None
 
 
 async def options(client: Client, lease: str | None = None) -> Options:
     """Get the settings of the last leader without waiting, or the defaults. The version is the server's."""
-    try:
-        raw = None if lease == "" else await snapshot.get(client, LEASES.item(*await locate(client, lease)))
-    except ApiError as error:
-        if error.status != 403:
-            raise
-        raw = None
+    place = await unless_forbidden(locate(client, lease)) if lease != "" else None
+    raw = await unless_forbidden(snapshot.get(client, LEASES.item(*place))) if place else None
     return await for_server(client, (leader_report.decode(raw).options if raw else None) or Options())
 
 
 async def for_server(client: Client, settings: Options) -> Options:
     """These settings with the server's version of Kubernetes. Every engine for a live cluster needs it."""
-    try:
-        return replace(settings, kubernetes_version=await snapshot.kubernetes_version(client))
-    except ApiError as error:
-        if error.status != 403:
-            raise
-        return settings
+    version = await unless_forbidden(snapshot.kubernetes_version(client))
+    return settings if version is None else replace(settings, kubernetes_version=version)
 
 
 def outage(leader: Leader | None) -> Finding | None:

@@ -15,14 +15,15 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL as LABEL
 from sharing_affinity.api.sharing import extended_resources as conversion
 from sharing_affinity.checks.findings import OK, WARNING, WRONG, Finding
-from sharing_affinity.commands.cluster.reading import QUOTAS, WORKLOADS
+from sharing_affinity.commands.cluster.checked_objects import QUOTAS, WORKLOADS
+from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.components import placeholders
 from sharing_affinity.commands.components.conversion import CHECK as CHECK
 from sharing_affinity.commands.components.conversion import OPT_OUT, mentions, trials
 from sharing_affinity.commands.components.conversion.samples import samples
 from sharing_affinity.commands.preflight import idle_workloads
 from sharing_affinity.engine.adoption.effects import OWN_RESOURCE
-from sharing_affinity.kube import kinds, snapshot
+from sharing_affinity.kube import kinds
 from sharing_affinity.kube.client import Client
 from sharing_affinity.nodes.fit import selects
 from sharing_affinity.simulator.workloads.workload import valid
@@ -41,23 +42,23 @@ _INSTALLED: Final = {
 
 
 async def check(
-    client: Client, proposed: Iterable[JSON] = (), *, installed: bool = True
+    reader: ClusterReader, proposed: Iterable[JSON] = (), *, installed: bool = True
 ) -> AsyncIterator[Finding]:
     """Say nothing if no class has the label. ``proposed`` are DeviceClasses that count as applied. Unless
     ``installed``, the policies may still come."""
-    stored = {raw["metadata"]["name"]: raw for raw in await snapshot.read(client, [kinds.CLASSES])}
+    stored = {raw["metadata"]["name"]: raw for raw in await reader.read([kinds.CLASSES])}
     before = conversion.converting(valid(parse_class, stored.values()))
     for raw in proposed:
         stored[raw["metadata"]["name"]] = with_label_of(stored.get(raw["metadata"]["name"]), raw)
     classes = list(valid(parse_class, stored.values()))
     if converting := conversion.converting(classes):
-        objects = await snapshot.read(client, (*_READ, *_INSTALLED))
-        of_admission = await _admission(client, converting, before, objects)
+        objects = await reader.read((*_READ, *_INSTALLED))
+        of_admission = await _admission(reader.client, converting, before, objects)
         resources = [name for one in converting.values() for name in conversion.resources_of(one)]
-        of_admission += [finding async for finding in mentions.check(client, resources)]
+        of_admission += [finding async for finding in mentions.check(reader, resources)]
         nodes = valid(parse_node, (raw for raw in objects if raw["kind"] == "Node"))
         if any(node.allocatable.get(name) for node in nodes for name in resources):
-            objects += (await snapshot.look(client, WORKLOADS, "")).objects
+            objects += (await reader.look(WORKLOADS)).objects
         for finding in findings(classes, objects, installed=installed, of_admission=of_admission):
             yield finding
 
@@ -93,10 +94,10 @@ def _is_on(objects: Iterable[JSON]) -> bool:
     return {kinds.MUTATING_POLICIES.kind, kinds.MUTATING_BINDINGS.kind} <= found
 
 
-async def lost_labels(client: Client) -> list[Finding]:
+async def lost_labels(reader: ClusterReader) -> list[Finding]:
     """Report a conversion without a class. Other checks say so if the caller may not list these kinds."""
     needed = (kinds.MUTATING_POLICIES, kinds.MUTATING_BINDINGS, kinds.CLASSES, kinds.TEMPLATES)
-    sight = await snapshot.look(client, needed, "")
+    sight = await reader.look(needed)
     return [] if sight.unseen else list(without_class(sight.objects))
 
 

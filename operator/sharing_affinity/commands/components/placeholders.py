@@ -10,7 +10,7 @@ from sharing_affinity.checks.autoscaling import node_groups
 from sharing_affinity.checks.autoscaling.autoscalers import labels
 from sharing_affinity.checks.findings import WRONG, Finding
 from sharing_affinity.checks.snapshot import Json
-from sharing_affinity.commands.cluster.reading import Reading
+from sharing_affinity.commands.cluster.checked_objects import CheckedObjects
 from sharing_affinity.kube import kinds
 from sharing_affinity.kube.kinds import Kind
 from sharing_affinity.runtime.scaling.placeholder_writes import REMEDY
@@ -23,7 +23,7 @@ _NAMESPACE_LABELS: Final = {
 }
 
 
-async def check(read: Reading, *, needed: bool) -> list[Finding]:
+async def check(read: CheckedObjects, *, needed: bool) -> list[Finding]:
     """Name the missing parts. ``needed``: a node group exists. Its status tells of the Role."""
     namespaces = await read.all(kinds.NAMESPACES)
     installed = any(map(is_their_namespace, namespaces or ()))

@@ -5,15 +5,20 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import AsyncIterator
-from typing import TYPE_CHECKING
 
 from sharing_affinity.api import names
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding
+from sharing_affinity.commands.cluster import leadership
+from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.cluster.rights import seen
-
-if TYPE_CHECKING:
-    from sharing_affinity.kube.client import Client
+from sharing_affinity.commands.components import extended_resources
+from sharing_affinity.commands.doctor import guards, installation, objects, pod_webhook, pods, policies
+from sharing_affinity.engine import Options
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.kinds import DRIVERS, METADATA, NODES, SLICES
+from sharing_affinity.runtime.preflight import version_problems
 
 REVIEWS = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 GATES = {"allowMultipleAllocations": "DRAConsumableCapacity", "taints": "DRADeviceTaints"}
@@ -40,33 +45,26 @@ async def check(
 ) -> list[Finding]:
     """All findings, good and bad, for one driver or for all. ``account``: the driver's ServiceAccount, if its
     rights matter."""
-    from sharing_affinity.commands.cluster import leadership
-    from sharing_affinity.commands.components import extended_resources
-    from sharing_affinity.commands.doctor import guards, installation, objects, pod_webhook, pods, policies
-    from sharing_affinity.engine import Options
-
-    findings = [await version(client)]
+    reader, findings = ClusterReader(client), [await version(client)]
     findings += await seen("fields", _fields(client, driver or f"doctor.{names.GROUP}"))
     leader = await leadership.find(client, lease)
     findings += installation.operator(leader)
     findings += await pods.check(client)
     options = await leadership.for_server(client, leader.options if leader and leader.options else Options())
-    findings += await seen("policies", policies.check(client, options))
+    findings += await seen("policies", policies.check(reader, options))
     findings += await seen("webhook", installation.webhook(client))
     findings += await seen(pod_webhook.CHECK, pod_webhook.check(client))
     if driver and account:
         findings.append(await _rights(client, driver, account))
-    findings += await seen("drivers", objects.check(client, driver, lease, options))
-    findings += await seen("guards", guards.check(client))
-    findings += await seen(extended_resources.CHECK, extended_resources.check(client))
-    findings += await extended_resources.lost_labels(client)
-    return findings + await seen("runtime", runtimes(client))
+    findings += await seen("drivers", objects.check(reader, driver, lease, options))
+    findings += await seen("guards", guards.check(reader))
+    findings += await seen(extended_resources.CHECK, extended_resources.check(reader))
+    findings += await extended_resources.lost_labels(reader)
+    return findings + await seen("runtime", runtimes(reader))
 
 
 async def version(client: Client) -> Finding:
     """Whether the API server is new enough."""
-    from sharing_affinity.runtime.preflight import version_problems
-
     found = await client.request("GET", "/version")
     for problem in version_problems(found):
         return Finding("API server", WRONG, problem, "upgrade the control plane")
@@ -75,9 +73,6 @@ async def version(client: Client) -> Finding:
 
 async def _fields(client: Client, driver: str) -> AsyncIterator[Finding]:
     """Create both kinds of slices as a dry run, and look for fields that the API server dropped."""
-    from sharing_affinity.kube.errors import ApiError
-    from sharing_affinity.kube.kinds import METADATA, SLICES
-
     device = {
         "name": "doctor",
         "allowMultipleAllocations": True,
@@ -122,9 +117,6 @@ def rights(driver: str, *, adopted: bool = False) -> list[tuple[str, str, str, s
 
 async def _is_adopted(client: Client, driver: str) -> bool:
     """Whether a SharingAffinityDriver has the extractors, so that the driver need not publish them."""
-    from sharing_affinity.kube.errors import ApiError
-    from sharing_affinity.kube.kinds import DRIVERS
-
     try:
         declared = await client.request("GET", DRIVERS.item("", driver))
     except ApiError:
@@ -133,8 +125,6 @@ async def _is_adopted(client: Client, driver: str) -> bool:
 
 
 async def _rights(client: Client, driver: str, account: str) -> Finding:
-    from sharing_affinity.kube.errors import ApiError
-
     missing = []
     for verb, group, path, name in rights(driver, adopted=await _is_adopted(client, driver)):
         resource, _, subresource = path.partition("/")
@@ -157,13 +147,10 @@ async def _rights(client: Client, driver: str, account: str) -> Finding:
     return Finding("rights", OK, f"{account} has all rights that a driver needs")
 
 
-async def runtimes(client: Client) -> AsyncIterator[Finding]:
+async def runtimes(reader: ClusterReader) -> AsyncIterator[Finding]:
     """Whether the nodes can give devices to containers."""
-    from sharing_affinity.kube import snapshot
-    from sharing_affinity.kube.kinds import NODES
-
     nodes: dict[str, list[str]] = defaultdict(list)
-    for node in await snapshot.read(client, (NODES,)):
+    for node in await reader.read([NODES]):
         info = (node.get("status") or {}).get("nodeInfo") or {}
         nodes[str(info.get("containerRuntimeVersion") or "")].append(node["metadata"]["name"])
     for version, hosts in sorted(nodes.items()):

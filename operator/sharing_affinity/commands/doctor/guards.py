@@ -12,21 +12,21 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored.marks import GUARD
 from sharing_affinity.checks.findings import UNKNOWN, WRONG, Finding
+from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.explain.claim_creation import EVENTS, listed
-from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import CLAIMS
 
 
-async def check(client: Client) -> AsyncIterator[Finding]:
+async def check(reader: ClusterReader) -> AsyncIterator[Finding]:
     """Says nothing unless the user sees a claim with a guard."""
     guarded = {
         claim["metadata"]["uid"]: claim
-        for claim in await listed(client, CLAIMS, "") or ()
+        for claim in (await reader.visible(CLAIMS))[1]
         if any(entry["uid"] == GUARD for entry in claim["status"].get("reservedFor") or ())
     }
     if not guarded:
         return
-    events = await listed(client, EVENTS, "", f"reason={NoticeReason.ALLOCATION_REJECTED}")
+    events = await listed(reader.client, EVENTS, "", f"reason={NoticeReason.ALLOCATION_REJECTED}")
     if events is None:
         found = "cannot be checked without the permission to list Events"
         yield Finding("guards", UNKNOWN, found, "ask a cluster administrator")

@@ -10,21 +10,20 @@ from sharing_affinity.checks.catalog import analyze
 from sharing_affinity.checks.findings import OK, Finding
 from sharing_affinity.checks.snapshot import KUEUE, Snapshot, load
 from sharing_affinity.commands.cluster import down_nodes, holder_pods
-from sharing_affinity.commands.cluster.reading import JSON, Reading
+from sharing_affinity.commands.cluster.checked_objects import JSON, CheckedObjects
+from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.components import placeholders
 from sharing_affinity.commands.doctor import conditions
 from sharing_affinity.engine import Options
 from sharing_affinity.kube import kinds
-from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.snapshot import LOCK_KINDS
 
 
 async def check(
-    client: Client, driver: str | None, lease: str | None, options: Options
+    reader: ClusterReader, driver: str | None, lease: str | None, options: Options
 ) -> AsyncIterator[Finding]:
     """Check one driver, or all that have sharing affinity."""
-    read = Reading(client)
-    await read.require(LOCK_KINDS)
+    read, client = CheckedObjects(reader), reader.client
+    await read.require(kinds.FOR_LOCKS)
     is_in_use = await read.all(kinds.DRIVERS) or await read.all(kinds.METADATA)
     unread = [*(await read.workloads() if is_in_use else ()), *await read.neighbours(lease)]
     down = await down_nodes.reported(client) if kinds.NODES.kind in read.lacks else []

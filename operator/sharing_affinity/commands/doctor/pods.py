@@ -11,7 +11,7 @@ from typing import Any, Final
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks.findings import WARNING, Finding
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.errors import unless_forbidden
 from sharing_affinity.kube.kinds import PODS
 
 OURS: Final = "app.kubernetes.io/part-of=sharing-affinity"
@@ -21,13 +21,8 @@ _CRASHES: Final = "the container ends again and again"
 
 async def check(client: Client) -> list[Finding]:
     """Says nothing to a user who may not list pods, because the other checks show the outcome."""
-    try:
-        listed = await client.request("GET", PODS.path, params={"labelSelector": OURS})
-    except ApiError as error:
-        if error.status != 403:
-            raise
-        return []
-    return list(not_started(listed.get("items") or ()))
+    listed = await unless_forbidden(client.request("GET", PODS.path, params={"labelSelector": OURS}))
+    return list(not_started(listed.get("items") or ())) if listed else []
 
 
 def not_started(pods: Iterable[Mapping[str, Any]]) -> Iterator[Finding]:

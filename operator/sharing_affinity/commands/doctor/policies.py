@@ -15,10 +15,12 @@ from sharing_affinity.api import names
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.sharing import policy_parameter
 from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding
-from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.checks.snapshot import load
+from sharing_affinity.commands.cluster.reader import ClusterReader
+from sharing_affinity.engine import Options
 from sharing_affinity.engine.reports import fenced_drivers
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
-from sharing_affinity.kube import kinds, snapshot
+from sharing_affinity.kube import kinds
 from sharing_affinity.kube.client import JSON, MERGE_PATCH, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import CLAIMS, POLICIES, TAINT_RULES, TEMPLATES
@@ -51,10 +53,10 @@ class _Attempt(NamedTuple):
     corrected: Callable[[Json], bool] = lambda _: False
 
 
-async def check(client: Client, options: Options) -> AsyncIterator[Finding]:
+async def check(reader: ClusterReader, options: Options) -> AsyncIterator[Finding]:
     """Check that the policies exist, and that they stop what they have to."""
-    stored = await snapshot.read(client, _ADMISSION)
-    objects = await snapshot.read(client, (replace(kind, optional=True) for kind in _PUBLISHED))
+    stored = await reader.read(_ADMISSION)
+    objects = await reader.read(replace(kind, optional=True) for kind in _PUBLISHED)
     classes, drivers, tainted = _fenced(objects, options)
     rules = [raw for raw in objects if raw["kind"] == TAINT_RULES.kind and _is_own(raw)]
 
@@ -70,7 +72,7 @@ async def check(client: Client, options: Options) -> AsyncIterator[Finding]:
         *_on_fences(namespace, sorted(classes), sorted(drivers)),
         *(_on_rule(rule) for rule in rules if not _is_unprotected(rule)),
     ]
-    findings += await _try(client, [attempt for attempt in attempts if attempt.policy not in absent])
+    findings += await _try(reader.client, [attempt for attempt in attempts if attempt.policy not in absent])
     if all(finding.verdict != WRONG for finding in findings):
         tried = "" if findings else f", and stop {len(attempts)} wrong requests in a dry run"
         yield Finding("policies", OK, f"all admission policies exist and are bound{tried}")
@@ -78,12 +80,9 @@ async def check(client: Client, options: Options) -> AsyncIterator[Finding]:
         yield finding
 
 
-def _fenced(objects: Sequence[Json], options: Options) -> tuple[frozenset[str], set[str], set[str]]:
+def _fenced(objects: Sequence[dict[str, Any]], options: Options) -> tuple[frozenset[str], set[str], set[str]]:
     """Find the classes and the drivers that the policies have to know, and all drivers with the taint."""
-    engine = Engine(options)
-    for raw in objects:
-        engine.observe(Applied(raw))
-    snapshot.settle(engine)
+    engine, _ = load(objects, options)
     classes, pools = engine.published()
     found = fenced_drivers.find(fenced_drivers.Declarations.of(engine.inventory()), pools, ())
     drivers = {driver.name for driver in fenced_drivers.in_force(found, ())}

@@ -16,7 +16,7 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.sharing.extended_resources import shape_of
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.errors import unless_forbidden
 from sharing_affinity.kube.kinds import TEMPLATES, Kind
 from sharing_affinity.simulator.simulation import JSON, Simulation
 
@@ -81,10 +81,4 @@ def event_time(event: JSON) -> tuple[str, str]:
 
 
 async def listed(client: Client, kind: Kind, namespace: str, fields: str = "") -> list[JSON] | None:
-    pages = snapshot.pages(client, replace(kind, within=namespace), fields)
-    try:
-        return [raw async for page in pages for raw in page.get("items") or ()]
-    except ApiError as error:
-        if error.status != 403:
-            raise
-        return None
+    return await unless_forbidden(snapshot.read(client, [replace(kind, within=namespace)], fields))

@@ -19,11 +19,10 @@ from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.kube import snapshot, workloads
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError
-from sharing_affinity.kube.kinds import Kind
+from sharing_affinity.kube.kinds import CRON_JOBS
 from sharing_affinity.process.command_errors import CommandError, suggestion
 from sharing_affinity.simulator.simulation import JSON, Simulation
 
-CRON_JOBS: Final = Kind("CronJob", "batch/v1", "cronjobs", namespaced=True)
 _KINDS: Final = {**workloads.KINDS, CRON_JOBS.kind: CRON_JOBS}
 _NOT_SIMULATED: Final = ("CronJob", "ReplicationController")
 

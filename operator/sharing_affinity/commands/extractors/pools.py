@@ -14,14 +14,14 @@ from sharing_affinity.api import (
     Claim,
     DeviceClass,
     Extractor,
-    fence_of,
     parse_affinity_driver,
     parse_claim,
 )
 from sharing_affinity.api.extractors import LAST, PRECEDENCE, same_extractors
 from sharing_affinity.api.sharing.custom_objects import NAMESPACE, SHARE_WITHIN
 from sharing_affinity.api.sharing.rollout import Rollout, published, rolled_out, with_rollout
-from sharing_affinity.engine import Applied, Engine
+from sharing_affinity.checks.snapshot import load
+from sharing_affinity.engine import Options
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import MERGE_PATCH, Client
@@ -140,11 +140,7 @@ async def declare(
 
 async def classes_of(client: Client, driver: str) -> list[DeviceClass]:
     """Read the DeviceClasses that match a device of the driver. Raises `ApiError` and `NoAnswerError`."""
-    engine = Engine()
-    for raw in await snapshot.read(client, (CLASSES, SLICES)):
-        engine.observe(Applied(raw))
-    engine.observe(Applied(fence_of(driver, "")))
-    snapshot.settle(engine)
+    engine, _ = load(await snapshot.read(client, (CLASSES, SLICES)), Options(), adopted=[driver])
     classes = engine.published()[0]
     found = FencedClasses().find(classes, engine.driver_pools(driver))
     return [device_class for device_class in classes if device_class.meta.name in found]

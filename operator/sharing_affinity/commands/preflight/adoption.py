@@ -19,7 +19,8 @@ from sharing_affinity.checks.findings import OK, WARNING, WRONG, Finding
 from sharing_affinity.checks.keys import history
 from sharing_affinity.checks.snapshot import WORKLOADS, Snapshot, load, ref_of
 from sharing_affinity.commands import driver_manifests
-from sharing_affinity.commands.cluster import reading
+from sharing_affinity.commands.cluster.checked_objects import CheckedObjects
+from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.cluster.rights import Denied, seen
 from sharing_affinity.commands.components import extended_resources, placeholders
 from sharing_affinity.commands.preflight import changes
@@ -74,17 +75,17 @@ def read(files: Sequence[str], recursive: bool = False) -> Proposal:
 
 
 async def check(
-    client: Client, proposal: Proposal, options: Options, lease: str | None = None
+    reader: ClusterReader, proposal: Proposal, options: Options, lease: str | None = None
 ) -> list[Finding]:
     """All findings, good and bad. Raises `ApiError`, `NoAnswerError`."""
-    classes = [raw for raw in proposal.objects if raw["kind"] == kinds.CLASSES.kind]
-    conversion = await seen(extended_resources.CHECK, extended_resources.check(client, classes))
-    if not proposal.drivers and not _changed(await snapshot.read(client, [kinds.CLASSES]), proposal):
+    client, classes = reader.client, [raw for raw in proposal.objects if raw["kind"] == kinds.CLASSES.kind]
+    conversion = await seen(extended_resources.CHECK, extended_resources.check(reader, classes))
+    if not proposal.drivers and not _changed(await reader.read([kinds.CLASSES]), proposal):
         unchanged = Finding(
             "classes", OK, "no DeviceClass of the cluster would get other selectors or configs"
         )
         return conversion or [unchanged]
-    read = reading.Reading(client)
+    read = CheckedObjects(reader)
     await read.require(_KINDS)
     if any("schedulingGroup" in raw["spec"] for raw in read.objects if raw["kind"] == "Pod"):
         await read.require([kinds.POD_GROUPS])

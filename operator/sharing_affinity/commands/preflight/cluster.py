@@ -4,20 +4,24 @@ from __future__ import annotations
 
 import time
 from collections.abc import AsyncIterator, Collection, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from sharing_affinity.api.names import SERVED_SCHEDULERS
 from sharing_affinity.api.sharing import policy_parameter
 from sharing_affinity.checks.findings import OK, WRONG, Finding
+from sharing_affinity.checks.snapshot import load
+from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.cluster.rights import seen
 from sharing_affinity.commands.components import extended_resources
 from sharing_affinity.commands.doctor.cluster import runtimes, version
 from sharing_affinity.commands.preflight import pods, running_pods
+from sharing_affinity.commands.preflight.workloads import Workload
+from sharing_affinity.engine import Options
+from sharing_affinity.engine.reports.fenced_classes import FencedClasses
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import CLAIMS, CLASSES, POLICIES, SLICES, TAINT_RULES, TEMPLATES
+from sharing_affinity.runtime import preflight
 from sharing_affinity.simulator.api_server import admission
-
-if TYPE_CHECKING:
-    from sharing_affinity.commands.preflight.workloads import Workload
-    from sharing_affinity.kube.client import Client
 
 INSTALLED: Final = (
     ("", "v1", "namespaces"),
@@ -37,10 +41,10 @@ _GENERATED: Final = "resource.kubernetes.io/pod-claim-name"
 
 
 async def check(
-    client: Client, workloads: Sequence[Workload] = (), schedulers: Collection[str] = SERVED_SCHEDULERS
+    reader: ClusterReader, workloads: Sequence[Workload] = (), schedulers: Collection[str] = SERVED_SCHEDULERS
 ) -> list[Finding]:
     """All findings, good and bad. ``schedulers``: those whose pods the operator will serve."""
-    findings = [await version(client)]
+    findings = [await version(client := reader.client)]
     if findings[0].verdict == WRONG:
         return findings
     for name, found in (
@@ -48,20 +52,18 @@ async def check(
         ("permissions", _permissions(client)),
         ("pods", pods.admission(client, workloads, schedulers)),
         ("quota", pods.quotas(client, workloads)),
-        ("nodes", pods.nodes(client, workloads)),
+        ("nodes", pods.nodes(reader, workloads)),
         ("network", pods.network(client, workloads)),
-        ("runtime", runtimes(client)),
-        ("claims", _claims(client)),
-        ("locks", running_pods.upgrade(client)),
-        (extended_resources.CHECK, extended_resources.check(client, installed=False)),
+        ("runtime", runtimes(reader)),
+        ("claims", _claims(reader)),
+        ("locks", running_pods.upgrade(reader)),
+        (extended_resources.CHECK, extended_resources.check(reader, installed=False)),
     ):
         findings += await seen(name, found)
     return findings
 
 
 async def _gates(client: Client) -> AsyncIterator[Finding]:
-    from sharing_affinity.runtime import preflight
-
     if off := await preflight.gates_off(client, "default"):
         found = f"{', '.join(off)} is off in the API server"
         yield Finding("feature gates", WRONG, found, "enable it in API server, scheduler and kubelets")
@@ -70,8 +72,6 @@ async def _gates(client: Client) -> AsyncIterator[Finding]:
 
 
 async def _permissions(client: Client) -> AsyncIterator[Finding]:
-    from sharing_affinity.runtime import preflight
-
     needed = [("create", group, served, plural, "") for group, served, plural in INSTALLED]
     if missing := await preflight.missing_permissions(client, needed):
         remedy = "install as a user with ClusterRole cluster-admin"
@@ -80,20 +80,13 @@ async def _permissions(client: Client) -> AsyncIterator[Finding]:
         yield Finding("permissions", OK, "you may create all that is installed")
 
 
-async def _claims(client: Client) -> AsyncIterator[Finding]:
+async def _claims(reader: ClusterReader) -> AsyncIterator[Finding]:
     """Claims and templates that could not be created once the admission policies are there."""
-    from sharing_affinity.engine import Applied, Engine, Options
-    from sharing_affinity.engine.reports.fenced_classes import FencedClasses
-    from sharing_affinity.kube import snapshot
-    from sharing_affinity.kube.kinds import CLAIMS, CLASSES, POLICIES, SLICES, TAINT_RULES, TEMPLATES
-
-    engine = Engine(Options())
-    for raw in await snapshot.read(client, (CLASSES, SLICES, TAINT_RULES)):
-        engine.observe(Applied(raw), time.time())
+    engine, _ = load(await reader.read((CLASSES, SLICES, TAINT_RULES)), Options(), time.time())
     params = policy_parameter.encode(FencedClasses().find(*engine.published()))
-    policies, accepted = admission.policies(await snapshot.read(client, (POLICIES,))), True
+    policies, accepted = admission.policies(await reader.read([POLICIES])), True
     for kind in (CLAIMS, TEMPLATES):
-        for raw in await snapshot.read(client, (kind,)):
+        for raw in await reader.read([kind]):
             if _GENERATED in (raw["metadata"].get("annotations") or {}):
                 continue
             for policy in policies:

@@ -15,6 +15,7 @@ from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.parsing import quantity
 from sharing_affinity.checks.findings import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.components.dry_run import CLASS_NEEDS_QUOTA, dry_run
 from sharing_affinity.commands.preflight.workloads import Workload
 from sharing_affinity.kube import snapshot
@@ -104,9 +105,9 @@ async def quotas(client: Client, workloads: Sequence[Workload]) -> AsyncIterator
                     yield Finding("quota", WRONG, found, f"raise it to {quantity.canonical(total)} or more")
 
 
-async def nodes(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[Finding]:
+async def nodes(reader: ClusterReader, workloads: Sequence[Workload]) -> AsyncIterator[Finding]:
     """Report workloads that the labels and taints of all nodes exclude."""
-    known = [parse_node(raw) for raw in await snapshot.read(client, (NODES,))]
+    known = [parse_node(raw) for raw in await reader.read([NODES])]
     for workload in workloads:
         if problem := without_node(workload.name, workload.pod, known):
             yield problem

@@ -11,15 +11,14 @@ from sharing_affinity.api.keys import render, some
 from sharing_affinity.checks import sizes
 from sharing_affinity.checks.devices import MIXED
 from sharing_affinity.checks.findings import OK, WARNING, WRONG, Finding
-from sharing_affinity.checks.snapshot import Snapshot
+from sharing_affinity.checks.snapshot import Snapshot, load
 from sharing_affinity.commands.cluster import holder_pods
-from sharing_affinity.engine import Applied, DeviceState, Engine, PoolLocks
+from sharing_affinity.commands.cluster.reader import ClusterReader
+from sharing_affinity.engine import DeviceState, Engine, Options, PoolLocks
 from sharing_affinity.engine.adoption import replacements
 from sharing_affinity.engine.adoption.effects import way_apart
 from sharing_affinity.engine.workloads.objects import WorkloadObjects
-from sharing_affinity.kube import snapshot
-from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.kinds import CLASSES, TEMPLATES
+from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS, TEMPLATES
 
 
 def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Iterator[Finding]:
@@ -46,16 +45,13 @@ def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Ite
     )
 
 
-async def upgrade(client: Client) -> AsyncIterator[Finding]:
+async def upgrade(reader: ClusterReader) -> AsyncIterator[Finding]:
     """Say what changes for the running pods of an earlier version."""
-    engine, kinds = Engine(), (*snapshot.LOCK_KINDS, CLASSES, TEMPLATES)
-    objects = await snapshot.read(client, (replace(kind, optional=True) for kind in kinds))
-    for raw in objects:
-        engine.observe(Applied(raw))
-    snapshot.settle(engine)
+    objects = await reader.read(replace(kind, optional=True) for kind in (*FOR_LOCKS, CLASSES, TEMPLATES))
+    engine, _ = load(objects, Options())
     if not (before := engine.lock_table()):
         return
-    for pod in await holder_pods.read_all(client):
+    for pod in await holder_pods.read_all(reader):
         engine.take("Pod", pod)
     for finding in _changed_locks(before, engine):
         yield finding

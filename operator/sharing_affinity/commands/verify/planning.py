@@ -19,11 +19,11 @@ from sharing_affinity.api import names
 from sharing_affinity.api.dra.classes import FROM_CLAIM
 from sharing_affinity.api.dra.pod_labels import NO_LABELS, Labels
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, KubernetesVersion
+from sharing_affinity.checks.snapshot import load
 from sharing_affinity.commands.verify import samples
 from sharing_affinity.commands.verify.choices import Choice, Choices, Obstacle
 from sharing_affinity.commands.verify.samples import as_sample
 from sharing_affinity.engine import Applied, Decision, Engine, Gone, Options, Placed
-from sharing_affinity.kube import snapshot
 from sharing_affinity.simulator import offline
 
 JSON = dict[str, Any]
@@ -133,10 +133,8 @@ def plan(
     Raises `CommandError` if there is none.
     """
     # The operator creates beta DeviceTaintRules only if it counts them.
-    engine = Engine(Options(fence_settle=0.0, rule_fences=True, kubernetes_version=version))
-    for raw in objects:
-        engine.observe(Applied(raw), offline.EPOCH)
-    snapshot.settle(engine)
+    options = Options(fence_settle=0.0, rule_fences=True, kubernetes_version=version)
+    engine, _ = load(objects, options, offline.EPOCH)
     choices = Choices(engine, driver)
     found = choices.find([as_sample(config) for config in configs], device_class or "")
     for choice in islice(found, REHEARSALS):

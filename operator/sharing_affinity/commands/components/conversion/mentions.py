@@ -8,23 +8,22 @@ from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from typing import Any, Final
 
 from sharing_affinity.checks.findings import UNKNOWN, WARNING, Finding
+from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.components.conversion import CHECK, EXTEND_RULE
-from sharing_affinity.kube import kinds, snapshot
-from sharing_affinity.kube.client import Client
+from sharing_affinity.kube import kinds
 from sharing_affinity.kube.kinds import Kind
 
 _KINDS: Final = (
     kinds.POLICIES,
-    Kind("ConstraintTemplate", "templates.gatekeeper.sh/v1", "constrainttemplates"),
-    Kind("ClusterPolicy", "kyverno.io/v1", "clusterpolicies"),
-    Kind("Policy", "kyverno.io/v1", "policies", namespaced=True),
-    Kind("ValidatingPolicy", "policies.kyverno.io/v1", "validatingpolicies"),
+    Kind("ConstraintTemplate", "templates.gatekeeper.sh/v1", "constrainttemplates", optional=True),
+    Kind("ClusterPolicy", "kyverno.io/v1", "clusterpolicies", optional=True),
+    Kind("Policy", "kyverno.io/v1", "policies", namespaced=True, optional=True),
+    Kind("ValidatingPolicy", "policies.kyverno.io/v1", "validatingpolicies", optional=True),
 )
 
 
-async def check(client: Client, resources: Sequence[str]) -> AsyncIterator[Finding]:
-    # Without the right, the list of a kind that does not exist is refused too.
-    sight = await snapshot.look(client, [kind for kind in _KINDS if await snapshot.serves(client, kind)], "")
+async def check(reader: ClusterReader, resources: Sequence[str]) -> AsyncIterator[Finding]:
+    sight = await reader.look(_KINDS)
     for finding in findings(sight.objects, resources):
         yield finding
     if unseen := ", ".join(kind.resource for kind in sight.unseen):

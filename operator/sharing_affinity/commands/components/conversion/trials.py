@@ -20,7 +20,7 @@ from sharing_affinity.commands.components.conversion.samples import Sample, cont
 from sharing_affinity.commands.components.dry_run import WEBHOOK_FAILED, dry_run
 from sharing_affinity.kube import kinds, snapshot
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.errors import ApiError, NoAnswerError, unless_forbidden
 from sharing_affinity.simulator.api_server.extended_resources import converted, entries_of
 
 JSON = dict[str, Any]
@@ -58,7 +58,7 @@ async def check(
     untried: dict[str, str] = {}
 
     async def run(sample: Sample) -> None:
-        late = list(_late_webhooks(webhooks, namespaces[sample.namespace], sample))
+        late = list(_late_webhooks(webhooks or [], namespaces[sample.namespace], sample))
         try:
             async with slots:
                 result = await _Trial(client, sample, sample.device_class.meta.name in active, late).run()
@@ -66,11 +66,7 @@ async def check(
         except (_NotTriedError, ApiError, NoAnswerError) as error:
             untried[sample.namespace] = str(error)
 
-    try:
-        webhooks = await snapshot.read(client, [_WEBHOOKS])
-    except ApiError as error:
-        if error.status != 403:
-            raise
+    if (webhooks := await unless_forbidden(snapshot.read(client, [_WEBHOOKS]))) is None:
         remedy = f"repeat as a user who may create pods and list {_WEBHOOKS.plural}"
         yield Finding(CHECK, UNKNOWN, "no dry run has tried webhooks and policies: permission denied", remedy)
         return

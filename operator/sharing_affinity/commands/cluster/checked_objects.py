@@ -1,4 +1,4 @@
-"""Reads the objects of a cluster for the checks of ``doctor`` and ``preflight -f``.
+"""Collects the objects of a cluster for the catalog of checks, in ``doctor`` and ``preflight -f``.
 
 Some kinds need more rights than most callers have. The checks go on without them, and a finding names them.
 """
@@ -16,15 +16,14 @@ from sharing_affinity.checks.autoscaling import autoscalers, scaling
 from sharing_affinity.checks.findings import UNKNOWN, Finding
 from sharing_affinity.checks.snapshot import KUEUE
 from sharing_affinity.commands.cluster import leadership
-from sharing_affinity.commands.explain.workload_pods import CRON_JOBS
+from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.kube import kinds, snapshot, workloads
-from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.kube.kinds import Kind
 
 JSON = dict[str, Any]
 
-WORKLOADS: Final = (*map(workloads.KINDS.__getitem__, VERSIONS), CRON_JOBS)
+WORKLOADS: Final = (*map(workloads.KINDS.__getitem__, VERSIONS), kinds.CRON_JOBS)
 _NODE_POOLS: Final = Kind("NodePool", "karpenter.sh/v1", "nodepools", optional=True)
 QUOTAS: Final = Kind("ResourceQuota", "v1", "resourcequotas", namespaced=True)
 _KUEUE: Final = (
@@ -36,12 +35,12 @@ _DEFINITIONS: Final = Kind("CustomResourceDefinition", "apiextensions.k8s.io/v1"
 _KUEUE_SERVICE: Final = {"namespace": "kueue-system", "name": "kueue-webhook-service"}
 
 
-class Reading:
-    """Lists each kind once. ``lacks`` has the kinds that the API server refuses."""
+class CheckedObjects:
+    """``lacks`` has the kinds that the API server refuses."""
 
-    def __init__(self, client: Client) -> None:
-        self._client = client
-        self._lists: dict[str, list[JSON] | None] = {}
+    def __init__(self, reader: ClusterReader) -> None:
+        self._reader, self._client = reader, reader.client
+        self._taken: set[str] = set()
         self._refused: dict[str, None] = {}
         self.objects: list[JSON] = []
         self.lacks = {KUEUE}
@@ -49,9 +48,9 @@ class Reading:
 
     async def require(self, needed: Iterable[Kind]) -> None:
         """Read kinds without which nothing can be checked. Raises `ApiError`, `NoAnswerError`."""
-        for kind in needed:
-            self._lists[kind.kind] = found = await snapshot.read(self._client, [replace(kind, optional=True)])
-            self.objects += found
+        needed = [replace(kind, optional=True) for kind in needed]
+        self._taken.update(kind.kind for kind in needed)
+        self.objects += await self._reader.read(needed)
 
     async def workloads(self) -> list[Finding]:
         """Read who asks for devices."""
@@ -98,24 +97,15 @@ class Reading:
 
     async def all(self, kind: Kind) -> list[JSON] | None:
         """List a kind. None: that is refused."""
-        if kind.kind not in self._lists:
-            try:
-                # A caller without the right gets 403 also for a kind that does not exist.
-                is_absent = (
-                    kind.optional
-                    and not kind.other_versions
-                    and not await snapshot.serves(self._client, kind)
-                )
-                self._lists[kind.kind] = found = (
-                    [] if is_absent else await snapshot.read(self._client, [kind])
-                )
-                self.objects += found
-            except ApiError:
-                self._lists[kind.kind] = None
-                self.lacks.add(kind.kind)
-        if kind.kind in self.lacks:
-            self._refused[kind.resource] = None
-        return self._lists[kind.kind]
+        with suppress(ApiError):
+            listed, found = await self._reader.visible(kind)
+            if listed is not None:
+                self.objects += () if kind.kind in self._taken else found
+                self._taken.add(kind.kind)
+                return found
+        self.lacks.add(kind.kind)
+        self._refused[kind.resource] = None
+        return None
 
     async def named(self, kind: Kind, name: str, namespace: str = "") -> list[JSON] | None:
         """Read one object into a list. None: that is refused."""
