@@ -10,7 +10,7 @@ dry run would show all that admission changes, but needs the right to create any
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -25,6 +25,9 @@ from sharing_affinity.engine.reports.capacity import DeviceUse, Use, by_lock, de
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.workloads.successors import as_pending
+
+Placing = Callable[[Attempt], Winner | None]
 
 
 class Mover(NamedTuple):
@@ -122,22 +125,29 @@ class Relocation:
     def __init__(self, state: ClusterState, placer: Placer, world: WhatIf, now: float, soon: float) -> None:
         self.state, self._placer, self._world, self._now, self._soon = state, placer, world, now, soon
 
+    def replace(
+        self, mover: Mover, place: Placing, is_excluded: IsExcluded, priority: int | None = None
+    ) -> Move | None:
+        """Let a pod leave, and its replacement arrive where ``place`` says. None: it has no place.
+
+        Raises `Abort` and `NotReady`. The steps are offered for plays in which other things come between.
+        """
+        self.leave([mover])
+        attempt = self.attempt(mover, is_excluded, priority)
+        winner = attempt and place(attempt)
+        return self.arrive(mover, attempt, winner) if attempt and winner else None
+
     def leave(self, movers: Iterable[Mover]) -> set[DeviceId]:
         """Returns the devices that the pods had."""
-        devices: set[DeviceId] = set()
-        for pod, claims in movers:
-            self._world.count(pod, "")
-            devices = devices.union(*(self._world.hold(claim.meta.uid, ()) for claim in claims))
-        return devices
+        return {device for mover in movers for device in self._world.leave(*mover)}
 
     def attempt(self, mover: Mover, is_excluded: IsExcluded, priority: int | None = None) -> Attempt | None:
         """Begin to place a pod that has left. None: the operator would not. Raises `NotReady`.
 
         Against reservations, ``priority`` counts instead of the pod's own.
         """
-        meta, reader = replace(mover.pod.meta, deleting=False), self._placer.reader
-        pod = replace(mover.pod, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending")
-        catch_up(self.state, list(reader.signatures(mover.claims)), meta.namespace)
+        pod, reader = as_pending(mover.pod), self._placer.reader
+        catch_up(self.state, list(reader.signatures(mover.claims)), pod.meta.namespace)
         if (pod_claims := self._placer.supposed(pod, mover.claims)) is None:
             return None
         ranked = pod if priority is None else replace(pod, priority=priority)
@@ -151,7 +161,5 @@ class Relocation:
         ordinary = (
             list(tentative_holds(pod_claims.others, attempt.ordinary[node])) if pod_claims.others else []
         )
-        self._world.count(attempt.pod, node)
-        for claim in mover.claims:
-            self._world.hold(claim.meta.uid, (h for h in holds + ordinary if h[1].uid == claim.meta.uid))
+        self._world.arrive(attempt.pod, node, mover.claims, holds + ordinary)
         return Move(mover, node, tuple(holds))

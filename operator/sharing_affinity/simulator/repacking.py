@@ -14,6 +14,7 @@ from sharing_affinity.api.core.pods import PodClaim
 from sharing_affinity.engine import Applied, Gone, Placed, PodKey
 from sharing_affinity.engine.types import Evict, StorePlan
 from sharing_affinity.engine.workloads.reader import lineage_of
+from sharing_affinity.engine.workloads.successors import as_pending
 from sharing_affinity.simulator import controller_manager
 from sharing_affinity.simulator.files import naming
 from sharing_affinity.simulator.preemption import pod_fields
@@ -91,10 +92,8 @@ def _move(simulation: Simulation, pod: Pod, waiter: PodKey) -> None:
     before = {entry.claim: simulation.claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims}
     _update(simulation, replace(pod, meta=replace(pod.meta, deleting=True), evicted=True))
     controller_manager.delete(simulation, pod)
-    meta = replace(pod.meta, uid=naming.uid(f"{pod.meta.uid}/replacement"), deleting=False)
-    new = replace(
-        new, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending", evicted=False
-    )
+    meta = replace(pod.meta, uid=naming.uid(f"{pod.meta.uid}/replacement"))
+    new = as_pending(replace(new, meta=meta, evicted=False))
     new = replace(
         new, claims=tuple(_renewed(simulation, new, entry, before.get(entry.claim)) for entry in new.claims)
     )

@@ -108,11 +108,6 @@ class _Replacements(Replay):
     def _has_device(self, pod: Pod) -> bool:
         return any(device[0] in self._drivers for device in self._state.devices_of(self._state.pods[pod.key]))
 
-    def _leave(self, world: WhatIf, pod: Pod, claims: Iterable[Claim]) -> None:
-        world.count(pod, "")
-        for claim in claims:
-            world.hold(claim.meta.uid, ())
-
     def surging(self) -> Iterator[tuple[Ref, Pod]]:
         """Yield each Deployment that starts a new pod before it ends an old one, with one of its pods."""
         for ref, pod in {ref: pod for pod in self.running if (ref := workload_of(pod))}.items():
@@ -134,7 +129,7 @@ class _Replacements(Replay):
         entries = [(replace(e, generated=e.claim not in kept), claim) for e, claim in self._entries(pod)]
         with WhatIf(self._state) as world:
             if not surges:
-                self._leave(world, pod, (one for one in self._old(pod) if one.meta.name not in kept))
+                world.leave(pod, (one for one in self._old(pod) if one.meta.name not in kept))
             decision = self._trial.decide_copy(pod, entries, whole=True)
         return decision if isinstance(decision, Unplaced) else None
 
@@ -166,7 +161,7 @@ class _Replacements(Replay):
         order, world = sorted(self.running, key=self._ease), WhatIf(state)
         ending = [pod for pod in state.pods.values() if pod.meta.deleting or pod.finished]
         for pod in (*order, *ending):
-            self._leave(world, pod, self._old(pod))
+            world.leave(pod, self._old(pod))
         for pod in (one if one.claims else self._as_converted(one) for one in order):
             if isinstance(
                 self._trial.decide_copy(pod, [*self._renamed(pod)], keep=True, whole=True), Unplaced

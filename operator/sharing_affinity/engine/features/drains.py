@@ -33,6 +33,8 @@ from sharing_affinity.engine.evaluations import at_once, until_ready
 from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.repacking.repacker import Repacker
 from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
 from sharing_affinity.engine.relocation import Lock, Relocation
 from sharing_affinity.engine.reports.capacity import DeviceUse
@@ -183,29 +185,26 @@ class DrainSearch:
         self, relocation: Relocation, device: DeviceUse, cordoned: set[DeviceId], movers: list[planned.Mover]
     ) -> list[planned.Move] | None:
         """None: the drain does not reduce the number of locked devices."""
-        state, ledger, moves = self._state, self._state.ledger, []
+        ledger, moves = self._state.ledger, []
         # Pods with several devices may free others as well, and lock as many again.
         spare = sum(
             self._is_ours(d) and not ledger.occupancy(d).holds for d in relocation.leave(movers) - cordoned
         )
         for mover in movers:
-            attempt = relocation.attempt(mover, cordoned.__contains__)
-            if attempt is None:
+            if (move := relocation.replace(mover, self._best, cordoned.__contains__)) is None:
                 return None
-            if (winner := best_fitting(attempt, state.choose(attempt.pod_claims))) is None:
-                return None
-            results = (chosen for results in winner.solution.results for chosen in results)
-            new = {
-                c.candidate.id: c.keys
-                for c in results
-                if not c.leaf.spec.admin and not ledger.occupancy(c.candidate.id).holds
-            }
+            own = {claim.meta.uid for claim in mover.claims}
+            new = {d: h.keys for d, h in move.holds if all(o.uid in own for o in ledger.occupancy(d).holds)}
             spare -= len(new)
-            locks = ((d[0], keys) for d, keys in new.items())
-            if spare < 0 or (device.id[0], device.occupancy.keys) in locks:
+            if spare < 0 or (device.id[0], device.occupancy.keys) in (
+                (d[0], keys) for d, keys in new.items()
+            ):
                 return None
-            moves.append(relocation.arrive(mover, attempt, winner))
+            moves.append(move)
         return moves
+
+    def _best(self, attempt: Attempt) -> Winner | None:
+        return best_fitting(attempt, self._state.choose(attempt.pod_claims))
 
     def _is_ours(self, device: DeviceId) -> bool:
         pool = self._state.pools.get(device[:2])

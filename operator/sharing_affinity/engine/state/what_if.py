@@ -6,7 +6,7 @@ They wake no pod. No event may be observed before they are taken back.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 
@@ -66,6 +66,19 @@ class WhatIf:
     def _place(self, uid: str, holds: Iterable[tuple[DeviceId, Hold]]) -> frozenset[DeviceId]:
         self._state.holders.selections.changed(uid)
         return self._state.touch(self._state.ledger.place(uid, holds))
+
+    def leave(self, pod: Pod, claims: Iterable[Claim]) -> set[DeviceId]:
+        """Take a pod off its node, and these claims off their devices. Returns the devices."""
+        self.count(pod, "")
+        return {device for claim in claims for device in self.hold(claim.meta.uid, ())}
+
+    def arrive(
+        self, pod: Pod, node: str, claims: Iterable[Claim], holds: Collection[tuple[DeviceId, Hold]]
+    ) -> None:
+        """Put a pod on a node, and give each of the claims its part of ``holds``."""
+        self.count(pod, node)
+        for claim in claims:
+            self.hold(claim.meta.uid, [held for held in holds if held[1].uid == claim.meta.uid])
 
     def keep_room(self, places: Iterable[Place]) -> None:
         """Count the pods of reserved places on their nodes, as pods that nothing preempts."""

@@ -104,6 +104,12 @@ def _with_rules_of(template: Pod, pod: Pod) -> Pod:
     )
 
 
+def as_pending(pod: Pod) -> Pod:
+    """The pod as it was before it got a node."""
+    meta = replace(pod.meta, deleting=False)
+    return replace(pod, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending")
+
+
 def as_admitted(pod: Pod) -> Pod:
     """The pod without the claim that kube-scheduler has made for its extended resources."""
     claims = tuple(entry for entry in pod.claims if not entry.by_scheduler)

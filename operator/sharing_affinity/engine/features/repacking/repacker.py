@@ -222,16 +222,14 @@ class Repacker:
             closed = {*devices, *self._past.origins.get(mover.pod.meta.uid, ())}
             home = state.nodes.get(state.usage.placements().get(mover.pod.key) or node)
             had = _locks(held for claim in mover.claims for held in state.ledger.holds_of(claim.meta.uid))
-            relocation.leave([mover])
-            attempt = relocation.attempt(mover, partial(self._is_closed, closed, replaced), _LOWEST_PRIORITY)
-            if attempt is not None and replaced is not None:
-                attempt = attempt.overriding(lambda reservation: reservation is replaced)
             barred = () if mover.pod.owner_uid in together else self._last_other_node(mover.pod, home)
-            if attempt is None or (winner := self._place(mover, attempt, home, barred)) is None:
+            place = partial(self._place, mover, home, barred, replaced)
+            move = relocation.replace(
+                mover, place, partial(self._is_closed, closed, replaced), _LOWEST_PRIORITY
+            )
+            if move is None or (had and _locks(move.holds) != had):  # as after a change of the DeviceClass
                 return None
-            moves.append(relocation.arrive(mover, attempt, winner))
-            if had and _locks(moves[-1].holds) != had:
-                return None  # as after a change of the DeviceClass
+            moves.append(move)
         return moves
 
     def _is_closed(self, closed: Collection[DeviceId], replaced: Plan | None, device: DeviceId) -> bool:
@@ -242,13 +240,21 @@ class Repacker:
 
     def _last_other_node(self, pod: Pod, home: Node | None) -> Collection[str | None]:
         where = self._state.usage.placements()
-        others = {where.get(other.key) for other in self.siblings(pod)} - {None}
+        others = {where.get(other.key) for other in self.siblings(pod) if other.key != pod.key} - {None}
         return others - {home and home.name} if len(others) == 1 else ()
 
     def _place(
-        self, mover: Mover, attempt: Attempt, home: Node | None, barred: Collection[str | None]
+        self,
+        mover: Mover,
+        home: Node | None,
+        barred: Collection[str | None],
+        replaced: Plan | None,
+        attempt: Attempt,
     ) -> Winner | None:
         state = self._state
+        if replaced is not None:
+            ordinary, attempt = attempt.ordinary, attempt.overriding(lambda one: one is replaced)
+            attempt.ordinary = ordinary  # the caller knows only the first attempt
         choice = state.choose(attempt.pod_claims)._replace(open=())
         names = (name for name, _ in choice.tiers(pack=True) if name in state.nodes and name not in barred)
         nodes = list(islice(filter(attempt.fits, map(state.nodes.__getitem__, names)), ALL_NODES))

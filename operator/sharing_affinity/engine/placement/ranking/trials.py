@@ -145,10 +145,9 @@ class Trials:
         before = {device: len(state.ledger.occupancy(device).holds) for device in self._devices_on(node)}
         with WhatIf(state) as world:
             for pod in ending:
-                world.count(pod, "")
-                for claim in state.claims_of(pod):
-                    if not outlast(state, state.users_of(claim.key)):
-                        world.hold(claim.meta.uid, ())
+                world.leave(
+                    pod, [c for c in state.claims_of(pod) if not outlast(state, state.users_of(c.key))]
+                )
             self._catch_up(claims)
             attempt, idle = self.attempt_of(claims), self._idle_on(node)
             with suppress(Abort):
@@ -176,10 +175,8 @@ class Trials:
         return {device for device in self._devices_on(node) if not ledger.occupancy(device).holds} - blocked
 
     def _suppose(self, world: WhatIf, claims: PodClaims, winner: Winner) -> None:
-        world.count(claims.pod, winner.node.name)
         holds = list(tentative_holds(claims.ours, winner.solution))
-        for claim in claims.ours:
-            world.hold(claim.meta.uid, [held for held in holds if held[1].uid == claim.meta.uid])
+        world.arrive(claims.pod, winner.node.name, claims.ours, holds)
 
     def attempt_of(self, claims: PodClaims) -> Attempt:
         """Raises `TooCostlyError`."""
