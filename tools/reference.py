@@ -27,7 +27,7 @@ from sharing_affinity.checks import catalog
 from sharing_affinity.checks.snapshot import LIVE, OPERATOR_LACKS
 from sharing_affinity.cli import make_parser
 from sharing_affinity.cli._flags._help import GROUPS
-from sharing_affinity.runtime.app.webhook.metrics import Metrics as WebhookMetrics
+from sharing_affinity.runtime.app.webhook.app import Metrics as WebhookMetrics
 from sharing_affinity.runtime.reporting.metrics import Metrics
 
 ROOT = Path(__file__).resolve().parent.parent

@@ -63,14 +63,14 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.cli._cluster import _access
     from sharing_affinity.cli._printing import check_results
     from sharing_affinity.commands.cluster.rights import Denied
-    from sharing_affinity.commands.doctor import cluster, waiting
+    from sharing_affinity.commands.doctor import cluster
     from sharing_affinity.process.command_errors import CommandError
 
     if args.service_account and not args.driver:
         raise CommandError("--service-account needs --driver")
     findings = _access.ask(
         args,
-        lambda client: waiting.until_healthy(
+        lambda client: cluster.until_healthy(
             lambda: cluster.check(client, args.driver, args.service_account, args.lease),
             args.wait,
             strict=args.strict,

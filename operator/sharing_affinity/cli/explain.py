@@ -85,7 +85,7 @@ def arrange(argv: Sequence[str]) -> list[str]:
 
 
 def _selector(text: str) -> LabelSelector:
-    from sharing_affinity.api.parsing.selector_text import parse_selector
+    from sharing_affinity.api.parsing.selectors import parse_selector
 
     try:
         return parse_selector(text)

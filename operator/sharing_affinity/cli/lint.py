@@ -72,8 +72,7 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.cli._flags import _arguments
     from sharing_affinity.commands.lint import warnings
     from sharing_affinity.commands.lint.native import native_findings
-    from sharing_affinity.commands.lint.slices import KINDS, lint
-    from sharing_affinity.commands.lint.workloads import refusals
+    from sharing_affinity.commands.lint.slices import KINDS, lint, refusals
     from sharing_affinity.simulator.api_server import validation
     from sharing_affinity.simulator.files import kinds
     from sharing_affinity.simulator.files.documents import read, warn

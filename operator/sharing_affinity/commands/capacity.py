@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Container, Iterable, Iterator, Sequence
 
 from sharing_affinity.api.findings import Actor, Cause, Variant
-from sharing_affinity.commands import bounds
 from sharing_affinity.commands.cluster import unstarted_holders
 from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.core import pods_short_of_room
@@ -49,7 +48,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
                 **_devices(own),
                 **_never_started(simulation, own),
                 **_short_of_room(simulation, name),
-                **bounds.describe(simulation, name, own),
+                **_bounds(simulation, name, own),
                 "waiting": _waiting(group for group in waiting if group.driver == name),
                 **_not_shareable(group for group in waiting if group.driver == name),
                 "scaleUp": {"nodes": plan.nodes[name], "pods": served[name]},
@@ -177,3 +176,19 @@ def _drain(drain: Drain) -> JSON:
         "pods": [{**pod_fields(move.pod), "newNode": move.node} for move in drain.moves],
         "command": f"sharing-affinity drain device {pool}/{device} --driver {driver}",
     }
+
+
+def _bounds(simulation: Simulation, driver: str, devices: Sequence[DeviceUse]) -> JSON:
+    """Empty for a driver without bounds. The namespaces with the least headroom come first."""
+    found: JSON = {}
+    declared = simulation.engine.inventory().drivers.get(driver)
+    if declared is not None and declared.lock_limits:
+        uses = simulation.engine.limit_uses(driver, simulation.now)
+        found["lockLimits"] = [
+            {"namespace": use.namespace, "devices": use.devices, "limit": use.limit}
+            for use in sorted(uses, key=lambda use: use.limit - use.devices)
+        ]
+    if declared is not None and (accepted := declared.accepted_values):
+        locks = sorted({device.occupancy.keys for device in devices})
+        found["notAccepted"] = [dict(keys) for keys in locks if accepted.refusal(keys, driver, "")]
+    return found

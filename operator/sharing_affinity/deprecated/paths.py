@@ -3,15 +3,9 @@
 from typing import Final
 
 _FOLDERS: Final = {
-    ("engine.placement", "engine.placement.claims"): "pod_claims",
-    ("engine.placement", "engine.placement.candidates"): "headroom node_lists node_order reserve",
-    ("engine.placement", "engine.placement.filters"): "attempt bind_order diagnosis hand_over ordinary",
-    ("engine.placement", "engine.placement.ranking"): "avoidance contest demand node_choice packing "
-    "plain_pods room sample scores thrift warmth waste",
-    ("engine.placement", "engine.placement.refusals"): "cordoned corrections hidden outages refusal",
     ("", "affinity"): "extraction extractors_file locks pools",
     ("", "process"): "_boolean_flags command_errors listening",
-    ("", "runtime.app"): "driver_handlers kopf_app node_group_handlers webhook",
+    ("", "runtime.app"): "driver_handlers kopf_app webhook",
     ("analysis", "checks"): "autoscaling bounds catalog claims devices drivers findings keys kueue "
     "named_holders snapshot",
     ("analysis.autoscaling", "checks.autoscaling"): "autoscalers first_groups node_groups scaling",
@@ -22,8 +16,8 @@ _FOLDERS: Final = {
     "resources storage surroundings",
     ("api", "api.dra"): "capacity_names claim_templates claims classes cordons lenient pod_labels slices "
     "taints",
-    ("api", "api.parsing"): "decoding errors frozen json_numbers meta quantity raw_objects reader "
-    "selector_text selectors spelling unseen",
+    ("api", "api.parsing"): "decoding errors frozen json_numbers meta quantity raw_objects reader selectors "
+    "spelling unseen",
     ("api", "api.sharing"): "bounds config_fields custom_objects extended_resources last_settings "
     "node_groups placeholders policy_parameter rollout",
     ("api", "api.stored"): "marks plans record",
@@ -31,41 +25,62 @@ _FOLDERS: Final = {
     ("checks", "commands.cluster"): "rights",
     ("checks", "commands.components"): "conversion dry_run extended_resources placeholders",
     ("checks.conversion", "commands.components.conversion"): "mentions samples trials",
-    ("checks.doctor", "commands.doctor"): "cluster conditions guards installation objects pod_webhook pods "
-    "policies waiting",
-    ("checks.lint", "commands.lint"): "guards native slices warnings workloads",
-    ("checks.preflight", "commands.preflight"): "adoption changes cluster idle_workloads key_changes pods "
-    "running_pods workloads",
-    ("checks.verify", "commands.verify"): "choices labels outcomes planning requests samples trial",
+    ("checks.doctor", "checks.autoscaling"): "autoscalers node_groups",
+    ("checks.doctor", "commands.doctor"): "cluster guards installation objects pod_webhook pods policies",
+    ("checks.lint", "commands.lint"): "guards native slices warnings",
+    ("checks.preflight", "commands.preflight"): "adoption changes cluster idle_workloads pods running_pods "
+    "workloads",
+    ("checks.verify", "commands.verify"): "choices outcomes planning requests samples trial",
+    ("cli", "cli._cluster"): "_access _live _lock_pods _outage _what_if",
     ("cli", "cli._flags"): "_arguments _device _engine_options _explain_target _help _preemption",
+    ("engine", "deprecated"): "side_effects",
+    ("engine", "engine.placement.candidates"): "node_order",
+    ("engine", "engine.placement.claims"): "pod_claims",
+    ("engine", "engine.placement.filters"): "diagnosis",
+    ("engine", "engine.queue"): "extraction_queue node_backoff pending_pods turns",
+    ("engine", "engine.reports"): "fenced_classes lock_table",
+    ("engine", "engine.state"): "versions",
+    ("engine", "engine.state.devices"): "breaches device_index extractor_health holders node_index "
+    "pool_cache",
     ("engine.features.node_groups", "engine.features.node_groups.planning"): "existing_nodes offers "
-    "planned_group planned_locks planned_nodes planner requests unseen unserved waiting",
+    "planned_group planned_locks planned_nodes planner requests unseen waiting",
+    ("engine.placement", "engine.placement.candidates"): "headroom node_lists node_order reserve",
+    ("engine.placement", "engine.placement.claims"): "pod_claims",
+    ("engine.placement", "engine.placement.filters"): "attempt bind_order diagnosis hand_over ordinary",
+    ("engine.placement", "engine.placement.ranking"): "avoidance contest demand node_choice packing room "
+    "sample scores thrift warmth waste",
+    ("engine.placement", "engine.placement.refusals"): "cordoned corrections hidden outages refusal",
+    ("engine.placement", "engine.state"): "lasting",
     ("engine.state", "engine.state.devices"): "breaches clean_settings device_index extractor_health fill "
     "holders last_settings models node_index pool_cache pools scarcity selections withdrawals",
-    ("inspection", "commands"): "bounds capacity lock_view",
+    ("inspection", "commands"): "capacity lock_view",
     ("inspection", "commands.cluster"): "down_nodes holder_pods last_settings leadership partial_view "
     "reservations unstarted_holders workloads",
     ("inspection", "commands.explain"): "binding_conditions claim_creation explanation failed_starts "
     "grouped_answers missing_keys odd_holders pod_devices replaced_templates reported stuck_holders "
-    "unread_configs workload_pods",
-    ("inspection", "simulator"): "controller_manager findings foresight in_turn kube_scheduler kueue "
-    "loading missing_objects mixing offline pending pod_affinity preemption removal_order repacking "
-    "rollout_steps simulation",
+    "workload_pods",
+    ("inspection", "simulator"): "controller_manager findings foresight in_turn kueue loading "
+    "missing_objects mixing offline pending pod_affinity preemption removal_order repacking rollout_steps "
+    "simulation",
     ("manifests", "simulator"): "workloads",
     ("manifests", "simulator.api_server"): "admission applying budgets claim_rules crd_schema "
-    "extended_resources fields inventory merge_keys new_pods node_conditions pod_rules quoting "
-    "removed_fields resource_tolerations rules runtime_classes typos validation volumes",
+    "extended_resources fields inventory merge_keys new_pods pod_rules quoting removed_fields "
+    "resource_tolerations rules runtime_classes typos validation volumes",
     ("manifests", "simulator.files"): "claim_templates documents errors kinds kustomize limits lines naming "
     "native_pools notes parsing request_keys scalars sources yaml_values",
     ("manifests.workloads", "simulator.workloads"): "autoscalers controllers workload",
     ("rollout", "commands.extractors"): "impact pools",
     ("runtime", "commands"): "drain",
-    ("runtime.drain", "commands.drain"): "cordons evictor holders jobs obstacles procedure rights",
-    ("runtime.kube", "kube"): "access client command_client connections decoders errors evictions "
-    "heartbeats kinds login outcome reflector wire workloads",
+    ("runtime", "kube"): "kinds reflector wire",
+    ("runtime", "process"): "clock logs memory pacing probes",
+    ("runtime", "runtime.leader"): "lease take_over",
+    ("runtime", "runtime.reporting"): "conditions driver_conditions events metrics",
+    ("runtime", "runtime.writes"): "claim_writes claims_client lost_writes policy_parameter writer",
+    ("runtime.drain", "commands.drain"): "cordons evictor holders obstacles procedure rights",
+    ("runtime.kube", "kube"): "access client connections decoders errors evictions heartbeats kinds login "
+    "outcome reflector wire workloads",
     ("runtime.process", "process"): "clock logs memory pacing probes revisions spare_time",
-    ("webhook", "runtime.app.webhook"): "app certificates judging keeper metrics peers pods server",
-    ("cli", "cli._cluster"): "_access _live _lock_pods _outage _what_if",
+    ("webhook", "runtime.app.webhook"): "app certificates judging keeper peers pods server",
 }
 """By old and new folder, the modules that have kept their names."""
 MOVED: Final = {
@@ -75,11 +90,13 @@ MOVED: Final = {
         for name in names.split()
     },
     "analysis": "checks",
+    "api.manifest_text": "cli.extractors.expand",
     "api.objects": "api.parsing.meta api.dra.taints api.dra.classes api.dra.claims api.dra.slices "
     "api.sharing.custom_objects",
-    "checks.doctor.autoscalers": "checks.autoscaling.autoscalers",
-    "checks.doctor.node_groups": "checks.autoscaling.node_groups",
+    "api.selector_text": "api.parsing.selectors",
     "checks.doctor.queueing": "checks.kueue",
+    "checks.doctor.waiting": "commands.doctor.cluster",
+    "checks.lint.workloads": "commands.lint.slices",
     "checks.reading": "commands.cluster.checked_objects",
     "checks.verdicts": "checks.findings commands.cluster.rights",
     "cli._admission": "simulator.api_server.admission",
@@ -98,54 +115,27 @@ MOVED: Final = {
     "cli._schema": "simulator.api_server.crd_schema",
     "cli._verify": "commands.verify.trial",
     "cli._verify_plan": "commands.verify.planning",
-    "engine.breaches": "engine.state.devices.breaches",
     "engine.candidates": "engine.placement.candidates.devices",
     "engine.cluster_state": "engine.state.cluster_state engine.state.assumptions",
-    "engine.device_index": "engine.state.devices.device_index",
-    "engine.diagnosis": "engine.placement.filters.diagnosis",
-    "engine.extraction_queue": "engine.queue.extraction_queue",
-    "engine.extractor_health": "engine.state.devices.extractor_health",
-    "engine.fenced_classes": "engine.reports.fenced_classes",
-    "engine.holders": "engine.state.devices.holders",
-    "engine.lock_table": "engine.reports.lock_table",
-    "engine.node_backoff": "engine.queue.node_backoff",
-    "engine.node_index": "engine.state.devices.node_index",
-    "engine.node_order": "engine.placement.candidates.node_order",
-    "engine.pending_pods": "engine.queue.pending_pods",
-    "engine.placement.lasting": "engine.state.lasting",
-    "engine.pod_claims": "engine.placement.claims.pod_claims",
-    "engine.pool_cache": "engine.state.devices.pool_cache",
-    "engine.side_effects": "deprecated.side_effects",
-    "engine.turns": "engine.queue.turns",
-    "engine.versions": "engine.state.versions",
+    "engine.features.node_groups.unserved": "engine.features.node_groups.planning.planned_group",
+    "engine.placement.plain_pods": "engine.placement.ranking.scores",
+    "engine.reports.limit_use": "engine.reports.capacity",
     "inspection": "simulator",
+    "inspection.kube_scheduler": "simulator.offline",
+    "inspection.unread_configs": "commands.explain.missing_keys",
     "manifests": "simulator.files",
+    "manifests.node_conditions": "simulator.api_server.inventory",
+    "nodes.volumes.restrictions": "nodes.volumes.pod_volumes",
+    "nodes.volumes.zones": "nodes.volumes.pod_volumes",
     "rollout": "commands.extractors",
-    "runtime.claim_writes": "runtime.writes.claim_writes",
-    "runtime.claims_client": "runtime.writes.claims_client",
     "runtime.client": "kube.client kube.errors kube.login",
-    "runtime.clock": "process.clock",
-    "runtime.conditions": "runtime.reporting.conditions",
-    "runtime.driver_conditions": "runtime.reporting.driver_conditions",
-    "runtime.events": "runtime.reporting.events",
-    "runtime.kinds": "kube.kinds",
     "runtime.kube": "kube",
+    "runtime.kube.command_client": "kube.client",
     "runtime.kube.snapshot": "kube.snapshot commands.cluster.reader",
-    "runtime.lease": "runtime.leader.lease",
     "runtime.leftovers": "commands.cleanup",
-    "runtime.logs": "process.logs",
-    "runtime.lost_writes": "runtime.writes.lost_writes",
-    "runtime.memory": "process.memory",
-    "runtime.metrics": "runtime.reporting.metrics",
-    "runtime.pacing": "process.pacing",
-    "runtime.policy_parameter": "runtime.writes.policy_parameter",
-    "runtime.probes": "process.probes",
     "runtime.process": "process",
-    "runtime.reflector": "kube.reflector",
     "runtime.snapshot": "kube.snapshot commands.cluster.reader",
-    "runtime.take_over": "runtime.leader.take_over",
     "runtime.views": "runtime.reporting.views runtime.reporting.statuses",
-    "runtime.wire": "kube.wire",
-    "runtime.writer": "runtime.writes.writer",
+    "webhook.metrics": "runtime.app.webhook.app",
 }
 """Each module that is gone, and the modules that have its names now."""

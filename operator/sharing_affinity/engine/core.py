@@ -42,13 +42,13 @@ from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.idle_devices import IdleReason, idle_reasons
 from sharing_affinity.engine.placement.claims.pod_claims import PodClaims
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.placement.ranking.plain_pods import ranked_nodes
 from sharing_affinity.engine.placement.ranking.room import shortage
+from sharing_affinity.engine.placement.ranking.scores import ranked_nodes
 from sharing_affinity.engine.placement.refusals.hidden import hidden_device
 from sharing_affinity.engine.queue.debts import SHORT
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.releases import Releases
-from sharing_affinity.engine.reports import capacity, device_users, limit_use, lock_table, mixed_keys
+from sharing_affinity.engine.reports import capacity, device_users, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.reports.reservations import Reserved, reservations
 from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
@@ -482,9 +482,9 @@ class Engine:
         """The holders of these devices that do not end."""
         return tuple(stuck_on(self._state, devices, now))
 
-    def limit_uses(self, driver: str, now: float) -> list[limit_use.LimitUse]:
+    def limit_uses(self, driver: str, now: float) -> list[capacity.LimitUse]:
         """How much of its lock limit for a driver each namespace uses."""
-        return limit_use.limit_uses(self._state, driver, now)
+        return capacity.limit_uses(self._state, driver, now)
 
     def waiting_pods(self) -> Iterator[Waiting]:
         """The refused pods by driver and cause, in steps. Events may be observed between two steps."""

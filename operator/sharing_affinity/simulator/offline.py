@@ -30,7 +30,7 @@ from sharing_affinity.engine import (
     Unplaced,
 )
 from sharing_affinity.engine.evaluations import final_answer
-from sharing_affinity.simulator import kube_scheduler, pod_affinity, repacking, rollout_steps
+from sharing_affinity.simulator import pod_affinity, repacking, rollout_steps
 from sharing_affinity.simulator.api_server.inventory import EPOCH as EPOCH
 from sharing_affinity.simulator.api_server.inventory import identity_of
 from sharing_affinity.simulator.files import naming
@@ -136,9 +136,8 @@ def check_stored(simulation: Simulation) -> None:
 def settle(simulation: Simulation) -> None:
     """Decide until nothing changes. No pod is created or deleted."""
     engine, decisions, now = simulation.engine, simulation.decisions, simulation.now
-    schedule = partial(kube_scheduler.schedule, simulation)
     arrived, simulation.arrived = simulation.arrived, []
-    has_news = schedule({*arrived, *simulation.misfits})
+    has_news = schedule(simulation, {*arrived, *simulation.misfits})
     while True:
         for decided in engine.run_until_settled(now, _no_uuid):
             if isinstance(decision := decided.decision, Placed):
@@ -146,10 +145,10 @@ def settle(simulation: Simulation) -> None:
                 simulation.starts.update(warm=decision.warm, cold=decision.cold)
                 _write(simulation, decision)
                 sharing = (simulation.users[write.namespace, write.name] for write in decision.writes)
-                schedule(set(chain.from_iterable(sharing)))
+                schedule(simulation, set(chain.from_iterable(sharing)))
                 continue
             decisions |= {pod: decision for pod in decided.pods if not isinstance(decisions.get(pod), Placed)}
-        if schedule(list(simulation.misfits)):
+        if schedule(simulation, list(simulation.misfits)):
             has_news = True
         elif (followers := pod_affinity.refused(simulation)) and has_news:
             has_news = False
@@ -224,3 +223,23 @@ def _write(simulation: Simulation, placed: Placed) -> None:
             annotations = {**(raw["metadata"].get("annotations") or {}), names.RECORD_ANNOTATION: record}
             raw["metadata"] = {**raw["metadata"], "annotations": annotations}
             simulation.engine.observe(Applied(raw), simulation.now)
+
+
+def schedule(simulation: Simulation, keys: Iterable[PodKey]) -> bool:
+    """Play kube-scheduler for the pods whose claims are allocated, which have only the node of these claims.
+
+    Returns whether one of them got its node.
+    """
+    engine, joined = simulation.engine, simulation.joined
+    before = len(joined)
+    pods = [simulation.pods[key] for key in keys if key in simulation.pods and engine.pinned_node(key)]
+    for pod in sorted(pods, key=lambda pod: (-pod.priority, pod.meta.created, pod.key)):
+        if pod.key in joined or pod.gates or isinstance(simulation.decisions.get(pod.key), Placed):
+            continue
+        if (misfit := final_answer(partial(engine.misfit, pod.key), engine.extract)) is not None:
+            simulation.misfits[pod.key] = misfit
+            continue
+        simulation.misfits.pop(pod.key, None)
+        joined.add(pod.key)
+        engine.take("Pod", replace(pod, nominated_node=engine.pinned_node(pod.key)), simulation.now)
+    return len(joined) > before

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from sharing_affinity.api.sharing.config_fields import fields_of
-from sharing_affinity.commands.explain.unread_configs import configs_of
+from sharing_affinity.commands.explain.missing_keys import configs_of
 
 ROOT = Path(__file__).parents[3]
 

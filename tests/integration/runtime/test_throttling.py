@@ -15,8 +15,7 @@ from affinity_driver import kube
 from affinity_driver.events import DriverEvents
 from e2e.cluster import PATIENCE, wait_for
 from sharing_affinity.kube import snapshot
-from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.command_client import CommandClient
+from sharing_affinity.kube.client import Client, CommandClient
 from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.kube.kinds import CONFIG_MAPS
 from sharing_affinity.kube.login import Login

@@ -17,7 +17,7 @@ from e2e.errors import ApiError
 from sharing_affinity.api import names
 from sharing_affinity.commands.verify import planning, trial
 from sharing_affinity.kube import snapshot
-from sharing_affinity.kube.command_client import CommandClient
+from sharing_affinity.kube.client import CommandClient
 from sharing_affinity.kube.kinds import ESSENTIAL
 from sharing_affinity.kube.login import Login
 

@@ -25,8 +25,7 @@ from harness.login.endpoints import Endpoints
 from affinity_driver import kube
 from e2e.api import ApiClient
 from sharing_affinity import kubeconfig
-from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.command_client import CommandClient
+from sharing_affinity.kube.client import Client, CommandClient
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.login import Login
 from sharing_affinity.kubeconfig import addresses, blocking

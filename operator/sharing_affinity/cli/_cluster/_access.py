@@ -48,8 +48,7 @@ def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
 
     Raises `CommandError` if there is no access to it.
     """
-    from sharing_affinity.kube.client import AccessError
-    from sharing_affinity.kube.command_client import CommandClient
+    from sharing_affinity.kube.client import AccessError, CommandClient
     from sharing_affinity.kube.errors import ApiError, NoAnswerError, RestoredError
     from sharing_affinity.kube.login import Login
     from sharing_affinity.process import logs

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
+import sys
 from collections import defaultdict
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
+from typing import Final
 
 from sharing_affinity.api import names
 from sharing_affinity.api.keys import some
@@ -16,7 +19,7 @@ from sharing_affinity.commands.components import extended_resources
 from sharing_affinity.commands.doctor import guards, installation, objects, pod_webhook, pods, policies
 from sharing_affinity.engine import Options
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import DRIVERS, METADATA, NODES, SLICES
 from sharing_affinity.runtime.preflight import version_problems
 
@@ -38,6 +41,7 @@ _DRIVER_RIGHTS = (
     ("", "events", ("create",)),
     ("resource.k8s.io", "resourceclaims/status", ("patch",)),
 )
+PAUSE: Final = 2.0
 
 
 async def check(
@@ -172,3 +176,27 @@ def runtime(version: str, nodes: str) -> Finding:
             "runtime", WARNING, f"{version} on {nodes}: CDI is off by default", "set enable_cdi = true"
         )
     return Finding("runtime", OK, f"{version} on {nodes} supports CDI")
+
+
+async def until_healthy(
+    check: Callable[[], Awaitable[list[Finding]]], seconds: float, *, strict: bool = False
+) -> list[Finding]:
+    """Return the first findings with nothing wrong, or the last ones. A round that has begun is finished."""
+    now = asyncio.get_running_loop().time
+    deadline, reported = now() + seconds, ""
+    while True:
+        try:
+            findings = await check()
+        except (ApiError, NoAnswerError) as error:
+            # A new custom resource answers with 404 or 429 at first. Credentials do not improve with time.
+            if now() >= deadline or (isinstance(error, ApiError) and error.status in (401, 403)):
+                raise
+            awaited = f"the API server: {error}"
+        else:
+            awaited = ", ".join(dict.fromkeys(one.check for one in findings if one.fails(strict=strict)))
+            if not awaited or now() >= deadline:
+                return findings
+        if awaited != reported:
+            print(f"waiting for {awaited}", file=sys.stderr, flush=True)
+            reported = awaited
+        await asyncio.sleep(min(PAUSE, deadline - now()))

@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterator
 
+from sharing_affinity.api import names, reasons
 from sharing_affinity.checks import kueue
 from sharing_affinity.checks.autoscaling import scaling
 from sharing_affinity.checks.catalog import analyze
-from sharing_affinity.checks.findings import OK, Finding
-from sharing_affinity.checks.snapshot import KUEUE, Snapshot, load
+from sharing_affinity.checks.drivers import false_conditions, look_up
+from sharing_affinity.checks.findings import OK, WRONG, Finding, driver_ref
+from sharing_affinity.checks.snapshot import KUEUE, Json, Snapshot, load
 from sharing_affinity.commands.cluster import down_nodes, holder_pods
 from sharing_affinity.commands.cluster.checked_objects import JSON, CheckedObjects
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.components import placeholders
-from sharing_affinity.commands.doctor import conditions
-from sharing_affinity.engine import Options
+from sharing_affinity.engine import DriverStatus, Options
 from sharing_affinity.kube import kinds
+from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 
 
 async def check(
@@ -33,7 +35,7 @@ async def check(
     )
     snapshot.drivers = [driver] if driver else snapshot.drivers
     snapshot.operator_namespace = read.operator_namespace
-    findings = [*conditions.check(snapshot), *analyze(snapshot), *unread]
+    findings = [*_conditions(snapshot), *analyze(snapshot), *unread]
     findings += await placeholders.check(read, needed=bool(snapshot.objects[kinds.NODE_GROUPS.kind]))
     for finding in findings:
         yield finding
@@ -46,3 +48,27 @@ async def check(
 
 def _bears_on_locks(raw: JSON) -> bool:
     return raw["kind"] != "Pod" or holder_pods.has_claims(raw)
+
+
+def _conditions(snapshot: Snapshot) -> Iterator[Finding]:
+    """Judge each SharingAffinityDriver again, because its stored conditions stay when the operator stops."""
+    if not snapshot.drivers:
+        yield Finding("drivers", OK, "no driver has sharing affinity yet")
+    for name in (one.meta.name for one in snapshot.declared):
+        yield from _declared(snapshot.statuses[name], snapshot.by_ref[driver_ref(name)])
+
+
+def _declared(status: DriverStatus, raw: Json) -> Iterator[Finding]:
+    stored = false_conditions(raw)
+    # If the driver taints its devices, no stored condition says whether the operator can add a rule.
+    served = not status.fenced and all(c["reason"] != reasons.DriverReason.RULES_NOT_SERVED for c in stored)
+    false = [c for c in driver_view(status, rules_served=served)["conditions"] if c["status"] == "False"]
+    false = [c for c in false if c["type"] != reasons.PODS_SEPARATED]  # no fault; the catalog reports it
+    # Only the operator has tried the extractors on pending claims.
+    false += [c for c in stored if c["type"] == reasons.EXTRACTORS_HEALTHY]
+    what = f"{names.DRIVER_KIND} {status.name}"
+    for condition in {c["reason"]: c for c in false}.values():
+        found = f"{what}: {condition['type']} is False: {condition['message']}"
+        yield Finding("object", WRONG, found, look_up(condition["reason"]), driver_ref(status.name))
+    if not false:
+        yield Finding("object", OK, f"{what}: its extractors compile, and its devices are fenced")

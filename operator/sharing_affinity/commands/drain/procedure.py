@@ -12,16 +12,21 @@ import asyncio
 import sys
 import time
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Final
 
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.apps.jobs import Evicted, read_retries
 from sharing_affinity.api.dra.cordons import DeviceName
 from sharing_affinity.api.dra.taints import TaintRule
-from sharing_affinity.api.parsing.reader import parse_time
-from sharing_affinity.commands.drain import holders, jobs, obstacles, rights
+from sharing_affinity.api.parsing.errors import BadObject
+from sharing_affinity.api.parsing.reader import Reader, parse_time
+from sharing_affinity.commands.drain import holders, obstacles, rights
 from sharing_affinity.commands.drain.cordons import Rules, announce
 from sharing_affinity.commands.drain.evictor import Evictor
 from sharing_affinity.commands.drain.holders import Holder, User
+from sharing_affinity.kube import workloads
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import CLAIMS, PODS
 from sharing_affinity.process.command_errors import FINDINGS, CommandError
@@ -130,7 +135,7 @@ class _Drain:
         for user in survey.victims:
             if user.controller.startswith("DaemonSet "):
                 print(f"warning: the replacement of {user} needs another device on its node", file=sys.stderr)
-        for line in await jobs.warnings(self._client, survey.victims):
+        for line in await job_warnings(self._client, survey.victims):
             print(f"warning: {line}", file=sys.stderr)
         return survey
 
@@ -206,3 +211,21 @@ class _Drain:
 
 def _listing(title: str, lines: Iterable[str]) -> str:
     return "\n  ".join([f"{title}:", *lines])
+
+
+async def job_warnings(client: Client, victims: Iterable[User]) -> list[str]:
+    """Name each Job that these evictions can fail, or that cannot be read. The drain goes on, because a
+    broken device has to be emptied."""
+    jobs: dict[Ref, list[Evicted]] = {}
+    for user in victims:
+        kind, _, name = user.controller.partition(" ")
+        if kind == "Job":
+            jobs.setdefault(Ref(kind, user.namespace, name), []).append(Evicted(user.index_failures))
+    answers, lines = await workloads.read(client, jobs), []
+    for ref, pods in sorted(jobs.items()):
+        risk = "" if answers.failed.get(ref) == 404 else "it cannot be read, so its retries are not known"
+        with suppress(KeyError, BadObject):
+            risk = read_retries(Reader.document_of(answers.found[ref], ref.kind)).risk(pods)
+        if risk:
+            lines.append(f"evicting {len(pods)} pod(s) can fail {ref}: {risk}")
+    return lines

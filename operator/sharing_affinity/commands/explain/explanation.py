@@ -18,7 +18,6 @@ from sharing_affinity.commands.explain import (
     pod_devices,
     reported,
     stuck_holders,
-    unread_configs,
 )
 from sharing_affinity.commands.explain.reported import OUTAGE as OUTAGE
 from sharing_affinity.engine import Placed, Reason, Unplaced
@@ -122,7 +121,7 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
     if isinstance(decision, Unplaced):
         requests = offline.claim_keys(simulation.engine, key)
         content["requests"] = [missing_keys.as_json(found) for found in requests]
-        if not brief and (suspect := unread_configs.suspect(simulation, requests)):
+        if not brief and (suspect := missing_keys.suspect(simulation, requests)):
             content["extractor"] = finding_fields(suspect)
         fields = partial(finding_fields, lasting=decision.lasting)
         content["rest"] = [{**fields(reason), "nodes": count} for reason, count in decision.diagnosis.rest]

@@ -23,6 +23,7 @@ from sharing_affinity.api import (
     parse_taint_rule,
 )
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION
+from sharing_affinity.simulator.api_server import claim_rules, validation
 from sharing_affinity.simulator.api_server.crd_schema import PLURALS, SchemaChecker, as_stored, schema_of
 from sharing_affinity.simulator.api_server.quoting import advised
 from sharing_affinity.simulator.files.documents import Document, version_problem
@@ -210,3 +211,12 @@ def _described_only(
         numbers = ", ".join(map(str, counts))
         message = f"pool {driver}/{pool}: its slices disagree on resourceSliceCount: {numbers}"
         yield finding(documents[id(current[-1])], "spec.pool.resourceSliceCount", "pool", message)
+
+
+def refusals(documents: Sequence[Document], version: KubernetesVersion | None) -> Iterator[LintFinding]:
+    """Find what the API server would refuse in Kubernetes' own kinds, such as workloads and claims."""
+    version = version or kubernetes_version(documents, DEFAULT_VERSION)
+    too_long = claim_rules.too_long([document.raw for document in documents])
+    for document in documents:
+        for problem in validation.judge(document, version, too_long=too_long).refusals:
+            yield finding(document, problem.path, "schema", problem.text)

@@ -121,8 +121,7 @@ def _need_rules(drivers: Iterable[str], live: Iterable[JSON]) -> bool:
 async def _fences(client: Client, options: Options) -> list[Finding]:
     """Find out whether the operator can create DeviceTaintRules that count."""
     (rules,) = await snapshot.served(client, [kinds.TAINT_RULES])
-    group = await snapshot.get(client, f"/apis/{rules.group_version}") or {}
-    if all(resource["name"] != rules.plural for resource in group.get("resources", ())):
+    if not await snapshot.serves(client, rules):
         remedy = "upgrade to Kubernetes 1.37, or turn on the beta version as docs/tasks/drivers.md says"
         return [Finding("fence", WRONG, "the API server serves no DeviceTaintRules", remedy)]
     if rules != kinds.TAINT_RULES and not options.rule_fences:

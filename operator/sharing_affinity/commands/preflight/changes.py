@@ -15,12 +15,12 @@ from sharing_affinity.api import (
 from sharing_affinity.api.apps.controllers import VERSIONS, Ref, workload_of
 from sharing_affinity.api.dra.claim_templates import parse_templates
 from sharing_affinity.api.keys import some
-from sharing_affinity.api.sharing.custom_objects import ALLOCATION_POLICY, PACK, SPREAD
+from sharing_affinity.api.sharing.custom_objects import ALLOCATION_POLICY, PACK, SHARE_WITHIN, SPREAD
 from sharing_affinity.api.sharing.extended_resources import is_own
 from sharing_affinity.checks.devices import without_lock
 from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding, driver_ref
 from sharing_affinity.checks.snapshot import WORKLOADS, Snapshot
-from sharing_affinity.commands.preflight import idle_workloads, key_changes, running_pods
+from sharing_affinity.commands.preflight import idle_workloads, running_pods
 from sharing_affinity.engine.adoption import class_changes, lock_limits, replacements
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle, unconverted
 from sharing_affinity.engine.adoption.replay import Outlook, known_objects, replay
@@ -67,7 +67,7 @@ def findings(
     if today := [_today(one, stored) for one in proposed]:
         known = known_objects(parse_templates(templates), controllers)
         for old, new in zip(today, proposed, strict=True):
-            yield from (*key_changes.findings(old, new), _policy(new), *running_pods.apart(after, known, old))
+            yield from (*_lost_keys(old, new), _policy(new), *running_pods.apart(after, known, old))
         unreplaced, lesser = replacements.unreplaceable(inventory, known, today)
         outlook = _both(outlook, Outlook(tuple(unreplaced)))
     for note in outlook.unconverted:
@@ -133,3 +133,21 @@ def _ref(subject: str) -> Ref | None:
     namespace, _, name = key.rpartition("/")
     kind = {"pod": "Pod", "claim": "ResourceClaim", "template": kinds.TEMPLATES.kind}.get(kind, kind)
     return None if kind == "device" else Ref(kind, namespace, name)
+
+
+def _lost_keys(stored: AffinityDriver, proposed: AffinityDriver) -> Iterator[Finding]:
+    """Warn of what a change takes out of the lock, as `manifests/policies/removal.yaml` does."""
+
+    def warning(problem: str, remedy: str) -> Finding:
+        found = f"driver {stored.meta.name}: {problem} can share a device"
+        return Finding("keys", WARNING, found, remedy, driver_ref(stored.meta.name))
+
+    lost = sorted({one.name for one in stored.required} - {one.name for one in proposed.required})
+    scope = [SHARE_WITHIN] if stored.by_namespace and not proposed.by_namespace else []
+    preferred = {one.name for one in proposed.preferred}
+    for key in filter(preferred.__contains__, lost):
+        remedy = "if they must not, require it again when no device is mixed"
+        yield warning(f"key {key} becomes preferred, so its values", remedy)
+    for name in (*(f"key {key}" for key in lost if key not in preferred), *scope):
+        remedy = "keep it in the manifest, unless that is intended"
+        yield warning(f"the change removes {name}, so pods that differ in it", remedy)

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import permutations
-from typing import Any
+from typing import Any, Final
 
 from sharing_affinity.affinity.extraction import (
     CelEvaluator,
@@ -20,10 +21,14 @@ from sharing_affinity.api import DeviceClass, DeviceConfig, KeyMap, Quantity
 from sharing_affinity.api.dra.classes import FROM_CLAIM
 from sharing_affinity.api.dra.pod_labels import Labels
 from sharing_affinity.api.dra.taints import Toleration
-from sharing_affinity.commands.verify import labels
+from sharing_affinity.api.extractors import LabelExtractor
 from sharing_affinity.process.command_errors import FINDINGS, CommandError
 from sharing_affinity.simulator.files.documents import located, read_parameters
 from sharing_affinity.simulator.files.request_keys import CLAIM_KINDS, parse
+
+_OWN: Final = ("verify-a", "verify-b")
+"""Values that no other pod should have, so that none joins the test."""
+_VALUE: Final = re.compile(r"[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?")
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +94,7 @@ def pairs(samples: Sequence[Sample], classes: Mapping[str, DeviceClass], pool: P
 
     A pair differs in one way only: in its settings, or else in one label, or else in its namespace.
     """
-    driver, (usual, other) = pool.driver, labels.choose(pool)
+    driver, (usual, other) = pool.driver, choose_labels(pool)
     samples = [replace(sample, labels=usual) for sample in samples]
     keyed: list[tuple[KeyMap, Sample]] = []
     problems, evaluator = [], CelEvaluator()
@@ -122,3 +127,23 @@ def pairs(samples: Sequence[Sample], classes: Mapping[str, DeviceClass], pool: P
     # Claims may select one device for each setting. Then the test does without their selectors.
     loose = [(replace(a, selectors=()), replace(b, selectors=())) for a, b in different]
     return different + [pair for pair in loose if pair not in different]
+
+
+def choose_labels(pool: Pool) -> tuple[Labels, Labels]:
+    """Return labels that the pool accepts, and another accepted value for one of them, if there is one."""
+    accepted = pool.accepted_values.by_key if pool.accepted_values else {}
+    usual: dict[str, str] = {}
+    other: dict[str, str] = {}
+    for label in dict.fromkeys(pool.label_keys.values()):
+        keys = [one for one in pool.extractors if isinstance(one, LabelExtractor) and one.label == label]
+        listed = [value for key in keys for value in accepted.get(key.name, ()) if _VALUE.fullmatch(value)]
+        # An empty label gives the default, which many pods have. So it comes last.
+        by_keys: dict[tuple[str, ...], str] = {}
+        for value in (*_OWN, *sorted(listed, key=lambda one: any(one == key.default for key in keys)), ""):
+            values = {key.name: key.value({label: value}) for key in keys}
+            if all(one and one in accepted.get(name, (one,)) for name, one in values.items()):
+                by_keys.setdefault(tuple(values.values()), value)
+        usual[label], *more = by_keys.values() or _OWN[:1]
+        if more and not other:
+            other[label] = more[0]
+    return usual, other

@@ -176,3 +176,23 @@ def _capacity(driver: str, entry: PoolDevice, occupancy: Occupancy) -> tuple[tup
         used = total.nano if whole else min(total.nano, occupancy.consumed.get(name, quantity.ZERO).nano)
         found.append((name.removeprefix(f"{driver}/"), total, used))
     return tuple(found)
+
+
+class LimitUse(NamedTuple):
+    """``devices`` are those that count for the limit."""
+
+    driver: str
+    namespace: str
+    devices: int
+    limit: int
+
+
+def limit_uses(state: ClusterState, driver: str, now: float) -> list[LimitUse]:
+    """List the limited namespaces that hold devices of a driver, or that its limits name."""
+    if (limits := state.lock_limits.get(driver)) is None:
+        return []
+    return [
+        LimitUse(driver, name, limit - int(state.reservations.headroom(driver, name, now=now)), limit)
+        for name in sorted({*state.ledger.namespaces_on(driver), *limits.namespaces})
+        if (limit := limits.of(name)) is not None
+    ]

@@ -2,18 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterable, Iterator, Set
+from typing import Final
 
 from sharing_affinity.api import Node, Pod, Volume, VolumeClaim
+from sharing_affinity.api.core.storage import Handle
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.parsing.selectors import NodeSelector
 from sharing_affinity.nodes.usage import Load
-from sharing_affinity.nodes.volumes import limits, restrictions
 from sharing_affinity.nodes.volumes.binding import Binding, Outcome
 from sharing_affinity.nodes.volumes.inventory import Inventory
 from sharing_affinity.nodes.volumes.reach import reaches
 from sharing_affinity.nodes.volumes.users import Key, claim_keys
-from sharing_affinity.nodes.volumes.zones import in_other_zone
+
+#: Each label with its present name.
+_ZONE_LABELS: Final = {
+    f"{prefix}.kubernetes.io/{name}": f"topology.kubernetes.io/{name}"
+    for prefix in ("topology", "failure-domain.beta")
+    for name in ("zone", "region")
+}
 
 
 class PodVolumes:
@@ -28,8 +36,8 @@ class PodVolumes:
         self.problem = next(filter(None, map(self._look_up, claim_keys(pod))), None)
         self._binding = Binding(pod, self._unbound, inventory)
         self._outcomes: dict[str, Outcome] = {}
-        self._handles = set(limits.handles(pod, inventory))
-        self._rivals = restrictions.rivals(pod, inventory)
+        self._handles = set(handles(pod, inventory))
+        self._rivals = rivals(pod, inventory)
 
     @property
     def is_taken(self) -> bool:
@@ -44,7 +52,7 @@ class PodVolumes:
             return Cause.VOLUME_AFFINITY()
         if any(in_other_zone(volume, node) for volume in self._zoned):
             return Cause.VOLUME_ZONE()
-        if driver := limits.missing_driver(self._handles, node, self._inventory):
+        if driver := missing_driver(self._handles, node, self._inventory):
             return Cause.NO_CSI_DRIVER(driver=driver)
         return self._outcome(node).reason
 
@@ -58,9 +66,9 @@ class PodVolumes:
         """Why the pod cannot run beside the pods of ``load``."""
         if any(key in load.pods for key in self._rivals):
             return Cause.VOLUME_IN_USE()
-        if restrictions.disks_clash(self._pod, self._others(load)):
+        if disks_clash(self._pod, self._others(load)):
             return Cause.DISK_IN_USE()
-        if limits.exceeded(self._handles, node, self._others(load), self._inventory):
+        if exceeds_limit(self._handles, node, self._others(load), self._inventory):
             return Cause.VOLUME_LIMIT()
         return None
 
@@ -121,3 +129,70 @@ class PodVolumes:
             if to_come or (name and "StorageClass" in unseen)
             else Cause.UNBOUND_PVC(claim=claim.meta.name)
         )
+
+
+def in_other_zone(volume: Volume, node: Node) -> bool:
+    """VolumeZone. A node without any such label is in every zone, and a malformed label is ignored."""
+    for label, value in volume.labels:
+        if label in _ZONE_LABELS and all(zones := value.split("__")):
+            here = node.labels.get(label, node.labels.get(_ZONE_LABELS[label]))
+            if here not in zones:
+                return any(name in node.labels for name in _ZONE_LABELS)
+    return False
+
+
+def rivals(pod: Pod, inventory: Inventory) -> dict[Key, str]:
+    """VolumeRestrictions: find the other pods that use a ReadWriteOncePod claim of this pod, with nodes."""
+    found: dict[Key, str] = {}
+    for name in pod.volumes:
+        claim = inventory.claims.get((pod.meta.namespace, name))
+        if claim and "ReadWriteOncePod" in claim.shape.access_modes:
+            found |= inventory.users.bound.get(claim.key, {}) | inventory.users.coming.get(claim.key, {})
+    found.pop(pod.key, None)
+    return found
+
+
+def disks_clash(pod: Pod, others: Iterable[Pod]) -> bool:
+    if not pod.storage.disks:
+        return False
+    used = {disk for other in others for disk in other.storage.disks}
+    return any(
+        (identity, False) in used or (not shareable and (identity, True) in used)
+        for identity, shareable in pod.storage.disks
+    )
+
+
+def handles(pod: Pod, inventory: Inventory) -> Iterator[Handle]:
+    """Find the CSI volumes of a pod. An unbound claim counts as one volume of its provisioner."""
+    yield from pod.storage.handles
+    for claim in filter(None, map(inventory.claims.get, claim_keys(pod))):
+        if volume := inventory.volumes.get(claim.volume) or inventory.supply.promised.get(claim.key):
+            if volume.handle:
+                yield volume.handle
+        elif storage_class := inventory.classes.get(claim.shape.storage_class):
+            yield Handle(storage_class.driver, f"claim {claim.meta.namespace}/{claim.meta.name}")
+
+
+def missing_driver(wanted: Set[Handle], node: Node, inventory: Inventory) -> str:
+    """Name a driver that keeps pods off the nodes without it, and that this node lacks."""
+    if "CSINode" in inventory.unseen:
+        return ""
+    csi_node = inventory.csi_nodes.get(node.name)
+    absent = (name for name, _ in wanted if csi_node is None or name not in csi_node.limits)
+    drivers = filter(None, map(inventory.drivers.get, absent))
+    return min((driver.meta.name for driver in drivers if driver.required_on_node), default="")
+
+
+def exceeds_limit(wanted: Set[Handle], node: Node, others: Iterable[Pod], inventory: Inventory) -> bool:
+    """NodeVolumeLimits: count the volumes of the other pods, and those that are attached without a pod."""
+    csi_node = inventory.csi_nodes.get(node.name)
+    if csi_node is None or all(csi_node.limits.get(driver) is None for driver, _ in wanted):
+        return False
+    used = {handle for pod in others if pod.volumes or any(pod.storage) for handle in handles(pod, inventory)}
+    new = Counter(driver for driver, _ in wanted - used)
+    for attachment in inventory.attachments.get(node.name, ()):
+        volume = inventory.volumes.get(attachment.volume)
+        if volume and volume.handle and not volume.in_tree:
+            used.add(Handle(attachment.driver, volume.handle.volume))
+    total = new + Counter(driver for driver, _ in used)
+    return any((limit := csi_node.limits.get(driver)) is not None and total[driver] > limit for driver in new)

@@ -25,6 +25,7 @@ import kopf
 import structlog
 import uvloop
 
+from sharing_affinity.api import names
 from sharing_affinity.engine import Engine
 from sharing_affinity.kube.client import AccessError, Client
 from sharing_affinity.kube.connections import UnreachableError, open_session
@@ -33,7 +34,6 @@ from sharing_affinity.kube.kinds import DRIVERS, NODE_GROUPS, POD_WEBHOOK, SERVI
 from sharing_affinity.kube.login import Credentials, Login
 from sharing_affinity.runtime.app.driver_handlers import Fences
 from sharing_affinity.runtime.app.driver_handlers import make_registry as make_driver_registry
-from sharing_affinity.runtime.app.node_group_handlers import make_registry as make_node_group_registry
 from sharing_affinity.runtime.preflight import UnfitServerError
 from sharing_affinity.runtime.replica import Replica
 from sharing_affinity.runtime.settings import Settings
@@ -235,7 +235,7 @@ class NodeGroupHandlers(Handlers):
             with contextlib.suppress(RuntimeError):  # the operator has stopped, and its loop is closed
                 self._loop.call_soon_threadsafe(self._replica.node_groups.follow, name, uid)
 
-        await self._operate(make_node_group_registry(follow), login)
+        await self._operate(_node_group_registry(follow), login)
 
 
 class Sessions:
@@ -305,3 +305,18 @@ def main(settings: Settings) -> None:
     """Run the operator until SIGTERM or SIGINT."""
     with contextlib.suppress(asyncio.CancelledError):
         uvloop.run(serve(settings))
+
+
+def _node_group_registry(follow: Callable[[str, str], None]) -> kopf.OperatorRegistry:
+    """``follow`` takes name and UID of a group, while this replica leads.
+
+    A group owns its placeholders, so it needs no finalizer. kopf's daemons and timers would add one.
+    """
+    registry = kopf.OperatorRegistry()
+
+    @kopf.on.event(names.GROUP, names.VERSION, names.NODE_GROUP_PLURAL, registry=registry)
+    async def group_changed(name: str, uid: str, event: kopf.RawEvent, **_: Any) -> None:
+        if event["type"] != "DELETED":
+            follow(name, uid)
+
+    return registry

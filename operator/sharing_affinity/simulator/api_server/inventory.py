@@ -9,8 +9,9 @@ from dataclasses import replace
 from typing import Final
 
 from sharing_affinity.api import BadObject, KubernetesVersion, names
+from sharing_affinity.api.core.nodes import NOT_READY, UNREACHABLE, parse_node
 from sharing_affinity.api.parsing.reader import Reader, format_time, parse_time
-from sharing_affinity.simulator.api_server import applying, claim_rules, node_conditions, quoting, validation
+from sharing_affinity.simulator.api_server import applying, claim_rules, quoting, validation
 from sharing_affinity.simulator.api_server.fields import UNKNOWN_FIELD
 from sharing_affinity.simulator.files import kinds, naming
 from sharing_affinity.simulator.files.documents import JSON, NAMESPACED, Document, InputError, check_version
@@ -21,6 +22,7 @@ Identity = tuple[str, str, str]
 REFUSED: Final = "(the API server refuses the object)"
 EPOCH: Final = 1_767_225_600
 """The time of a simulation."""
+_TAINTS: Final = {"False": NOT_READY, "Unknown": UNREACHABLE}
 
 
 class Inventory:
@@ -120,7 +122,7 @@ class Inventory:
     def _add(self, document: Document) -> None:
         raw, identity = document.raw, identity_of(document.raw)
         if identity[0] == "Node":
-            raw = node_conditions.tainted(raw)
+            raw = tainted(raw)
         before = self.objects.get(identity)
         is_manifest = self.is_cluster or not raw["metadata"].get("uid")
         is_workload = identity[0] in kinds.WORKLOADS
@@ -179,3 +181,15 @@ class Inventory:
 
 def identity_of(raw: JSON) -> Identity:
     return raw["kind"], raw["metadata"].get("namespace", ""), raw["metadata"]["name"]
+
+
+def tainted(raw: JSON) -> JSON:
+    """Taint a Node that is not Ready, as the node lifecycle controller does. Raises `BadObject`."""
+    for condition in Reader.document_of(raw, "Node").obj("status").each("conditions"):
+        # Without quotes, YAML reads False as a boolean.
+        key = _TAINTS.get(str(condition.data.get("status")))
+        if condition.data.get("type") == "Ready" and key is not None and not parse_node(raw).is_down:
+            spec = raw.get("spec") or {}
+            taints = [*(spec.get("taints") or ()), {"key": key, "effect": "NoSchedule"}]
+            return {**raw, "spec": {**spec, "taints": taints}}
+    return raw

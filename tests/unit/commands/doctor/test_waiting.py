@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from sharing_affinity.checks.findings import WARNING, WRONG, Finding
-from sharing_affinity.commands.doctor import waiting
+from sharing_affinity.commands.doctor import cluster
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 
 STARTING = [Finding("leader", WRONG, "no operator leads")]
@@ -14,12 +14,12 @@ STARTED = [Finding("webhook", WARNING, "not installed")]
 
 @pytest.fixture(autouse=True)
 def _no_pause(monkeypatch):
-    monkeypatch.setattr(waiting, "PAUSE", 0)
+    monkeypatch.setattr(cluster, "PAUSE", 0)
 
 
 async def test_it_outlasts_a_start_and_reports_each_obstacle_once(capsys):
     rounds = [NoAnswerError("refused"), ApiError(404, "", "absent"), STARTING, STARTING, STARTED]
-    assert await waiting.until_healthy(AsyncMock(side_effect=rounds), 3600) == STARTED
+    assert await cluster.until_healthy(AsyncMock(side_effect=rounds), 3600) == STARTED
     assert capsys.readouterr().err.splitlines()[1:] == [
         "waiting for the API server: 404: absent",
         "waiting for leader",
@@ -27,10 +27,10 @@ async def test_it_outlasts_a_start_and_reports_each_obstacle_once(capsys):
 
 
 async def test_it_gives_up_with_the_last_findings():
-    assert await waiting.until_healthy(AsyncMock(return_value=STARTING), 0.01) == STARTING
+    assert await cluster.until_healthy(AsyncMock(return_value=STARTING), 0.01) == STARTING
 
 
 @pytest.mark.parametrize(("status", "seconds"), [(401, 3600), (403, 3600), (503, 0)])
 async def test_errors_that_end_it(status, seconds):
     with pytest.raises(ApiError):
-        await waiting.until_healthy(AsyncMock(side_effect=[ApiError(status, "", ""), STARTED]), seconds)
+        await cluster.until_healthy(AsyncMock(side_effect=[ApiError(status, "", ""), STARTED]), seconds)

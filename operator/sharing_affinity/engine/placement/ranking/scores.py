@@ -9,13 +9,18 @@ The plugins are those of Kubernetes 1.37, also on 1.36.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from math import inf
 from typing import Final
 
 from sharing_affinity.api import Node
 from sharing_affinity.api.core.affinity import Spread
 from sharing_affinity.api.parsing.selectors import LabelSelector
+from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking import waste
+from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.types import PodKey
 from sharing_affinity.nodes import scores
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE, Topology
 from sharing_affinity.nodes.scores import WEIGHTS, Attraction
@@ -108,3 +113,17 @@ class Scorer:
             if rule.weight is not None:
                 key = rule.topology_key
                 yield Attraction(rule.weight, key, pods.by_domain(Topology(key)), pods.by_node)
+
+
+def ranked_nodes(state: ClusterState, reader: ClaimReader, key: PodKey) -> list[str]:
+    """For simulations: the nodes on which a pod without claims fits, by score and then by name."""
+    with WhatIf(state) as world:
+        world.count(pod := state.pods[key], "")
+        attempt = Attempt(state, reader, PodClaims(pod), inf)
+        # A resource that a DeviceClass maps needs devices, unless a device plugin offers it.
+        offering = (n for n in state.nodes.values() if all(map(n.allocatable.get, attempt.mapped)))
+        if not (nodes := list(filter(attempt.fits, offering))):
+            return []
+        scores = zip(*Scorer(attempt).table(nodes, [()] * len(nodes)).values(), strict=True)
+    totals = {node.name: sum(row) for node, row in zip(nodes, scores, strict=True)}
+    return sorted(totals, key=lambda name: (-totals[name], name))

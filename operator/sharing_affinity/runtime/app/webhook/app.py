@@ -18,7 +18,7 @@ from typing import Any
 
 import kopf
 import structlog
-from prometheus_client import CollectorRegistry, ProcessCollector
+from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, ProcessCollector
 
 from sharing_affinity.affinity import extraction
 from sharing_affinity.api import names
@@ -32,7 +32,6 @@ from sharing_affinity.runtime.app import kopf_app
 from sharing_affinity.runtime.app.webhook import judging
 from sharing_affinity.runtime.app.webhook.certificates import Material
 from sharing_affinity.runtime.app.webhook.keeper import Keeper
-from sharing_affinity.runtime.app.webhook.metrics import Metrics
 from sharing_affinity.runtime.app.webhook.peers import Peers
 from sharing_affinity.runtime.app.webhook.server import Server
 
@@ -41,6 +40,7 @@ HANDLER = "slices"
 DRIVER_HANDLER = "drivers"
 
 log = structlog.get_logger("webhook")
+PREFIX = "sharing_affinity_webhook_"
 
 
 @dataclass(frozen=True, slots=True)
@@ -260,3 +260,25 @@ def main(settings: Settings) -> None:
 
 def _now() -> datetime.datetime:
     return datetime.datetime.now(datetime.UTC)
+
+
+class Metrics:
+    """What the webhook counts."""
+
+    def __init__(self, registry: CollectorRegistry) -> None:
+        self.reviews = Counter(
+            PREFIX + "reviews", "SharingAffinitySlices checked at admission.", ["verdict"], registry=registry
+        )
+        for verdict in ("allowed", "refused"):
+            self.reviews.labels(verdict)
+        self.review_seconds = Histogram(
+            PREFIX + "review_seconds",
+            "Time to check one slice.",
+            buckets=(0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 1, 5),
+            registry=registry,
+        )
+        self.expiry = Gauge(
+            PREFIX + "certificate_expiry_timestamp_seconds",
+            "Expiry of the certificate as Unix time.",
+            registry=registry,
+        )

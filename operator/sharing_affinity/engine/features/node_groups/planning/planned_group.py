@@ -6,11 +6,13 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from functools import cached_property
 
-from sharing_affinity.api import Node
+from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.core.resources import Amounts
+from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.api.sharing.placeholders import ASK
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.group_nodes import members, not_coming, room_left
-from sharing_affinity.engine.features.node_groups.missing import is_taken
+from sharing_affinity.engine.features.node_groups.missing import Missing, is_taken
 from sharing_affinity.engine.features.node_groups.planning.existing_nodes import ExistingNodes
 from sharing_affinity.engine.features.node_groups.planning.planned_nodes import PlannedNodes
 from sharing_affinity.engine.features.node_groups.planning.unseen import Unseen
@@ -64,3 +66,22 @@ class PlannedGroup:
     def withdraw(self, gang: Collection[PodKey]) -> None:
         self.nodes.withdraw(gang)
         self.unseen.withdraw(gang)
+
+
+def unserved(planned: PlannedGroup, namespace: str, now: float) -> list[Pod]:
+    """List the pods whose ask pod is overdue, or for whose node the maximum has no place.
+
+    The next group then asks. This one keeps its ask pods, because its machines may still come first. Their
+    age is the only state, so a new leader finds the same pods.
+    """
+    group, needs = planned.samples.group, planned.needs
+    if not needs.nodes:
+        return []
+    asks = (pod for pod in planned.groups.placeholders(group.name, ASK) if pod.meta.namespace == namespace)
+    pending = (pod for pod in asks if not (pod.node_name or pod.meta.deleting))
+    missing = Missing(needs.nodes, sorted(pending, key=lambda pod: (pod.meta.created, pod.key)))
+    asked, deadline = missing.asked(), now - group.startup_timeout
+    overdue = [need for need, pod in asked if (parse_time(pod.meta.created) or now) <= deadline]
+    used = len(not_coming(planned.existing_nodes.state, planned.groups, group) | needs.held) + len(asked)
+    beyond = missing.unasked()[max(0, group.max_nodes - used) :]
+    return [pod for need in (*overdue, *beyond) for pod in need.pods]

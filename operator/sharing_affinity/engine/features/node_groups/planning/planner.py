@@ -9,7 +9,7 @@ A pod that does not fit on an empty node asks for nothing. Neither does a gang o
 place within the maximum. Pods without a node group are planned on nodes like any that exists, for `capacity`
 and the metrics. The state may change between the short steps of a plan.
 The lock limits of namespaces hold for planned devices too (:mod:`planned_locks`).
-A pod whose group gets no node is planned in the next group as well (:mod:`unserved`).
+A pod whose group gets no node is planned in the next group as well (`unserved`).
 """
 
 from __future__ import annotations
@@ -33,10 +33,9 @@ from sharing_affinity.engine.features.node_groups.group_nodes import members
 from sharing_affinity.engine.features.node_groups.node_holders import has_holder
 from sharing_affinity.engine.features.node_groups.planning.existing_nodes import ExistingNodes
 from sharing_affinity.engine.features.node_groups.planning.offers import Offers, find_offers, is_remote
-from sharing_affinity.engine.features.node_groups.planning.planned_group import PlannedGroup
+from sharing_affinity.engine.features.node_groups.planning.planned_group import PlannedGroup, unserved
 from sharing_affinity.engine.features.node_groups.planning.planned_nodes import PlannedNode, PlannedNodes
 from sharing_affinity.engine.features.node_groups.planning.unseen import Unseen
-from sharing_affinity.engine.features.node_groups.planning.unserved import unserved
 from sharing_affinity.engine.features.node_groups.planning.waiting import (
     Batch,
     Helps,
