@@ -6,6 +6,7 @@ in int64, like upstream: in thousandths if all values are whole thousandths, oth
 amount that does not fit into int64 makes the node unsuitable, not only the device.
 
 Since 1.38 a request may spell a capacity differently than the device, and admin access consumes nothing.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/dynamic-resource-allocation/structured/internal/incubating/consumable_capacity.go
 """
 
 from __future__ import annotations

@@ -2,6 +2,7 @@
 
 Pools come by driver and name, those with binding conditions on the node after all others; slices by name;
 devices as published.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/dynamic-resource-allocation/structured/internal/incubating/pools_incubating.go
 """
 
 from __future__ import annotations

@@ -16,6 +16,7 @@ Preferred keys (:mod:`preference`) and last settings (:mod:`warm_order`) refine 
 only among equally used devices, if the pod spreads over devices (:mod:`device_use`).
 
 A search that backtracks leaves the branches that cannot succeed (:mod:`pruning`). That changes no result.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/dynamic-resource-allocation/structured/internal/incubating/allocator_incubating.go
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""The checks of commands, one package for each. They return findings, and the commands print them."""
+"""The work of each command, as data. :mod:`cli` has the flags, and prints."""

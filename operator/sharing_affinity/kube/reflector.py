@@ -22,6 +22,7 @@ silent until the new resourceVersions pass the old ones. So whenever the server 
 again. A list that contradicts earlier data is a `RestoredError`, which ends `Reflector.run`.
 
 kopf also exits on some errors, and the typed models of the official client lose unknown fields.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/client-go/tools/cache/reflector.go
 """
 
 from __future__ import annotations

@@ -2,6 +2,7 @@
 
 The merger of the official package takes the current context from the last file, which selects the wrong
 cluster. It also fails on empty files, and looks for a user's certificates beside the file of the cluster.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/client-go/tools/clientcmd/loader.go
 """
 
 from __future__ import annotations

@@ -2,6 +2,7 @@
 
 The official package hides a plugin's prompts when the output is piped, and continues without credentials when
 the plugin fails.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/client-go/plugin/pkg/client/auth/exec/exec.go
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """The fields that a login reads, and the types and combinations that kubectl refuses.
 
 The official loader checks neither. It would take ``insecure-skip-tls-verify: "false"`` for true.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/client-go/tools/clientcmd/validation.go
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""kube-scheduler's default profile, devices aside: its filters, its scores, and its choice of victims."""
+"""kube-scheduler's default profile, devices aside: its filters, its scores, and its choice of victims.
+
+Follows https://github.com/kubernetes/kubernetes/tree/v1.37.2/pkg/scheduler/framework/plugins
+"""
 
 from sharing_affinity.deprecated.names import restore as _restore
 from sharing_affinity.nodes.fit import Demand as Demand

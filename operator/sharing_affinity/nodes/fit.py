@@ -1,4 +1,7 @@
-"""Why a pod does not fit on a node: constraints, resources and host ports."""
+"""Why a pod does not fit on a node: constraints, resources and host ports.
+
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/scheduler/framework/plugins/noderesources/fit.go
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,7 @@
 
 An allocation leaves kube-scheduler only one node to preempt on. So the operator has to choose the node that
 kube-scheduler would have chosen.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/scheduler/framework/plugins/defaultpreemption/default_preemption.go
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """The score plugins of kube-scheduler's default profile, with its rounding.
 
 Each function gives each node 0 to 100. Most compare the nodes with each other, so they take all at once.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/scheduler/apis/config/v1/default_plugins.go
 """
 
 from __future__ import annotations

@@ -3,6 +3,8 @@
 The constraints of a pod are turned into counts by topology domain once (:mod:`census`). Then only the labels
 of each node are needed. Further terms of a pod with very many are ignored: kube-scheduler checks them again,
 so a wrong answer costs only a retry.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/scheduler/framework/plugins/interpodaffinity/filtering.go
+and https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/scheduler/framework/plugins/podtopologyspread/filtering.go
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Connects the engine to a cluster. Start at :mod:`replica`, one process, and :mod:`controller`, its loop.
+"""The operator: runs the engine on a cluster. Start at :mod:`replica` and its loop, :mod:`controller`.
 
-* :mod:`kube` talks to the API server. :mod:`process` has clocks, rate limits, logs and probes.
+* :mod:`app` has what kopf runs, and the webhooks.
 * :mod:`leader` has the Lease, and the first steps of a new leader.
 * :mod:`writes` sends what allocation depends on, and :mod:`reporting` what people read.
 * :mod:`scaling` keeps the placeholders of node groups.
@@ -11,5 +11,4 @@ The other modules, by when they are used:
 * To time the loop's work: :mod:`routine`, :mod:`delayed_pods`, :mod:`plan_turns`.
 * To read and check beside it: :mod:`workload_reads`, :mod:`server_version`, :mod:`plan_rights`, :mod:`audit`.
 * To write beside it: :mod:`deletion_costs`, :mod:`extended_templates`, :mod:`mixed_keys`.
-* In commands: :mod:`drain`, and :mod:`leftovers` for ``cleanup``.
 """

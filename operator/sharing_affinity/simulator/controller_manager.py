@@ -1,6 +1,7 @@
 """Plays kube-controller-manager in a simulation: creates and deletes pods, and the claims of their templates.
 
 :mod:`rollout_steps` says when.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/resourceclaim/controller.go
 """
 
 from __future__ import annotations

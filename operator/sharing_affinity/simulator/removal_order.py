@@ -10,6 +10,7 @@ one, which frees one device after the other.
 
 `simulate` plays the unlucky order. A likely order would promise rollouts that stop, and a needless warning
 costs less.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/controller_utils.go
 """
 
 from __future__ import annotations

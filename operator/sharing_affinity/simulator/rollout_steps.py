@@ -2,6 +2,7 @@
 
 A new pod counts as available when it has its devices, or when it needs none of the operator. A removed pod
 ends at once.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/deployment/rolling.go
 """
 
 from __future__ import annotations

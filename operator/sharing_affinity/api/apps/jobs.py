@@ -5,6 +5,7 @@ beforehand, so each rule of ``podFailurePolicy`` that reads them may match. The 
 
 A failed index is a loss even within ``maxFailedIndexes``, because the Job then fails at its end. With
 ``restartPolicy: OnFailure``, restarts of containers have a count of their own, which no eviction raises.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/job/job_controller.go
 """
 
 from __future__ import annotations

@@ -9,6 +9,7 @@ Since 1.38, the limit concerns only the pods from the partition on, and ``Recrea
 * With `Parallel` and without the gate, the highest old pod goes when all pods above it are available.
 * With `Parallel` and the gate, an old pod that is not available goes at once, since 1.37.
 * `partition` counts from `ordinals.start`.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/statefulset/stateful_set_control.go
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """The features that a kubelet declares, and those that kube-scheduler's NodeDeclaredFeatures wants for a pod.
 
 The rules are those of 1.38. They hold for older versions, whose pods lack the newer fields.
+Follows https://github.com/kubernetes/kubernetes/tree/v1.37.2/pkg/scheduler/framework/plugins/nodedeclaredfeatures
 """
 
 from __future__ import annotations

@@ -5,6 +5,7 @@ Amounts of cpu are in thousandths, all others in whole units, both rounded up.
 During a resize a pod has three sizes: the spec, what the kubelet has admitted, and what the containers have.
 The largest counts. If the resize is infeasible, the spec does not count. The sizes that the kubelet reports
 for the whole pod include its overhead, which kube-scheduler counts twice before 1.38.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/component-helpers/resource/helpers.go
 """
 
 from __future__ import annotations

@@ -4,6 +4,7 @@ A quantity is a whole number of billionths, which is the precision of Kubernetes
 integers, and ``500m``, ``1Ki``, ``1e3`` and ``1.5Gi`` compare by value. ``value`` and ``milli`` round away
 from zero, like ``Value()`` and ``MilliValue()`` in Go, because request policies depend on that. Numbers
 beyond int64 are exact.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/apimachinery/pkg/api/resource/quantity.go
 """
 
 from __future__ import annotations

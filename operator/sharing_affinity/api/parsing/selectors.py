@@ -1,4 +1,7 @@
-"""Node selectors and label selectors, with the semantics of upstream."""
+"""Node selectors and label selectors, with the semantics of upstream.
+
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/apimachinery/pkg/labels/selector.go
+"""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""The work of the commands ``drain`` and ``uncordon``. The operator does not use it."""
+"""Cordons a device and evicts its holders, for ``cordon``, ``drain`` and ``uncordon``."""

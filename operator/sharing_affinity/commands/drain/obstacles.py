@@ -6,6 +6,7 @@ replacement, too.
 
 A replacement passes the cordon if it joins a claim that is allocated already, or if its claim tolerates the
 cordon. Such a pod needs ``--force``, and its replacement is not evicted, so that no drain evicts for ever.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/kubectl/pkg/drain/filters.go
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Changing the extractors of pools in use: the effect on running claims, and the roll-out."""
+"""Changes the extractors of pools in use, and foresees the effect on their holders."""

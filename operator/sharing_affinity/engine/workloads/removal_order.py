@@ -1,4 +1,7 @@
-"""The order in which the controller of a Deployment removes old pods, as far as chance has no part in it."""
+"""The order in which the controller of a Deployment removes old pods, as far as chance has no part in it.
+
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/controller_utils.go
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""VolumeBinding for claims that wait for their first consumer: an existing volume, or room for a new one."""
+"""VolumeBinding for claims that wait for their first consumer: an existing volume, or room for a new one.
+
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/scheduler/framework/plugins/volumebinding/binder.go
+"""
 
 from __future__ import annotations
 

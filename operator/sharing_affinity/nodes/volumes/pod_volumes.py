@@ -1,4 +1,9 @@
-"""All volume checks for one decision. The claims of the pod are looked up once, and not for each node."""
+"""All volume checks for one decision. The claims of the pod are looked up once, and not for each node.
+
+Follows https://github.com/kubernetes/kubernetes/tree/v1.37.2/pkg/scheduler/framework/plugins/volumezone
+and https://github.com/kubernetes/kubernetes/tree/v1.37.2/pkg/scheduler/framework/plugins/volumerestrictions
+and https://github.com/kubernetes/kubernetes/tree/v1.37.2/pkg/scheduler/framework/plugins/nodevolumelimits
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Shows the findings of :mod:`analysis` in the conditions KeysEffective and ChecksPassed.
+"""Shows the findings of :mod:`checks` in the conditions KeysEffective and ChecksPassed.
 
 Only those who may read claims may see values. So ChecksPassed has just codes and names.
 """

@@ -6,6 +6,7 @@ this one does not. kubectl keeps the previous manifest in an annotation. For oth
 
 `simulate --cluster` merges in memory. A dry run on the server needs the right to write, and cannot see the
 other new objects.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/kubectl/pkg/cmd/apply/patcher.go
 """
 
 from __future__ import annotations

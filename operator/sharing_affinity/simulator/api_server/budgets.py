@@ -1,6 +1,7 @@
 """The status that the disruption controller would give a PodDisruptionBudget of a manifest.
 
 The controller reads the scale of each pod's workload. Here, a workload's scale is the number of its pods.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/disruption/disruption.go
 """
 
 from __future__ import annotations

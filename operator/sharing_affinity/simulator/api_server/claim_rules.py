@@ -1,4 +1,7 @@
-"""The API server's rules for claims, their templates and DeviceClasses, beyond the types of fields."""
+"""The API server's rules for claims, their templates and DeviceClasses, beyond the types of fields.
+
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/apis/resource/validation/validation.go
+"""
 
 from __future__ import annotations
 

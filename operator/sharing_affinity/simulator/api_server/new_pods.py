@@ -1,4 +1,7 @@
-"""What the API server adds to a new pod, as far as it bears on placement."""
+"""What the API server adds to a new pod, as far as it bears on placement.
+
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/apis/core/v1/defaults.go
+"""
 
 from __future__ import annotations
 

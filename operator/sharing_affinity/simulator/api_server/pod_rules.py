@@ -1,6 +1,7 @@
 """The API server's rules for pods and workloads, beyond the types of fields.
 
 Only fields that decide about devices have rules: claims, extended resources, labels, and what selects a node.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/apis/core/validation/validation.go
 """
 
 from __future__ import annotations

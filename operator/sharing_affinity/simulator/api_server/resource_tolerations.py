@@ -3,6 +3,7 @@
 The pod tolerates the NoSchedule taints that have the name of one of its extended resources. No object shows
 whether the plugin is on. Such taints exist for it, so it counts as on, unless a pod of the cluster shows the
 opposite. A warning says which, if that matters.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/plugin/pkg/admission/extendedresourcetoleration/admission.go
 """
 
 from __future__ import annotations

@@ -3,6 +3,7 @@
 The pod gets the overhead, the node selector and the tolerations of the class. It is refused if it contradicts
 the class, or if the class does not exist. Files alone need not have all classes of their cluster, so there an
 unknown class gets only a warning.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/plugin/pkg/admission/runtimeclass/admission.go
 """
 
 from __future__ import annotations

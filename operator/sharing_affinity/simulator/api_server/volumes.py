@@ -1,4 +1,7 @@
-"""Completes the storage objects of files, as the API server and the ephemeral volume controller would."""
+"""Completes the storage objects of files, as the API server and the ephemeral volume controller would.
+
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/volume/ephemeral/controller.go
+"""
 
 from __future__ import annotations
 

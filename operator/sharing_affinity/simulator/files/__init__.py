@@ -1,1 +1,1 @@
-"""Reads manifests without a cluster: the user's files, and the CRDs and policies that ship."""
+"""Reads the files of ``-f`` and ``-k`` as kubectl does, and knows the line of each field."""

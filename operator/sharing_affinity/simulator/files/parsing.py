@@ -1,4 +1,7 @@
-"""Splits a text into documents: JSON values, YAML, or one JSON value and then YAML, as in kubectl."""
+"""Splits a text into documents: JSON values, YAML, or one JSON value and then YAML, as in kubectl.
+
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/apimachinery/pkg/util/yaml/decoder.go
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """Finds the files that ``-f`` names, and reads their text, as kubectl does.
 
 All files are read before any is parsed. So too much input is refused at once.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/cli-runtime/pkg/resource/visitor.go
 """
 
 from __future__ import annotations

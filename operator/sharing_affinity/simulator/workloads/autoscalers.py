@@ -2,6 +2,7 @@
 
 The controller enforces ``minReplicas`` and ``maxReplicas`` before it looks at any metric. Between the bounds
 the metrics decide. They are unknown here, so the number stays.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/podautoscaler/horizontal.go
 """
 
 from __future__ import annotations

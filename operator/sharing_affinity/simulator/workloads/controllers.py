@@ -1,4 +1,7 @@
-"""The rules of each controller of Kubernetes: how many pods it wants, and what they look like."""
+"""The rules of each controller of Kubernetes: how many pods it wants, and what they look like.
+
+Follows https://github.com/kubernetes/kubernetes/tree/v1.37.2/pkg/controller
+"""
 
 from __future__ import annotations
 

@@ -10,6 +10,7 @@ chosen, and goes on behind that node.
 
 `consolidate` reserves nothing, because the autoscaler may never remove the node. So the pods must fit in any
 order, and some nodes stay that could go.
+Counts on https://github.com/kubernetes-sigs/cluster-autoscaler/tree/33c3f97, `simulator/cluster.go`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Says how far a rollout has come, and whether its controller removes a further old pod while pods wait."""
+"""Says how far a rollout has come, and whether its controller removes a further old pod while pods wait.
+
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/deployment/rolling.go
+"""
 
 from __future__ import annotations
 

@@ -4,6 +4,7 @@ kube-scheduler allocates the ordinary claims of a pod only after the operator ha
 the devices that these claims need count as taken. They are searched for each time, because kube-scheduler may
 hand them out in another order. An extended resource that a DeviceClass maps is such a claim too, on each node
 where no device plugin offers it.
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/scheduler/framework/plugins/dynamicresources/dynamicresources.go
 """
 
 from __future__ import annotations

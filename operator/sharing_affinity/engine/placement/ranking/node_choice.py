@@ -8,6 +8,7 @@ Four rules repeat the choice with fewer nodes or devices, and so count more than
 ready comes last. A device on which pods fail to start is avoided (:mod:`avoidance`). A namespace near its
 limit of devices stays on the devices that it already uses (:mod:`thrift`). A pod that spreads over devices
 leaves room for pending pods (:mod:`lookahead`).
+Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/scheduler/schedule_one.go
 """
 
 from __future__ import annotations
