@@ -193,10 +193,15 @@ def load(
     ]
     own.sort(key=lambda raw: _FOR_THE_ENGINE.index(raw["kind"]))
     problems = [str(problem) for raw in own if (problem := engine.observe(Applied(raw), now).problem)]
+    settle(engine)
+    return engine, problems
+
+
+def settle(engine: Engine) -> None:
+    """Run all extractions that locks wait for."""
     while engine.extract(100):
         pass
     engine.settle()
-    return engine, problems
 
 
 def ref_of(raw: Json) -> Ref:

@@ -131,9 +131,10 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     import asyncio
     from dataclasses import replace
 
+    from sharing_affinity.checks.snapshot import settle
     from sharing_affinity.cli._cluster import _access, _lock_pods
     from sharing_affinity.commands.cluster import last_settings, leadership
-    from sharing_affinity.commands.cluster.reader import ClusterReader, follow, settle
+    from sharing_affinity.commands.cluster.reader import ClusterReader, follow
     from sharing_affinity.engine import Applied, Engine
     from sharing_affinity.kube.kinds import FOR_LOCKS
 

@@ -117,9 +117,8 @@ def _install(args: argparse.Namespace) -> Check:
 
     async def check(reader: ClusterReader) -> list[Finding]:
         served = workloads.schedulers(install) if args.scheduler_names is None else None
-        return await cluster.check(
-            reader, install, served or (await _options(reader.client, args)).scheduler_names
-        )
+        served = served or (await _options(reader.client, args)).scheduler_names
+        return await cluster.check(reader, install, served)
 
     return check
 

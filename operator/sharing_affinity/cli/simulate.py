@@ -120,14 +120,7 @@ def _load(args: argparse.Namespace, options: Any, *, places: bool = True) -> Sim
 def run(args: argparse.Namespace) -> int:
     from sharing_affinity.cli._flags import _arguments
     from sharing_affinity.commands.cluster import workloads
-    from sharing_affinity.simulator import (
-        controller_manager,
-        foresight,
-        in_turn,
-        offline,
-        pod_affinity,
-        relabelling,
-    )
+    from sharing_affinity.simulator import controller_manager, foresight, offline, pod_affinity, relabelling
     from sharing_affinity.simulator.files.documents import warn
 
     _arguments.require_files(args)
@@ -141,7 +134,7 @@ def run(args: argparse.Namespace) -> int:
         simulation = _load(args, options_of(args))
     foresight.check_stored(simulation)
     offline.run(simulation)
-    stalled, shortfall = list(controller_manager.stalled(simulation)), list(in_turn.shortfall(simulation))
+    stalled, shortfall = list(controller_manager.stalled(simulation)), list(offline.shortfall(simulation))
     warn((*stalled, *workloads.missing(simulation), *shortfall, *pod_affinity.doubts(simulation)))
     warn(relabelling.warnings(simulation))
     _show(simulation, args, _check(simulation))

@@ -59,7 +59,7 @@ _FOLDERS: Final = {
     ("inspection", "commands.explain"): "binding_conditions claim_creation explanation failed_starts "
     "grouped_answers missing_keys odd_holders pod_devices replaced_templates reported stuck_holders "
     "workload_pods",
-    ("inspection", "simulator"): "controller_manager findings foresight in_turn kueue loading "
+    ("inspection", "simulator"): "controller_manager findings foresight kueue loading "
     "missing_objects mixing offline pending pod_affinity preemption removal_order repacking rollout_steps "
     "simulation",
     ("manifests", "simulator"): "workloads",
@@ -121,6 +121,7 @@ MOVED: Final = {
     "engine.placement.plain_pods": "engine.placement.ranking.scores",
     "engine.reports.limit_use": "engine.reports.capacity",
     "inspection": "simulator",
+    "inspection.in_turn": "simulator.offline",
     "inspection.kube_scheduler": "simulator.offline",
     "inspection.unread_configs": "commands.explain.missing_keys",
     "manifests": "simulator.files",

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from functools import partial
 from itertools import chain
@@ -243,3 +243,32 @@ def schedule(simulation: Simulation, keys: Iterable[PodKey]) -> bool:
         joined.add(pod.key)
         engine.take("Pod", replace(pod, nominated_node=engine.pinned_node(pod.key)), simulation.now)
     return len(joined) > before
+
+
+def shortfall(simulation: Simulation) -> Iterator[str]:
+    """Warn if fewer pods are placed in turn than in this simulation, which has run.
+
+    A simulation creates all pods at once, so default spreading leaves the clean devices that pending pods
+    need. In a cluster, the first workloads are placed before the pods of the last ones exist.
+    """
+    if simulation.reload is None or not _may_differ(simulation):
+        return
+    again = simulation.reload()
+    check_stored(again)
+    play(again)
+    at_once, in_turn = _placed(simulation), _placed(again)
+    if in_turn < at_once:
+        yield (
+            f"{at_once} pods are placed if all workloads start at once, but only {in_turn} if they start in "
+            "turn, as they may after kubectl apply; see docs/tasks/density.md"
+        )
+
+
+def _may_differ(simulation: Simulation) -> bool:
+    """Whether several workloads make pods with claims, and any pod has something to lose."""
+    firsts = (simulation.every_pod[rollout.made[0]] for rollout in simulation.applied if rollout.made)
+    return sum(bool(pod.claims) for pod in firsts) > 1 and _placed(simulation) > 0
+
+
+def _placed(simulation: Simulation) -> int:
+    return sum(simulation.node_of(key) is not None for key in simulation.pods)

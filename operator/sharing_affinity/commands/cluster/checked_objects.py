@@ -121,8 +121,5 @@ class CheckedObjects:
         """Name what was refused since the last call, if anything."""
         refused, self._refused = ", ".join(self._refused), {}
         remedy = "ask an administrator who has ClusterRole sharing-affinity-admin"
-        return (
-            [Finding(check, UNKNOWN, f"not all was checked: cannot read {refused}", remedy)]
-            if refused
-            else []
-        )
+        found = f"not all was checked: cannot read {refused}"
+        return [Finding(check, UNKNOWN, found, remedy)] if refused else []

@@ -6,12 +6,13 @@ of one node.
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from sharing_affinity.api.core.nodes import UNREACHABLE
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine.types import NODE_DOWN
-from sharing_affinity.kube import kinds, snapshot
+from sharing_affinity.kube import kinds
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.simulator.simulation import JSON
 
 
@@ -23,12 +24,7 @@ async def nodes(client: Client) -> list[JSON]:
 
 async def reported(client: Client) -> list[JSON]:
     """Make a Node for each one that a SharingAffinityPool shows as down."""
-    try:
-        views = await snapshot.read(client, [kinds.POOL_VIEWS])
-    except ApiError as error:
-        if error.status not in (403, 404):
-            raise
-        return []
+    _, views = await ClusterReader(client).visible(replace(kinds.POOL_VIEWS, optional=True))
     names = {
         status["nodeName"]
         for status in (view.get("status") or {} for view in views)

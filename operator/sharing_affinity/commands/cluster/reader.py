@@ -13,6 +13,7 @@ from random import Random
 from typing import Any, Final
 
 from sharing_affinity.api.parsing.unseen import marker
+from sharing_affinity.checks.snapshot import settle
 from sharing_affinity.engine import Applied, Changes, Engine, Gone
 from sharing_affinity.kube import kinds, snapshot
 from sharing_affinity.kube.client import Client
@@ -103,13 +104,6 @@ def _advisory_for(pods: list[JSON]) -> list[Kind]:
     if any(_NO_STORAGE.isdisjoint(volume) for spec in pending for volume in spec.get("volumes") or ()):
         needed += kinds.STORAGE
     return needed
-
-
-def settle(engine: Engine) -> None:
-    """Run all extractions that locks wait for."""
-    while engine.extract(100):
-        pass
-    engine.settle()
 
 
 async def _until_served(client: Client, kind: Kind) -> None:

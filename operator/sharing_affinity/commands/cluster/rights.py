@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 from sharing_affinity.checks.findings import UNKNOWN, Finding
+from sharing_affinity.kube.errors import ApiError
 
 
 class Denied(Finding):
@@ -13,8 +14,6 @@ class Denied(Finding):
 
 async def seen(name: str, findings: AsyncIterator[Finding]) -> list[Finding]:
     """The findings of one check, or that the caller may not see what it needs."""
-    from sharing_affinity.kube.errors import ApiError
-
     try:
         return [finding async for finding in findings]
     except ApiError as error:

@@ -23,8 +23,7 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
 
     Returns the kinds that cannot be read.
     """
-    # Commands on files would pay 20 MiB for the HTTP client.
-    from sharing_affinity.kube import workloads
+    from sharing_affinity.kube import workloads  # commands on files would pay 20 MiB for the HTTP client
 
     engine, reader = simulation.engine, simulation.engine.workloads
     await read_owners(client, simulation, {namespace for namespace, _ in simulation.pods})
