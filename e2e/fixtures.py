@@ -138,7 +138,7 @@ def control_plane_with_apps(request: pytest.FixtureRequest) -> Iterator[Cluster]
 
 @pytest.fixture(scope="session")
 def control_plane_1_36(request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    """Like `control_plane`, of the oldest Kubernetes we support; never an attached cluster."""
+    """Like `control_plane`, of the oldest supported Kubernetes; never attached. Its tests are long tests."""
     yield from _started(request, Options(name=f"pytest-old-{os.getpid()}", kubernetes="1.36", nodes=0))
 
 

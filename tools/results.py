@@ -54,6 +54,15 @@ def read(files: Iterable[Path]) -> dict[str, Result]:
     return found
 
 
+def seconds(files: Iterable[Path]) -> Counter[str]:
+    """Add up the seconds of each test file, with those of its fixtures."""
+    found: dict[str, float] = {}
+    for line in (json.loads(text) for path in files for text in path.read_text().splitlines()):
+        file = line["id"].partition("::")[0]
+        found[file] = found.get(file, 0) + line.get("seconds", 0)
+    return Counter({file: round(total) for file, total in found.items() if round(total)})
+
+
 def unproven(tests: Mapping[str, Result], path: Path) -> Iterator[str]:
     """Name the items of the test plan in finished areas whose tests did not pass."""
     plan = tomllib.loads(path.read_text())

@@ -30,6 +30,8 @@ LONG = ("long", NEWEST)
 CLUSTER_WORKERS = 3
 #: Seconds for one test, and for a whole command. A long test may take as long as a command.
 TEST_TIMEOUT, COMMAND_TIMEOUT = 900, 8 * 3600
+#: The number of files that the summary lists.
+SLOWEST = 20
 LINT = {
     "ruff check": ["-m", "ruff", "check", "--quiet", "."],
     "ruff format": ["-m", "ruff", "format", "--check", "--quiet", "."],
@@ -167,6 +169,9 @@ def main() -> int:
     except KeyboardInterrupt:
         print("\ninterrupted")
         return 130
+    if options.summary:
+        slowest = results.seconds(files).most_common(SLOWEST)
+        print("\nseconds  slowest files", *(f"{total:7}  {file}" for file, total in slowest), sep="\n")
     whole = set(stages) >= set(STAGES) and not options.arguments
     return results.report(results.read(files), stages, ROOT / "tests/kep/items.toml" if whole else None)
 

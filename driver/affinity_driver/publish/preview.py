@@ -2,7 +2,7 @@
 
 from affinity_driver.json_types import JsonObject
 from sharing_affinity.api import names
-from sharing_affinity.cli.extractors.expand import manifest_text
+from sharing_affinity.api.manifest_text import manifest_text
 
 from .slices import Pool, members
 

@@ -280,13 +280,7 @@ async def _of_cluster(
     from sharing_affinity.cli._cluster import _access, _live
     from sharing_affinity.commands.cluster import partial_view
     from sharing_affinity.commands.cluster.reader import Sight
-    from sharing_affinity.commands.explain import (
-        claim_creation,
-        failed_starts,
-        replaced_templates,
-        reported,
-        workload_pods,
-    )
+    from sharing_affinity.commands.explain import claim_creation, failed_starts, reported, workload_pods
     from sharing_affinity.kube.kinds import NODE_GROUPS, NODES
 
     whole = args.all_namespaces and not target.name
@@ -314,7 +308,7 @@ async def _of_cluster(
     if not await failed_starts.read(client, simulation, pods):
         means = "the kubelet's error for a pod that never started is not known"
         unseen.append({"kind": claim_creation.EVENTS.kind, "namespace": None, "means": means})
-    return question, simulation, unseen, await replaced_templates.notes(client, simulation, pods)
+    return question, simulation, unseen, await claim_creation.replaced_templates(client, simulation, pods)
 
 
 def _complete(prefix: str, parsed_args: argparse.Namespace, **_: Any) -> list[str]:

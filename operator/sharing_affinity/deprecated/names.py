@@ -37,7 +37,6 @@ _TABLE = {
     ".checks.doctor.conditions": {".commands.doctor.objects": "check=_conditions"},
     ".checks.preflight.key_changes": {".commands.preflight.changes": "findings=_lost_keys"},
     ".checks.verify.labels": {".commands.verify.samples": "choose=choose_labels"},
-    ".nodes.volumes.limits": {".nodes.volumes.pod_volumes": "exceeded=exceeds_limit handles missing_driver"},
     ".cli.explain": {".commands.explain.explanation": "explanation", ".cli._printing.explanations": "ranges"},
     ".engine": {".engine.types": "DeviceVerdict Diagnosis Event NodeVerdict"},
     ".engine.auditing": {".engine.audit": "STEP audit misplaced rebuild"},
@@ -64,10 +63,12 @@ _TABLE = {
         ".engine.state.assumptions": "ClaimKey Assumption",
     },
     ".inspection.bounds": {".commands.capacity": "describe=_bounds"},
+    ".inspection.replaced_templates": {".commands.explain.claim_creation": "notes=replaced_templates"},
     ".node_group_handlers": {".runtime.app.kopf_app": "make_registry=_node_group_registry"},
     ".nodes": {".deprecated.fit": "Fit resource_fit volume_reason"},
     ".nodes.fit": {".deprecated.fit": "Fit resource_fit volume_reason"},
     ".nodes.usage": {".deprecated.nodes": "Found Kind kind_of"},
+    ".nodes.volumes.limits": {".nodes.volumes.pod_volumes": "exceeded=exceeds_limit handles missing_driver"},
     ".runtime.drain.jobs": {".commands.drain.procedure": "warnings=job_warnings"},
     ".runtime.reporting": {
         ".runtime.reporting.reporter": "Reporting Shown Views Wanted BUSY_VIEWS FIGURES LISTED_CLAIMS "

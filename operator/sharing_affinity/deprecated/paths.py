@@ -57,7 +57,7 @@ _FOLDERS: Final = {
     ("inspection", "commands.cluster"): "down_nodes holder_pods last_settings leadership partial_view "
     "reservations unstarted_holders workloads",
     ("inspection", "commands.explain"): "binding_conditions claim_creation explanation failed_starts "
-    "grouped_answers missing_keys odd_holders pod_devices replaced_templates reported stuck_holders "
+    "grouped_answers missing_keys odd_holders pod_devices reported stuck_holders "
     "workload_pods",
     ("inspection", "simulator"): "controller_manager findings foresight kueue loading "
     "missing_objects mixing offline pending pod_affinity preemption removal_order repacking rollout_steps "
@@ -90,7 +90,6 @@ MOVED: Final = {
         for name in names.split()
     },
     "analysis": "checks",
-    "api.manifest_text": "cli.extractors.expand",
     "api.objects": "api.parsing.meta api.dra.taints api.dra.classes api.dra.claims api.dra.slices "
     "api.sharing.custom_objects",
     "api.selector_text": "api.parsing.selectors",
@@ -119,6 +118,7 @@ MOVED: Final = {
     "engine.cluster_state": "engine.state.cluster_state engine.state.assumptions",
     "engine.features.node_groups.unserved": "engine.features.node_groups.planning.planned_group",
     "engine.placement.plain_pods": "engine.placement.ranking.scores",
+    "engine.placement.ranking.plain_pods": "engine.placement.ranking.scores",
     "engine.reports.limit_use": "engine.reports.capacity",
     "inspection": "simulator",
     "inspection.in_turn": "simulator.offline",

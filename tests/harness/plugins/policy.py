@@ -23,7 +23,7 @@ DECLARATIONS = Path(__file__).parents[2] / "skips.toml"
 FOLDERS = ("integration", "e2e", "faults", "differential", "long")
 FIXTURES = {
     "control_plane": "integration",
-    "control_plane_1_36": "integration",
+    "control_plane_1_36": "long",
     "control_plane_1_38": "long",
     "control_plane_with_apps": "integration",
     "own_control_plane": "integration",

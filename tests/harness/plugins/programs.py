@@ -25,9 +25,8 @@ def prepare(stages: set[str]) -> None:
     local_nodes = nodes and backends.of_tests() == "local"  # the nodes of kind come as an image
     if local_nodes or stages & {"integration", "faults", "long"}:
         subprocess.run([sys.executable, "-m", "e2e", "build"], check=True)
-    if "integration" in stages:
-        build.ensure(versions.kubernetes(versions.OLDEST_MINOR))
     if "long" in stages:
+        build.ensure(versions.kubernetes(versions.OLDEST_MINOR))
         build.ensure(versions.kubernetes(versions.NEWEST_MINOR), versions.KARPENTER, versions.KUEUE)
         build.ensure(oracle.PROGRAMS[versions.NEWEST_MINOR], *versions.for_nodes(versions.NEWEST_MINOR))
         build.ensure(versions.ARGO_ROLLOUTS, versions.CPU_DRIVER)

@@ -8,6 +8,7 @@ clusters down at the end. So a test meets the same leftovers in every run. Each 
 from __future__ import annotations
 
 import json
+from collections import Counter
 from dataclasses import dataclass
 from itertools import filterfalse
 from pathlib import Path
@@ -20,10 +21,12 @@ from tools import long_groups
 #: A test belongs to the first of these stages whose marker it has, else to `unit`.
 MARKED = ("long", "faults", "e2e", "differential", "integration")
 SHARED_CLUSTERS = ("control_plane", "control_plane_1_36", "control_plane_1_38")
-#: The groups with a shared cluster are the longest, so they start first.
-LONGEST = ("e2e", "integration", "faults")
-#: With more files on one control plane, a single worker would decide the time of the whole run.
-MOST_FILES = 30
+#: By file, from `python -m tools.seconds`. They are stored, so that every run has the same groups.
+SECONDS = json.loads((Path(__file__).parents[2] / "seconds.json").read_text())
+#: For a file that was not measured.
+USUAL_SECONDS = 30
+#: With more on one control plane, a single worker could decide the time of the whole run.
+MOST_SECONDS = 900
 ENDS_CLUSTERS = pytest.StashKey[bool]()
 
 
@@ -51,23 +54,32 @@ def shares_a_cluster(item: pytest.Item) -> bool:
 
 
 def groups(items: list[pytest.Item]) -> dict[str, list[pytest.Item]]:
-    """Return the tests that one worker runs together, in the order in which the groups start."""
+    """Return the tests that one worker runs together. The longest groups start first."""
     sharing = {(item.path, stage_of(item)) for item in items if shares_a_cluster(item)}
-    found: dict[str, list[pytest.Item]] = {name: [] for name in LONGEST}
-    alone: dict[str, list[pytest.Item]] = {}
-    files: dict[str, dict[Path, int]] = {}
+    found: dict[str, list[pytest.Item]] = {}
+    parts: dict[tuple[str, str], int] = {}
+    begun: Counter[str] = Counter()
     for index, item in enumerate(items):
+        name, stage = file_of(item), stage_of(item)
         if runs_anywhere(item):
-            alone[str(index)] = [item]
+            name = str(index)
         elif item.get_closest_marker("e2e"):  # some compare the host's network before and after a cluster
-            found["e2e"].append(item)
-        elif (item.path, stage_of(item)) in sharing:
-            numbers = files.setdefault(stage_of(item), {})
-            part = numbers.setdefault(item.path, len(numbers)) // MOST_FILES
-            found.setdefault(f"{stage_of(item)}{part or ''}", []).append(item)
-        else:
-            alone.setdefault(item.nodeid.partition("::")[0], []).append(item)
-    return found | alone
+            name = "e2e"
+        elif (item.path, stage) in sharing:
+            if (name, stage) not in parts:
+                parts[name, stage] = begun[stage] // MOST_SECONDS
+                begun[stage] += SECONDS.get(name, USUAL_SECONDS)
+            name = f"{stage}{parts[name, stage] or ''}"
+        found.setdefault(name, []).append(item)
+    return dict(sorted(found.items(), key=lambda group: -seconds_of(group[1])))
+
+
+def file_of(item: pytest.Item) -> str:
+    return item.nodeid.partition("::")[0]
+
+
+def seconds_of(items: list[pytest.Item]) -> int:
+    return sum(SECONDS.get(file, USUAL_SECONDS) for file in set(map(file_of, items)))
 
 
 @dataclass(eq=False)

@@ -67,7 +67,10 @@ class Objects:
         return stored
 
 
-@pytest.fixture(params=["control_plane", "control_plane_1_36"], ids=["newest", "1.36"])
+@pytest.fixture(
+    params=["control_plane", pytest.param("control_plane_1_36", marks=pytest.mark.long)],
+    ids=["newest", "1.36"],
+)
 def objects(request: pytest.FixtureRequest) -> Iterator[Objects]:
     """On the newest Kubernetes and on the oldest that we support: limits of CEL rules differ by version."""
     made = Objects(request.getfixturevalue(request.param))

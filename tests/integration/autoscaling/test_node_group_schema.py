@@ -63,7 +63,10 @@ OTHERS = [
 ]
 
 
-@pytest.fixture(params=["control_plane", "control_plane_1_36"], ids=["newest", "1.36"])
+@pytest.fixture(
+    params=["control_plane", pytest.param("control_plane_1_36", marks=pytest.mark.long)],
+    ids=["newest", "1.36"],
+)
 def cluster(request):
     return request.getfixturevalue(request.param)
 

@@ -18,7 +18,11 @@ RESTRICTED = {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"
 SIDECAR = {"name": "proxy", "image": IMAGE, "securityContext": RESTRICTED}
 
 
-@pytest.fixture(scope="module", params=["control_plane", "control_plane_1_36"], ids=["newest", "1.36"])
+@pytest.fixture(
+    scope="module",
+    params=["control_plane", pytest.param("control_plane_1_36", marks=pytest.mark.long)],
+    ids=["newest", "1.36"],
+)
 def cluster(request):
     allow(cluster := request.getfixturevalue(request.param))
     return cluster

@@ -84,6 +84,7 @@ def test_without_device_taint_rules_the_driver_stays_with_kube_scheduler(old_sit
         assert RECORD not in site.get_claim("a")["metadata"].get("annotations", {})
 
 
+@pytest.mark.long
 def test_beta_device_taint_rules_fence_a_driver() -> None:
     options = local.Options(
         name=f"pytest-beta-{os.getpid()}",
@@ -117,6 +118,7 @@ def test_beta_device_taint_rules_fence_a_driver() -> None:
         cluster.down()
 
 
+@pytest.mark.long
 def test_a_server_with_its_gates_off_is_refused_by_name() -> None:
     """Exit code 3, every gate named, nothing started: fields that the server drops cannot be relied on."""
     gates = "DRAConsumableCapacity=false,DRADeviceTaints=false"

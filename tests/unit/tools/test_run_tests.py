@@ -87,6 +87,14 @@ def test_the_stage_1_38_repeats_stages_and_is_counted_apart(tree, monkeypatch):
     assert built == ["integration"]
 
 
+def test_the_seconds_of_a_file_are_those_of_all_its_phases(tmp_path):
+    phases = [("a.py::one", 1.4), ("b.py::one", 2), ("a.py::two", 1.4), ("quick.py::one", 0.1)]
+    path = tmp_path / "results.jsonl"
+    path.write_text("".join(f'{{"id": "{name}", "seconds": {time}}}\n' for name, time in phases))
+    results.add(path, "lint", "mypy", "passed")
+    assert results.seconds([path]).most_common() == [("a.py", 3), ("b.py", 2)]
+
+
 def test_workers_refuse_an_undeclared_skip(tree):
     write(tree, "def test_a(): pytest.skip('no time')\n")
     assert failed(run()) == ["tests/test_it.py::test_a"]

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import json
-import re
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
-
-import yaml
 
 from sharing_affinity.api import names, parse_affinity_driver
 from sharing_affinity.api.extractors import FIELD, POD_LABEL, label_keys
+from sharing_affinity.api.manifest_text import manifest_text
 from sharing_affinity.process.command_errors import GOOD, CommandError
 from sharing_affinity.simulator.files import documents
 
@@ -52,17 +49,3 @@ def _expanded(raw: Mapping[str, Any]) -> Mapping[str, Any]:
 
 def _without(content: Mapping[str, Any], field: str) -> dict[str, Any]:
     return {name: value for name, value in content.items() if name != field}
-
-
-class _Dumper(yaml.SafeDumper):
-    """Also quotes the strings that only kubectl reads as other types, such as ``y`` and ``1e3``."""
-
-
-_Dumper.add_implicit_resolver("!ambiguous", re.compile(r"[yYnN]$|[-+.0-9]"), None)
-
-
-def manifest_text(objects: Sequence[Mapping[str, Any]]) -> str:
-    """Write objects as YAML that kubectl reads back unchanged."""
-    # Through JSON, as for the API server. So equal parts get no YAML aliases.
-    content = json.loads(json.dumps(objects))
-    return yaml.dump_all(content, Dumper=_Dumper, sort_keys=False, explicit_start=True, width=110)
