@@ -192,7 +192,7 @@ def test_only_kubernetes_1_38_needs_a_second_go(monkeypatch, tmp_path):
     }
 
 
-def test_the_stages_of_ci_build_neither_kubernetes_1_38_nor_karpenter(monkeypatch):
+def test_the_stages_of_ci_build_one_kubernetes_and_no_karpenter(monkeypatch):
     built = []
     monkeypatch.setattr(build, "ensure", lambda *components: built.extend(components) or [])
     monkeypatch.setattr(subprocess, "run", lambda command, check: main(command[3:]))
@@ -202,9 +202,9 @@ def test_the_stages_of_ci_build_neither_kubernetes_1_38_nor_karpenter(monkeypatc
     monkeypatch.setattr(helm, "program", lambda: None)
     monkeypatch.setattr(interrupts, "end_in_order", lambda: None)
     programs.prepare({"differential", "integration", "faults"})
-    assert {"kubernetes-1.36", "kubernetes-1.37", "oracle", "cni"} <= {one.name for one in built}
+    assert {"kubernetes-1.37", "oracle", "cni"} <= {one.name for one in built}
     assert max(versions.go_needed(one.module) for one in built) < (1, 27)
-    only_long = {versions.KARPENTER, versions.NVIDIA_DRIVER, versions.CPU_DRIVER}
+    only_long = {versions.kubernetes("1.36"), versions.KARPENTER, versions.NVIDIA_DRIVER, versions.CPU_DRIVER}
     assert only_long.isdisjoint(built)
     programs.prepare({"long"})
     assert only_long <= set(built)

@@ -232,7 +232,8 @@ def item(nodeid, markers, *fixtures, **parameters):
     )
 
 
-def test_tests_that_share_a_cluster_stay_together_and_start_first():
+def test_tests_that_share_a_cluster_stay_together_and_the_longest_start_first(monkeypatch):
+    monkeypatch.setattr(stages, "SECONDS", {"a": 1, "e": 100})
     items = [
         item("a::own", "integration", "own_control_plane"),
         item("b::own", "integration", "own_control_plane"),

@@ -5,7 +5,7 @@ from harness.builders import objects as o
 
 from sharing_affinity.api import parse_pod
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.commands.explain.replaced_templates import _cost
+from sharing_affinity.commands.explain.claim_creation import _cost
 
 
 def pod_of(version, kind):
