@@ -3,6 +3,7 @@
 import importlib
 import subprocess
 import sys
+import warnings
 
 import pytest
 
@@ -18,6 +19,8 @@ pytestmark = pytest.mark.usefixtures("old_program")
 def test_each_name_warns_its_user_and_names_a_successor(names):
     for path in names:
         module, _, name = path.rpartition(".")
+        with warnings.catch_warnings(action="ignore"):  # an old package has a warning of its own
+            importlib.import_module(module.rpartition(".")[0] or module)
         with pytest.deprecated_call(match=rf"{path} is deprecated; use (?!.*deprecated)") as caught:
             getattr(importlib.import_module(module), name)
         assert [warning.filename for warning in caught] == [__file__], path

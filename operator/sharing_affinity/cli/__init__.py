@@ -8,7 +8,7 @@ Every module of this package without a leading underscore is a subcommand. It ha
 
 The name of the command is that of the module, with ``-`` for ``_``. All modules are imported for ``--help``
 and shell completion. So they import only the standard library at the top, and everything else inside ``run``.
-Each command also needs a place in ``_help.GROUPS``.
+Each command also needs a place in ``_flags/_help.py``.
 
 Exit codes: 0 good, 1 findings or not placed, 2 bad input, 3 no access to the cluster.
 """

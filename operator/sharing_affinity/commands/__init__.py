@@ -1,1 +1,1 @@
-"""The work of each command, as data. :mod:`cli` has the flags, and prints."""
+"""The work of each command. :mod:`cli` has the flags, and prints the result."""

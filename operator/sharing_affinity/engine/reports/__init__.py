@@ -1,1 +1,1 @@
-"""What the state says to people and policies. No decision depends on it."""
+"""What the state says to people and policies."""
