@@ -131,6 +131,7 @@ nav:
           - tasks/files.md
       - Manage capacity:
           - tasks/capacity.md
+          - tasks/rebalance.md
           - tasks/lock-limits.md
           - tasks/preemption.md
           - tasks/density.md

@@ -18,6 +18,8 @@ from e2e.product import ROOT
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
 PAGE = (ROOT / "docs/tasks/your-cluster.md").read_text()
+ENDPOINTS = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
+SERVICE = "kubernetes.io/service-name=reports"
 VALUES = yaml.safe_load(re.search(r"```yaml\n(.*?)```", PAGE, re.DOTALL)[1])
 
 
@@ -43,9 +45,23 @@ def test_tiers_are_separated_and_everything_is_removed_without_losing_a_replica(
     )
     before = cluster.kubectl("get", kinds, "-o", "name")
 
-    with History(cluster.kubeconfig, "default", pods=True) as history:
+    reader.check("kubectl expose deployment reports --port=80")
+    reader.check(
+        "kubectl wait --for=jsonpath={.endpoints[0].conditions.ready}=true endpointslices -l " + SERVICE
+    )
+
+    with (
+        History(cluster.kubeconfig, "default", pods=True) as history,
+        History(cluster.kubeconfig, "default", path=f"{ENDPOINTS}?labelSelector={SERVICE}") as endpoints,
+    ):
         reader.follow(PAGE)
 
+    addresses = [
+        [one["targetRef"]["name"] for one in listed["endpoints"] or () if one["conditions"]["ready"]]
+        for _, _, listed in endpoints.events
+    ]
+    assert all(addresses)
+    assert addresses[0] != addresses[-1]
     assert not history.problem
     assert [fewest_replicas(history, name, 3) for name in ("chat", "reports")] == [2, 1]
     neighbours = {}

@@ -206,3 +206,57 @@ rules:
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
+---
+# For `rebalance`. It is no part of another role, because a patch of a pod can change its image.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: sharing-affinity-rebalance
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+rules:
+  # It deletes no pod. But with OwnerReferencesPermissionEnforcement, a change of owners needs that right.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, list, patch, delete]
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
+  # Where the operator would put a replacement. Events say whether a quota refuses its claim.
+  - apiGroups: [sharingaffinity.dev]
+    resources: [sharingaffinityslices, sharingaffinitypools, sharingaffinitydrivers, sharingaffinitynodegroups]
+    verbs: [list]
+  - apiGroups: [resource.k8s.io]
+    resources: [resourceslices, resourceclaims, resourceclaimtemplates, deviceclasses, devicetaintrules]
+    verbs: [get, list]
+  - apiGroups: [""]
+    resources: [nodes, namespaces, services, persistentvolumes, persistentvolumeclaims, events]
+    verbs: [list]
+  - apiGroups: [storage.k8s.io]
+    resources: [storageclasses, csinodes, csidrivers, csistoragecapacities, volumeattachments]
+    verbs: [list]
+  - apiGroups: [scheduling.k8s.io]
+    resources: [podgroups]
+    verbs: [list]
+  # Which pods may move.
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list]
+  - apiGroups: [apps]
+    resources: [deployments, replicasets, statefulsets, daemonsets]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [replicationcontrollers]
+    verbs: [get]
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [get]
+  # Whether an operator leads, and its settings.
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterrolebindings]
+    resourceNames: [sharing-affinity-operator]
+    verbs: [get]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [sharing-affinity-operator]
+    verbs: [get]

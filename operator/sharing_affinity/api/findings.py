@@ -944,7 +944,7 @@ _WITHOUT_WAITING: Final[Mapping[Cause, str]] = {
         (Cause.INSUFFICIENT, Cause.TOO_MANY_PODS, Cause.HOST_PORTS, Cause.VOLUME_LIMIT), _NO_ROOM
     ),
     **dict.fromkeys((Cause.WITHDRAWN, Cause.WITHDRAWN_DEVICE), _STAY + "add devices"),
-    Cause.NO_CAPACITY: _STAY + "ask for less, or add devices",
+    Cause.NO_CAPACITY: _STAY + _FREE_ONE,
     Cause.UNKNOWN_LOCK: _STAY
     + "add devices, or delete these pods; `kubectl sharing-affinity locks` lists them",
     Cause.GANG_WITHOUT_ROOM: "long-running pods are in the way, so add nodes or devices",

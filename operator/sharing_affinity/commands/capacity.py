@@ -40,8 +40,12 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     )
     drivers = []
     for name in sorted(names, key=lambda name: (not name, name)):
-        emptied = [drain for drain in repacking.drains if drain.device.id[0] == name]
         own = [device for device in devices if device.id[0] == name]
+        emptied, drains = ([d for d in one.drains if d.device.id[0] == name] for one in (repacking, search))
+        spreads = any(pool.spreads for pool in engine.driver_pools(name))
+        if spreads and not any(group.driver == name for group in waiting):  # both would crowd the pods
+            has_clean = any(device.availability is Availability.CLEAN for device in own)
+            emptied, drains = [], [] if has_clean else drains
         drivers.append(
             {
                 "driver": name or None,
@@ -52,7 +56,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
                 "waiting": _waiting(group for group in waiting if group.driver == name),
                 **_not_shareable(group for group in waiting if group.driver == name),
                 "scaleUp": {"nodes": plan.nodes[name], "pods": served[name]},
-                "drains": [_drain(drain) for drain in search.drains if drain.device.id[0] == name],
+                "drains": [*map(_drain, drains)],
                 "repacking": _won(len(emptied), sum(len(drain.moves) for drain in emptied)),
             }
         )

@@ -25,10 +25,11 @@ from sharing_affinity.api.dra.cordons import DeviceName, cordoned_device
 from sharing_affinity.api.dra.taints import parse_taint_rule
 from sharing_affinity.api.sharing import extended_resources, placeholders
 from sharing_affinity.api.sharing.policy_parameter import NAME as PARAMETER
-from sharing_affinity.api.stored import marks
+from sharing_affinity.api.stored import marks, moves
 from sharing_affinity.api.stored.record import decode, matches
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.drain.holders import claim_names
+from sharing_affinity.commands.rebalance.replacement import Replacement
 from sharing_affinity.engine import Release
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import MERGE_PATCH, STRATEGIC_PATCH, Client
@@ -68,6 +69,7 @@ class Action(StrEnum):
     DISOWN = "remove the annotation; allocation and finalizer stay with the pods that use them"
     CONDITIONS = "take the operator's conditions off"
     UNMARK = "remove the mark that was set to wake the pod"
+    RESTORE = "give it back to its ReplicaSet, which then removes the pod that rebalance has started"
     DELETE = "delete"
     OPEN = "delete: its devices become open to every scheduler, which mixes the settings of waiting pods"
     KEEP = "keep: it fences an adopted driver"
@@ -143,6 +145,7 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
         for claim in objects["ResourceClaim"]
         if names.RECORD_ANNOTATION in (claim["metadata"].get("annotations") or {})
     ]
+    found += [_leftover(pod, Action.RESTORE) for pod in objects["Pod"] if moves.read(pod)]
     found += [_leftover(pod, Action.UNMARK) for pod in objects["Pod"] if marks.unmarking(pod)]
     found += [_leftover(pod, Action.CONDITIONS) for pod in objects["Pod"] if any(_ours_on_pod(pod))]
     found += [
@@ -268,6 +271,9 @@ class Remover:
         match leftover.action:
             case Action.KEEP:
                 return leftover.obstacle
+            case Action.RESTORE:
+                await Replacement.resumed(self._client, leftover.raw).undo()
+                return ""
             case Action.UNMARK:
                 path, patch = (
                     PODS.item(meta["namespace"], meta["name"], "status"),

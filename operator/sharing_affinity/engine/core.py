@@ -7,7 +7,7 @@ placements, and reports how each write ended: confirm, forget, reject or doubt.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -35,6 +35,9 @@ from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.engine.features.preemption.feature import Preemption
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.outlook import describe
+from sharing_affinity.engine.features.rebalancing import places
+from sharing_affinity.engine.features.rebalancing.movers import Scope
+from sharing_affinity.engine.features.rebalancing.planner import Plan, Planner
 from sharing_affinity.engine.features.repacking.feature import Repacking
 from sharing_affinity.engine.features.rollouts.feature import Rollouts
 from sharing_affinity.engine.follow_ups import FollowUps
@@ -51,7 +54,7 @@ from sharing_affinity.engine.releases import Releases
 from sharing_affinity.engine.reports import capacity, device_users, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.reports.reservations import Reserved, reservations
-from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
+from sharing_affinity.engine.reports.waiting import Category, Waiting, waiting_pods
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.devices.device_index import NotReady, TooManySignatures
 from sharing_affinity.engine.state.stuck import Stuck, stuck_on
@@ -591,3 +594,16 @@ def why_idle(engine: Engine, now: float) -> dict[DeviceId, IdleReason]:
 def pods_short_of_room(engine: Engine, driver: str) -> list[PodKey]:
     """List the pods with several devices of a driver for which too few nodes are free. For ``capacity``."""
     return sorted({key for pods in shortage(engine._state, driver, 1)[2] for _, _, key in pods})
+
+
+def plan_rebalancing(engine: Engine, now: float, scope: Scope, most: float = inf) -> Plan:
+    """Plan the moves of running pods. The pending pods have their decisions already."""
+    waiting = [group.pod for group in engine.waiting_pods() if group.category is Category.SHORTAGE]
+    return Planner(engine._preemption.plans, now, scope, waiting).plan(most)
+
+
+def devices_if_better(
+    engine: Engine, old: Pod, new: Pod, had: Collection[DeviceId] | None
+) -> tuple[DeviceId, ...]:
+    """Judge the place of a replacement, for ``rebalance``: see `places.if_better`."""
+    return places.if_better(engine._handle, old, new, had)

@@ -20,6 +20,7 @@ from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.filters.ordinary import for_resources
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.relocation import Relocation, evictable_pods, find_loose_locks, may_own, mover_of
+from sharing_affinity.engine.reports.mixing import mixed_values
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.lasting import outlast
 from sharing_affinity.engine.state.never_started import starts_no_pod
@@ -66,7 +67,7 @@ class Handle:
         # Pods and workloads
         self.claims_of, self.open_claims, self.is_served = state.claims_of, state.open_claims, state.is_served
         self.terminating, self.groups = state.terminating, state.groups
-        self.budgets = state.surroundings.budgets
+        self.budgets, self.services = state.surroundings.budgets, state.surroundings.services
         self.workload_objects, self.workloads = state.workload_objects, state.workloads
         self.likeness, self.outlast = partial(likeness, state), partial(outlast, state)
 
@@ -74,7 +75,7 @@ class Handle:
         self.users_of, self.live_pods, self.tied_to = state.users_of, state.live_pods, state.tied_to
         self.ledger, self.pods_on, self.devices_of = state.ledger, state.pods_on, state.devices_of
         self.allocations, self.idle, self.withdrawals = state.allocations, state.idle, state.withdrawals
-        self.extended_claims = partial(for_resources, state)
+        self.extended_claims, self.mixed_values = partial(for_resources, state), partial(mixed_values, state)
         self.pool_cache, self.device_index = state.pool_cache, state.device_index
         self.lock_limits, self.limit_on = state.lock_limits, partial(limit_on, state)
 

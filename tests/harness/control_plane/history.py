@@ -27,10 +27,10 @@ Keys = tuple[tuple[str, str], ...]
 class History:
     """``with History(admin_kubeconfig, namespace) as history: ...``"""
 
-    def __init__(self, kubeconfig: Path, namespace: str, *, pods: bool = False) -> None:
+    def __init__(self, kubeconfig: Path, namespace: str, *, pods: bool = False, path: str = "") -> None:
         client = ApiClient(kubeconfig)
         self._address, self._context = urlsplit(client.url), client.tls.context()
-        self._path = f"/apis/resource.k8s.io/v1/namespaces/{namespace}/resourceclaims"
+        self._path = path or f"/apis/resource.k8s.io/v1/namespaces/{namespace}/resourceclaims"
         if pods:
             self._path = f"/api/v1/namespaces/{namespace}/pods"
         self._closing = False
@@ -70,9 +70,8 @@ class History:
     def _watch(self) -> None:
         try:
             self._connection = self._connect()
-            self._connection.request(
-                "GET", f"{self._path}?watch=1&timeoutSeconds=3600&resourceVersion={self._version}"
-            )
+            query = f"watch=1&timeoutSeconds=3600&resourceVersion={self._version}"
+            self._connection.request("GET", f"{self._path}{'&' if '?' in self._path else '?'}{query}")
             for line in self._connection.getresponse():
                 event = json.loads(line)
                 if event["type"] == "ERROR":

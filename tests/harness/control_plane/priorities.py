@@ -67,11 +67,12 @@ def contest(cluster):
 
 
 class Contest(Stage):
-    """``evicted`` names the pods that the Eviction API has ended. Pods end only while ``ending``."""
+    """``evicted`` names the pods that the Eviction API has ended. Pods end only while ``ending``, and start
+    only while ``starting``."""
 
     def __init__(self, *args):
         super().__init__(*args)
-        self.evicted, self.ending = set(), True
+        self.evicted, self.ending, self.starting = set(), True, True
         for subnet in "abw":
             self.template(subnet, self.claim_spec(subnet))
 
@@ -88,7 +89,7 @@ class Contest(Stage):
                 self.evicted.add(name)
             if self.ending:
                 self._delete(self.path("pod", name), gracePeriodSeconds=0, preconditions={"uid": uid})
-        elif pod["spec"].get("nodeName") and pod["status"]["phase"] == "Pending":
+        elif self.starting and pod["spec"].get("nodeName") and pod["status"]["phase"] == "Pending":
             status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
             body = {"metadata": {"uid": uid}, "status": status}
             self.cluster.request(

@@ -30,7 +30,7 @@ RANDOM = "[bcdfghjklmnpqrstvwxz24-9]"
 AGE = r"(?<!\S)(?:\d+[smhd])+(?!\S)"
 #: What differs from run to run, and its replacement.
 BY_CHANCE = {
-    r"\bt-x[0-9a-f]{7}\b": "default",
+    r"\b(?:t-x[0-9a-f]{7}|contest-[0-9a-f]{8})\b": "default",
     r"(?<=in namespace ).* and \d+ more(?=, dry runs)": "*",  # those of other tests too
     r"_\d+_[0-9a-f]{12}\b": "",  # the process in the identity of an operator
     # The value of a key stays, even if it looks generated.

@@ -32,6 +32,8 @@ class SlowKubelets(Kubelets):
     def __init__(self, client, clock):
         super().__init__(client)
         self._clock, self._initialized_at = clock, {}
+        self.broken = set()
+        """Namespaces and workloads whose new pods never become ready."""
         self._failing, self._slow, self._hanging, self._warm_at = set(), {}, {}, {}
 
     def slow_down(self, pod, seconds):
@@ -106,7 +108,8 @@ class SlowKubelets(Kubelets):
         await self._report(pod, "Running", ready=not self._fails(pod))
 
     def _fails(self, pod):
-        return image_of(pod).startswith(BROKEN) or uid_of(pod) in self._failing
+        is_broken = (namespace_of(pod), pod["metadata"].get("labels", {}).get("app")) in self.broken
+        return is_broken or image_of(pod).startswith(BROKEN) or uid_of(pod) in self._failing
 
     async def _end(self, pod, node):
         if not has_finished(pod):

@@ -41,26 +41,13 @@ def test_the_steps_separate_the_tiers(tmp_path):
         reader = Reader(cluster, stage.namespace, tmp_path)
         fill(reader, cluster, 4, ("chat", 2), ("reports", 1))
         reader.follow(PAGE["Look at the cluster"] + PAGE["Try the object"])
-        with running(kubeconfig, "--fence-settle=1") as operator:
+        with running(kubeconfig, "--fence-settle=1", "--cool-down=2") as operator:
             reader.follow(PAGE["Adopt the driver"])
             eventually("the metric", lambda: operator.metric("devices_with_mixed_pods") == 1)
             assert operator.metric("mixed_devices") == 0
             assert "1 of 4 devices are mixed" in reader.execute(["sharing-affinity", "doctor"]).stdout
             reader.follow(PAGE["Separate running pods"] + PAGE["Watch"])
             eventually("the metric", lambda: operator.metric("devices_with_mixed_pods") == 0)
-        assert_recreate_is_not_restarted(reader)
-
-
-def assert_recreate_is_not_restarted(reader):
-    """A restart would stop all its replicas."""
-    strategy = json.dumps({"spec": {"strategy": {"type": "Recreate", "rollingUpdate": None}}})
-    reader.check(f"kubectl patch deployment/reports -p '{strategy}'")
-    generation = ["kubectl", "get", "deployment/reports", "-o=jsonpath={.metadata.generation}"]
-    before = int(reader.execute(generation).stdout)
-    assert (
-        "Recreate" in reader.execute(["bash", "-c", next(steps(PAGE["Separate running pods"])).text]).stderr
-    )
-    assert int(reader.execute(generation).stdout) == before
 
 
 def test_a_crowded_cluster_keeps_all_replicas(tmp_path):
@@ -72,26 +59,18 @@ def test_a_crowded_cluster_keeps_all_replicas(tmp_path):
         reader.check("kubectl scale deploy/reports --replicas=4; kubectl rollout status deploy/reports")
         others = pods_of(reader, "reports") - {on_mixed}
         reader.take(next(one for one in steps(PAGE["Try the object"]) if isinstance(one, File)), None)
-        _, _, function, require = steps(PAGE["Separate running pods"])
+        _, _, require = steps(PAGE["Separate running pods"])
 
         with (
-            running(kubeconfig, "--fence-settle=1"),
+            running(kubeconfig, "--fence-settle=1", "--cool-down=2"),
             History(cluster.kubeconfig, stage.namespace, pods=True) as history,
         ):
             reader.follow(PAGE["Adopt the driver"])
-            replace = f"{function.text}replace_pod {stage.namespace}/"
-            reader.check(replace + on_mixed)
+            reader.check("sharing-affinity rebalance")
             replaced = pods_of(reader, "reports")
             assert others < replaced
             assert on_mixed not in replaced
             reader.take(require, None)
-
-            # The tier has no room now, so the function has to give up.
-            impatient = replace.replace("--timeout=2m", "--timeout=1s")
-            assert reader.execute(["bash", "-c", impatient + min(others)]).returncode == 1
-            eventually("the extra pod to go", lambda: pods_of(reader, "reports") == replaced)
-            mistyped = reader.execute(["bash", "-c", f"{replace}{min(others)}x"])
-            assert (mistyped.returncode, mistyped.stdout) == (1, "")
 
         assert not history.problem
         assert [fewest_replicas(history, name, 7) for name in TIERS] == [3, 4]

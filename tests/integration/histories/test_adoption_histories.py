@@ -8,6 +8,7 @@ import os
 import pytest
 from harness.control_plane.priorities import cluster_with_priorities
 from harness.real_controllers.adoption.batch import play
+from harness.real_controllers.adoption.situations import TROUBLES
 from harness.real_controllers.steps import seeds_in
 
 pytestmark = pytest.mark.integration
@@ -17,7 +18,8 @@ def test_some_adoptions():
     if chosen := os.environ.get("ADOPTION_SEEDS"):
         judged(seeds_in(chosen))
     else:
-        # These clusters have three devices to spare. One renames the label, and one has a failover.
+        # These clusters have three devices to spare. One renames the label, and one has a failover. In both,
+        # the first run of `rebalance` is killed.
         assert judged([9, 16])["fit"] == 2
 
 
@@ -26,10 +28,12 @@ def test_50_adoptions():
     counts = judged(range(50))
     assert counts["fit"] >= 40
     assert min(counts["failovers"], counts["renamed"]) >= 10
+    assert min(counts[trouble] for trouble in TROUBLES[2:]) >= 3
+    assert counts["separating"] <= 1.2 * counts["least"]
 
 
 def judged(seeds):
-    with cluster_with_priorities("job") as (cluster, kubeconfig):
+    with cluster_with_priorities("job", "horizontal-pod-autoscaler") as (cluster, kubeconfig):
         outcome = play(cluster, kubeconfig, seeds, at_once=10)
         print(dict(outcome.counts))
         if outcome.faults:

@@ -22,14 +22,15 @@ from sharing_affinity.simulator.offline import Simulation
 
 
 async def load(
-    client: Client, namespace: str, args: argparse.Namespace, *, whole: bool = True
+    client: Client, namespace: str, args: argparse.Namespace, *, whole: bool = True, running: bool = False
 ) -> tuple[str, Simulation, list[dict[str, Any]]]:
     """Read everything the operator looks at. Returns the namespace, the state, and what the caller may not
-    list. Unless the ``whole`` cluster is needed, the pods and claims of the namespace are enough."""
+    list. Unless the ``whole`` cluster is needed, the pods and claims of the namespace are enough.
+    ``running``: running pods will be placed again."""
     namespace = namespace or await client.login.namespace()
     # The leader first: to find out that it was killed takes seconds, and the objects have to be fresh.
     leader = await leadership.find(client, args.lease, quick=True)
-    sight = await ClusterReader(client).look(kinds.FEEDS, namespace)
+    sight = await ClusterReader(client).look(kinds.FEEDS, namespace, running=running)
     if whole:
         _access.require(sight.unseen, partial_view.FOR_DEVICES)
     elif denied := ", ".join(kind.resource for kind in (kinds.CLAIMS, kinds.PODS) if kind in sight.unseen):

@@ -15,7 +15,7 @@ from typing import Final
 
 GROUPS: Final = {
     "for owners of pods": ("explain", "simulate", "locks"),
-    "for administrators of devices": ("capacity", "cordon", "uncordon", "drain", "extractors"),
+    "for administrators of devices": ("capacity", "rebalance", "cordon", "uncordon", "drain", "extractors"),
     "checks for administrators and authors of drivers": ("lint", "eval", "preflight", "doctor", "verify"),
     "setup and removal": ("completion", "cleanup"),
     "servers that the installation starts": ("run", "webhook"),

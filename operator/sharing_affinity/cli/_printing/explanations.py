@@ -14,6 +14,8 @@ from sharing_affinity.cli._printing import claim_keys, formats, plans, rankings
 from sharing_affinity.commands.explain.explanation import OUTAGE, is_fine
 
 _SUGGESTIONS: Final = ("hidden", "suggestion")
+_SERVE_AT_ONCE: Final = (Cause.COULD_REPACK.name, Cause.COULD_EVICT.name)
+"""The suggestions that were played, and need neither new devices nor waiting."""
 _HOLDERS: Final = "neverStartedHolders"
 _STUCK: Final = "stuckHolders"
 _DEVICES: Final = 10
@@ -114,9 +116,10 @@ def show(
     corrections = dict.fromkeys((Actor.OWNER.value, text) for text in content.get("corrections", ()))
     if corrections:
         reasons = [entry for entry in reasons if Cause[entry["cause"]] not in CORRECTABLE]
-    advice = corrections | dict.fromkeys(
-        (entry["actor"], entry["advice"]) for entry in reasons if entry["advice"]
-    )
+    advice = dict(corrections)
+    if content.get("suggestion", {}).get("cause") in _SERVE_AT_ONCE:
+        advice[_with_reason(content["suggestion"])] = None
+    advice |= dict.fromkeys((entry["actor"], entry["advice"]) for entry in reasons if entry["advice"])
     if reserved := [
         (f"{one['pool']}/{one['device']}", one["reason"]) for one in content.get("reservations", ())
     ]:

@@ -52,6 +52,12 @@ def show(view: LockView, labels: Sequence[str], *, wide: bool) -> None:
         seen = [user.labels for row in rows for user in row.users if user.labels is not None]
         for label in (one for one in labels if seen and not any(one in of_pod for of_pod in seen)):
             print(formats.wrap(f"None of these pods has the label {label}."))
+        if _could_rebalance([row for row in rows if not row.pool.ordinary], view.why_idle, labels):
+            print(
+                formats.wrap(
+                    "To see which pods could move apart, run `sharing-affinity rebalance --dry-run`."
+                )
+            )
         print(formats.wrap(_summary(rows, view.why_idle, by_label=bool(labels))))
 
 
@@ -160,6 +166,14 @@ def _users(rows: Sequence[Row], labels: Sequence[str]) -> Iterator[Column]:
 
     counts = (Counter(user.workload for user in row.users) for row in rows)
     yield fitted_table.lists("WORKLOADS", [sorted(name(*pair) for pair in one.items()) for one in counts])
+
+
+def _could_rebalance(rows: Sequence[Row], why_idle: Collection[DeviceId], labels: Sequence[str]) -> bool:
+    """Check whether a key is mixed, or pods share although `Spread` has no reason for an idle device."""
+    spreading = [row for row in rows if row.pool.spreads]
+    has_idle = any(not (row.users or row.use.obstacle or row.use.id in why_idle) for row in spreading)
+    is_mixed = any(one.key not in labels for row in rows for one in row.lock.mixed)
+    return is_mixed or (has_idle and any(len(row.users) > 1 for row in spreading))
 
 
 def _summary(rows: Sequence[Row], why_idle: Mapping[DeviceId, IdleReason], *, by_label: bool) -> str:

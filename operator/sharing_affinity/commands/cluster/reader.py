@@ -73,13 +73,16 @@ class ClusterReader:
         (served,) = await snapshot.served(self.client, [kind])
         return kind if kind.optional and not await snapshot.serves(self.client, served) else None, []
 
-    async def look(self, wanted: Iterable[Kind], namespace: str = "", fields: str = "") -> Sight:
-        """List what is `visible` of these kinds. Advisory kinds are listed only if a pod depends on them.
-        Before the installation, our own kinds have no objects."""
+    async def look(
+        self, wanted: Iterable[Kind], namespace: str = "", fields: str = "", *, running: bool = False
+    ) -> Sight:
+        """List what is `visible` of these kinds. Advisory kinds are listed only if a pending pod depends on
+        them, or a ``running`` one. Before the installation, our own kinds have no objects."""
         wanted = [replace(kind, optional=True) if kind == kinds.METADATA else kind for kind in wanted]
         asked = await snapshot.served(self.client, (kind for kind in wanted if not kind.advisory))
         found = await asyncio.gather(*(self.visible(kind, namespace, fields) for kind in asked))
         pods = [raw["spec"] for _, objects in found for raw in objects if raw["kind"] == "Pod"]
+        pods = [spec for spec in pods if spec.get("resourceClaims") and (running or not spec.get("nodeName"))]
         advisory = await snapshot.served(
             self.client, (kind for kind in _advisory_for(pods) if kind in wanted)
         )
@@ -97,11 +100,10 @@ class ClusterReader:
 
 
 def _advisory_for(pods: list[JSON]) -> list[Kind]:
-    pending = [spec for spec in pods if spec.get("resourceClaims") and not spec.get("nodeName")]
-    needed = [kinds.NAMESPACES, kinds.SERVICES, kinds.BUDGETS, kinds.NODE_GROUPS] if pending else []
-    if any("schedulingGroup" in spec for spec in pending):
+    needed = [kinds.NAMESPACES, kinds.SERVICES, kinds.BUDGETS, kinds.NODE_GROUPS] if pods else []
+    if any("schedulingGroup" in spec for spec in pods):
         needed.append(kinds.POD_GROUPS)
-    if any(_NO_STORAGE.isdisjoint(volume) for spec in pending for volume in spec.get("volumes") or ()):
+    if any(_NO_STORAGE.isdisjoint(volume) for spec in pods for volume in spec.get("volumes") or ()):
         needed += kinds.STORAGE
     return needed
 

@@ -53,7 +53,7 @@ async def check(
     findings += await seen("fields", _fields(client, driver or f"doctor.{names.GROUP}"))
     leader = await leadership.find(client, lease)
     findings += installation.operator(leader)
-    findings += await pods.check(client)
+    findings += [*await pods.check(client), *await pods.moving(client)]
     options = await leadership.for_server(client, leader.options if leader and leader.options else Options())
     findings += await seen("policies", policies.check(reader, options))
     findings += await seen("webhook", installation.webhook(client))

@@ -1,6 +1,6 @@
-"""The check of ``sharing-affinity doctor`` for pods of this project that do not start.
+"""The checks of ``sharing-affinity doctor`` for single pods.
 
-While a rollout is stuck, the old pods go on working, so all other checks pass.
+While a rollout of this project is stuck, its old pods go on working, so all other checks pass.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks.findings import WARNING, Finding
+from sharing_affinity.commands.rebalance.replacement import open_moves
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import unless_forbidden
 from sharing_affinity.kube.kinds import PODS
@@ -23,6 +24,15 @@ async def check(client: Client) -> list[Finding]:
     """Says nothing to a user who may not list pods, because the other checks show the outcome."""
     listed = await unless_forbidden(client.request("GET", PODS.path, params={"labelSelector": OURS}))
     return list(not_started(listed.get("items") or ())) if listed else []
+
+
+async def moving(client: Client) -> list[Finding]:
+    """Name the pods that ``rebalance`` has released. Nothing shows whether that command still runs."""
+    released = await unless_forbidden(open_moves(client)) or ()
+    if not (names := sorted("{namespace}/{name}".format_map(raw["metadata"]) for raw in released)):
+        return []
+    found = f"the move of pod {some(names)} is not finished, and no controller updates or scales such a pod"
+    return [Finding("moves", WARNING, found, "unless `sharing-affinity rebalance` is running, run it again")]
 
 
 def not_started(pods: Iterable[Mapping[str, Any]]) -> Iterator[Finding]:

@@ -1,4 +1,4 @@
-"""Asks for the caller's rights before a drain changes anything."""
+"""Asks for the caller's rights before a command changes anything."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ ROLE: Final = "sharing-affinity-drain"
 EVICTIONS: Final = Kind("Eviction", "v1", "pods/eviction", namespaced=True)
 
 
-async def require(client: Client, needed: Iterable[tuple[str, Kind, str]]) -> None:
+async def require(client: Client, needed: Iterable[tuple[str, Kind, str]], role: str = ROLE) -> None:
     """Raise `CommandError` with each verb, kind and namespace that is denied. No namespace means all."""
 
     async def denied(verb: str, kind: Kind, namespace: str) -> str:
@@ -29,4 +29,4 @@ async def require(client: Client, needed: Iterable[tuple[str, Kind, str]]) -> No
 
     if missing := list(filter(None, await asyncio.gather(*(denied(*right) for right in needed)))):
         problem = f"cannot {', '.join(missing)}: permission denied; nothing was changed"
-        raise CommandError(f"{problem}; bind ClusterRole {ROLE}", NO_ACCESS)
+        raise CommandError(f"{problem}; bind ClusterRole {role}", NO_ACCESS)

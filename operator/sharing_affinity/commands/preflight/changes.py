@@ -68,6 +68,7 @@ def findings(
         known = known_objects(parse_templates(templates), controllers)
         for old, new in zip(today, proposed, strict=True):
             yield from (*_lost_keys(old, new), _policy(new), *running_pods.apart(after, known, old))
+            yield from running_pods.moves(after, controllers, new.meta.name)
         unreplaced, lesser = replacements.unreplaceable(inventory, known, today)
         outlook = _both(outlook, Outlook(tuple(unreplaced)))
     for note in outlook.unconverted:

@@ -17,7 +17,9 @@ from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine import DeviceState, Engine, Options, PoolLocks
 from sharing_affinity.engine.adoption import replacements
 from sharing_affinity.engine.adoption.effects import way_apart
-from sharing_affinity.engine.workloads.objects import WorkloadObjects
+from sharing_affinity.engine.core import plan_rebalancing
+from sharing_affinity.engine.features.rebalancing.movers import Scope
+from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS, TEMPLATES
 
 
@@ -25,17 +27,25 @@ def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Ite
     """Say whether the pods of mixed devices fit when the proposed object keeps them apart."""
     name, inventory = today.meta.name, after.inventory
     driver, devices = inventory.drivers[name], [one for pool in after.locks[name] for one in pool.devices]
+    is_stricter = driver.by_namespace > today.by_namespace or not {*driver.required} <= {*today.required}
     if not any(device.mixed for device in devices):
         is_known = all(device.state is not DeviceState.UNRECONSTRUCTABLE for device in devices)
         if is_known and (driver.extractors or driver.by_namespace):
             yield Finding(MIXED, OK, f"driver {name}: no device is mixed")
+        if is_stricter and devices and all(device.holders for device in devices):
+            yield Finding(
+                "devices",
+                WARNING,
+                f"driver {name}: no device is clean, so a pod waits if those of its values are full",
+                "add a device, or free one by a drain that `sharing-affinity capacity` suggests; or let "
+                "Deployments roll with a maxUnavailable of at least 1",
+            )
         return
     needed, waiting = replacements.apart(inventory, known, name)
     if not waiting:
         fits = f"driver {name}: the pods fit when kept apart: they need {needed} of {len(devices)} devices"
         yield Finding(MIXED, OK, fits)
         return
-    is_stricter = driver.by_namespace > today.by_namespace or not {*driver.required} <= {*today.required}
     yield Finding(
         MIXED,
         WRONG if is_stricter and any(several(device.keys) for device in devices) else WARNING,
@@ -43,6 +53,18 @@ def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Ite
         "remove cordons and lock limits that are in the way, add devices, or use fewer values. "
         "A key with preferred: true lets no pod wait",
     )
+
+
+def moves(after: Snapshot, controllers: Answers, name: str) -> Iterator[Finding]:
+    """Say what ``rebalance`` would do after the change. Budgets and volumes are not known here."""
+    after.engine.workloads.objects.note(controllers, after.now)
+    plan = plan_rebalancing(after.engine, after.now, Scope(name, allow_downtime=True))
+    if plan.moves:
+        down = sum(not move.overlaps for move in plan.moves)
+        found = f"driver {name}: rebalance would move {len(plan.moves)} pod(s)"
+        found += f", {down} of them only with --allow-downtime" * bool(down)
+        found += f"; {plan.after.mixed_devices} device(s) would stay mixed" * bool(plan.after.mixed_devices)
+        yield Finding("placement", OK, found)
 
 
 async def upgrade(reader: ClusterReader) -> AsyncIterator[Finding]:

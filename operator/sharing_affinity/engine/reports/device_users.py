@@ -30,6 +30,7 @@ class PoolUsers:
     ordinary: bool
     uses: Mapping[str, capacity.DeviceUse]
     users: Mapping[str, tuple[User, ...]]
+    spreads: bool = False
 
 
 def pools(state: ClusterState, driver: str, labels: Sequence[str]) -> list[PoolUsers]:
@@ -47,7 +48,8 @@ def _pool(state: ClusterState, pool: PoolId, labels: Sequence[str]) -> PoolUsers
         locks = replace(locks, devices=tuple(rows))
     uses = {use.id[2]: use for use in capacity.device_uses(state, [pool], ordinary=True)}
     users = {name: tuple(dict(_users(state, use)).values()) for name, use in uses.items()}
-    return PoolUsers(locks, pool in state.pools and not state.pools[pool].affinity, uses, users)
+    found = state.pools.get(pool)
+    return PoolUsers(locks, bool(found and not found.affinity), uses, users, bool(found and found.spreads))
 
 
 def _users(state: ClusterState, use: capacity.DeviceUse) -> Iterator[tuple[Ref, User]]:

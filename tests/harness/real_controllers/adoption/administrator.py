@@ -1,19 +1,18 @@
-"""Does what `preflight` and docs/tasks/similar-pods.md say, and shows each report to the judge."""
+"""Does what `preflight` and docs/tasks/your-cluster.md say, and shows each report to the judge."""
 
 import asyncio
 import json
 import re
 import tempfile
 from collections import Counter
-from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from harness.control_plane.adopted import DRIVERS
-from harness.control_plane.operator import command
 from harness.real_controllers.adoption import judge
+from harness.real_controllers.adoption.rebalancing import Rebalancing
 from harness.real_controllers.adoption.situations import LABEL, RENAMED, UNLABELLED
-from harness.real_controllers.adoption.workloads import Workloads
 from harness.real_controllers.player import PATIENCE
+from harness.real_controllers.record import is_of_job, uid_of
 from harness.real_controllers.steps import Step
 
 _REQUIRED = {"name": "tier", "podLabel": LABEL, "default": UNLABELLED}
@@ -43,7 +42,7 @@ class Advice:
     wrong: list[str]
 
 
-class Administrator(Workloads):
+class Administrator(Rebalancing):
     async def follow_the_page(self) -> Trial:
         self._trial, self._key = Trial(), None
         try:
@@ -69,9 +68,9 @@ class Administrator(Workloads):
             return False
         self._trial.counts.update({"fit": 1, "pods that fit": self._history.pods})
         for _ in range(_ROUNDS):
-            await self._replace_pods_that_have_room()
+            await self.rebalance(self._trial.counts, self._trial.log)
             if (advice := await self._preflight(_REQUIRED)).mixed:
-                await self._do(Step("separate", advice.mixed[0]))
+                await self.amid_churn(self._do(Step("make_room")))
                 continue
             await self._allow_an_unavailable_replica()
             await self._apply(advice)
@@ -90,28 +89,6 @@ class Administrator(Workloads):
         """With a required key, the surge pod of a rollout finds no room if its tier is full."""
         for name in (name for name, app in self._apps.items() if app.kind == "Deployment"):
             await self._change(name, "strategy", lambda _: {"rollingUpdate": {"maxUnavailable": 1}})
-
-    async def _replace_pods_that_have_room(self) -> None:
-        for _ in range(self._history.pods):
-            if not (pod := next(filter(self._has_room, self._in_order(judge.mixed(self._record))), None)):
-                return
-            await self.amid_churn(self._move(pod))
-
-    def _in_order(self, devices: set[str]) -> Iterator[dict]:
-        """Yield the pods of the emptiest device first, and there those of the smallest tier."""
-        holders, tiers = judge.holders(self._record), judge.tiers(self._record)
-        for device in sorted(devices, key=lambda one: (len(holders[one]), one)):
-            for tier, _ in reversed(Counter(tiers[device]).most_common()):
-                yield from (pod for pod in holders[device] if judge.tier_of(pod) == tier)
-
-    def _has_room(self, pod: dict) -> bool:
-        in_use, history = judge.tiers(self._record).values(), self._history
-        has_own = any({*tiers} == {judge.tier_of(pod)} and len(tiers) < history.slots for tiers in in_use)
-        return has_own or len(in_use) < history.nodes * history.per_node
-
-    async def _move(self, pod: dict) -> None:
-        self._trial.counts["moves"] += 1
-        await self.delete_pod(pod)
 
     async def _replace_a_pod_of_each_workload(self) -> None:
         """Each Job goes alone. It keeps no device for its next pod, so another tier could take that."""
@@ -134,17 +111,19 @@ class Administrator(Workloads):
             await self._clock.wait(_POLL)
         raise judge.BrokenPromiseError(f"the driver does not become ready: {ready}")
 
-    async def separate(self, device: str) -> None:
-        """Move pods off a cordoned device. Churn pauses: it could use up the room on the other devices."""
-        self._trial.counts["cordons"] += 1
-        pods, named = list(self._in_order({device})), ("device", device, "--driver", self._nics.driver)
-        room = self._history.shares - self._history.slots - judge.used_shares(self._record) + len(pods)
-        await self._command("cordon", *named)
-        for pod in pods[:room]:
-            if device in judge.mixed(self._record):
-                await self._move(pod)
-                await self.until_at_rest()
-        await self._command("uncordon", *named)
+    async def make_room(self) -> None:
+        """Let the pods of Jobs on mixed devices end. If there are none, drain the emptiest mixed device."""
+        holders, mixed = judge.holders(self._record), judge.mixed(self._record)
+        if of_jobs := [pod for device in mixed for pod in holders[device] if is_of_job(pod)]:
+            self._trial.counts["ended"] += len(of_jobs)
+            self._leaving.update(map(uid_of, of_jobs))
+            await asyncio.gather(*map(self._kubelets.finish, of_jobs))
+        elif device := min(mixed, key=lambda one: (len(holders[one]), one), default=""):
+            self._trial.counts["drains"] += 1
+            self._leaving.update(map(uid_of, holders[device]))
+            named = ("device", device, "--driver", self._nics.driver)
+            await self._command("drain", *named, "--settle=1s")
+            await self._command("uncordon", *named)
 
     # --- reports ---
 
@@ -186,12 +165,6 @@ class Administrator(Workloads):
 
     async def _findings(self, *arguments: str) -> list[dict]:
         return json.loads(await self._command(*arguments, "-o", "json", codes=(0, 1)))["findings"]
-
-    async def _command(self, *arguments: str, codes: tuple[int, ...] = (0,)) -> str:
-        done = await asyncio.to_thread(command, self._cluster.kubeconfig, *arguments)
-        if done.returncode not in codes or not done.stdout:
-            raise judge.BrokenPromiseError(f"`{' '.join(arguments)}` failed: {done.stderr}")
-        return done.stdout
 
     def _driver(self, key: dict) -> dict:
         return {

@@ -4,12 +4,14 @@
    which `preflight` finds something wrong, so no workload is excused.
 2. If `preflight` said that the pods fit, the history ends with no mixed device and all replicas.
 3. Each reported number of mixed devices equals the count of `mixed`.
+4. During `rebalance`, a Deployment keeps all replicas available, and a StatefulSet all but one.
+5. A run leaves no released pod and nothing to move, and no mixed device if its dry run said so.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 
 from harness.real_controllers.adoption.situations import LABEL, UNLABELLED
-from harness.real_controllers.progress import refusal_of
+from harness.real_controllers.progress import is_available, refusal_of
 from harness.real_controllers.record import Record, devices_of, ends, name_of, node_of, owner_of, uid_of
 
 
@@ -58,3 +60,27 @@ def pods_are_apart(record: Record) -> None:
 def reports_are_true(record: Record, **reported: int | None) -> None:
     if set(reported.values()) != {counted := len(mixed(record))}:
         raise BrokenPromiseError(f"{counted} devices are mixed, but the reports are {reported}")
+
+
+def released(record: Record) -> list[dict]:
+    return [pod for pod in record.before("Pod") if "sharingaffinity.dev/moving" in pod["metadata"]["labels"]]
+
+
+def outside_largest_tier(record: Record) -> int:
+    """Return the fewest moves that could separate all devices."""
+    return sum(len(values) - max(Counter(values).values()) for values in tiers(record).values())
+
+
+def replicas_stay_available(record: Record, app: str, least: int, since: int) -> None:
+    for version in (change.version for change in record.changes("Pod") if change.version > since):
+        if (count := sum(map(is_available, record.pods(app, version + 1)))) < least:
+            raise BrokenPromiseError(f"{app} has {count} available replicas at {version}, and needs {least}")
+
+
+def run_is_finished(record: Record, foreseen: dict, done: dict, again: dict) -> None:
+    if pods := released(record):
+        raise BrokenPromiseError(f"{name_of(pods[0])} is still released")
+    if not foreseen["mixedDevices"]["after"] and mixed(record):
+        raise BrokenPromiseError(f"the dry run said that no device stays mixed, but: {done}")
+    if again["moves"] and not done["failed"]:
+        raise BrokenPromiseError(f"a second run would move {again['moves']}")

@@ -9,6 +9,7 @@ from harness.real_controllers.steps import SMALL, App, History, Step
 LABEL, RENAMED = "example.com/tier", "example.com/service-level"
 UNLABELLED = "none"
 """The default of the key. Pods of this tier have no label."""
+TROUBLES = ("", "autoscaler", "killed", "rollout", "failover", "never ready", "deletion")
 ON_DELETE = {"updateStrategy": {"type": "OnDelete"}}
 _SPECS = {
     "Deployment": ({},),
@@ -31,6 +32,8 @@ class Situation(History):
     policy: str
     renames: bool
     churn: tuple[tuple[Step, ...], ...]
+    trouble: str
+    """What happens during the first run of `rebalance`."""
 
     @property
     def shares(self) -> int:
@@ -38,7 +41,7 @@ class Situation(History):
 
     def __str__(self) -> str:
         devices = f"{self.nodes} x {self.per_node} devices of {self.slots} shares"
-        return f"seed {self.seed}: {self.pods} pods on {devices}, {self.policy}"
+        return f"seed {self.seed}: {self.pods} pods on {devices}, {self.policy}, trouble: {self.trouble}"
 
 
 def draw(seed: int) -> Situation:
@@ -48,7 +51,7 @@ def draw(seed: int) -> Situation:
     # Pods seldom fail to fit, so every fifth cluster is as full as it may be.
     most = int(0.85 * shares)
     pods = most if seed % 5 == 0 else pick.randint(ceil(0.5 * shares), most)
-    apps = _apps(pick, pods)
+    apps = _apps(pick, pods, has_jobs=seed % 2 == 1)
     steps = [Step("add_node", f"n{number}") for number in range(nodes)]
     steps += [Step("start", name, app) for name, app in apps.items()]
     actions = pick.choices(("finish", "rescale", "roll_image", None), (4, 2, 1, 7), k=20)
@@ -65,10 +68,11 @@ def draw(seed: int) -> Situation:
         policy=pick.choice(("Pack", "Spread")),
         renames=pick.random() < 1 / 3,
         churn=tuple(churn),
+        trouble=TROUBLES[seed % len(TROUBLES)],
     )
 
 
-def _apps(pick: random.Random, pods: int) -> dict[str, App]:
+def _apps(pick: random.Random, pods: int, *, has_jobs: bool) -> dict[str, App]:
     kinds = [*_SPECS, *pick.choices(("Deployment", *_SPECS), k=pick.randint(1, 3))]
     pick.shuffle(kinds)
     tiers = pick.sample(("online", "offline", "test", UNLABELLED), pick.choice((2, 3)))
@@ -76,7 +80,10 @@ def _apps(pick: random.Random, pods: int) -> dict[str, App]:
     for number, kind in enumerate(kinds):
         tier, replicas = tiers[number % len(tiers)], cuts[number + 1] - cuts[number]
         ends, spec = pick.choice((0, 0.5)), pick.choice(_SPECS[kind])
+        if kind == "Job" and not has_jobs:
+            kind, spec = "Deployment", {}
+        budget = kind != "Job" and number % 2 == 0
         apps[f"{tier}-{kind.lower()}{number}"] = App(
-            kind, tier, replicas, 1, SMALL, gpu=False, budget=False, starts=0, ends=ends, spec=spec
+            kind, tier, replicas, 1, SMALL, gpu=False, budget=budget, starts=0, ends=ends, spec=spec
         )
     return apps

@@ -17,6 +17,7 @@ class Workloads(Player):
     def __init__(self, *arguments: object) -> None:
         super().__init__(*arguments)
         self._labels, self._leaving, self._churn = [LABEL], set(), iter(self._history.churn)
+        self._autoscaled = set()
         self._pick, self._may_grow = random.Random(f"pods {self._history.seed}"), True
 
     async def amid_churn(self, work: Awaitable) -> None:
@@ -66,6 +67,8 @@ class Workloads(Player):
 
     async def rescale(self, name: str) -> str | None:
         """Remove a replica, or bring it back. A required key promises no room for a further replica."""
+        if name in self._autoscaled:
+            return SKIPPED
         if not self._may_grow or self._apps[name].kind == "Job" or self._apps[name].replicas == 1:
             return SKIPPED
         return await self.scale_up(name, 1 if self._size(name) < self._apps[name].replicas else -1)

@@ -1,0 +1,1 @@
+"""Moves running pods to better devices. :mod:`procedure` has the rounds, and :mod:`replacement` one move."""

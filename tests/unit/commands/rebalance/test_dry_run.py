@@ -1,0 +1,203 @@
+"""The moves that `rebalance` foresees on a dump. tests/integration/cli/test_rebalance.py makes them."""
+
+import random
+from collections import Counter
+
+import pytest
+from harness.builders import objects as o
+from harness.builders import volumes as v
+from harness.builders.running import HASH, LABEL, TIER, dump
+
+PORT = {"containers": [{"name": "main", "ports": [{"containerPort": 80, "hostPort": 80}]}]}
+
+
+def foreseen(cli, objects, *flags):
+    code, _, error = cli.run("rebalance", "--dry-run", "-f", file := cli.file(*objects), *flags)
+    answer = cli.answer("rebalance", "--dry-run", "-f", file, *flags, code=code, warning=error[:7])
+    assert code == bool(answer["mixedDevices"]["after"])
+    return answer
+
+
+def moves(answer):
+    return [(move["name"], move["to"][0]["device"]) for move in answer["moves"]]
+
+
+def stays(answer):
+    return {pod["name"]: pod["reason"] for pod in answer["stays"]}
+
+
+def test_the_table_has_each_move_and_the_gain(cli):
+    code, out, _ = cli.run(
+        "rebalance", "--dry-run", "-f", cli.file(*dump("AAb", "", "", "", policy="Spread"))
+    )
+    assert (code, out.splitlines()) == (
+        0,
+        [
+            "POD                  FROM     TO       WHY",
+            "default/offline-b-0  n0/gpu0  n0/gpu1  mixed device",
+            "default/online-a-0   n0/gpu0  n0/gpu2  crowded device",
+            "",
+            "2 moves. Mixed devices: 1, then 0. Pods that share: 3, then 0.",
+        ],
+    )
+
+
+def test_the_fewest_pods_move_and_pack_spreads_none(cli):
+    assert moves(foreseen(cli, dump("AAAb", "cc", ""))) == [("offline-b-0", "gpu1")]
+
+
+def test_the_keepers_leave_if_only_they_have_room(cli):
+    answer = foreseen(cli, dump("AAb", "C"))
+    assert moves(answer) == [("online-a-0", "gpu1"), ("online-a-1", "gpu1")]
+
+
+def test_no_pod_moves_to_another_mixed_device(cli):
+    answer = foreseen(cli, dump("AAb", "Cdd"))
+    assert not answer["moves"]
+    assert sorted(stays(answer)) == ["offline-b-0", "online-c-0"]
+
+
+def test_the_others_leave_a_job(cli):
+    answer = foreseen(cli, dump("AAb", "", kinds={"b": "Job"}), "--allow-downtime")
+    assert ([name for name, _ in moves(answer)], stays(answer)) == (["online-a-0", "online-a-1"], {})
+
+
+@pytest.mark.parametrize("keys", [[TIER], [TIER | {"preferred": True}]], ids=["required", "preferred"])
+def test_a_required_key_is_separated_too(cli, keys):
+    assert foreseen(cli, dump("Ab", "", "", keys=keys))["mixedDevices"] == {"before": 1, "after": 0}
+
+
+def with_volume(mode):
+    claim = v.claim("data", volume="disk")
+    claim["spec"]["accessModes"] = [mode]
+    pod = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
+    return {"pods": {"b": pod}}, [claim, v.volume("disk")]
+
+
+def service(**selector):
+    spec = {"selector": {"app": "offline-b", **selector}}
+    return {"apiVersion": "v1", "kind": "Service", "metadata": o.meta("web", "default"), "spec": spec}
+
+
+@pytest.mark.parametrize(
+    ("options", "more", "reason"),
+    [
+        ({"kinds": {"b": "StatefulSet"}}, [], "only a Deployment"),
+        ({"specs": {"b": {"strategy": {"type": "Recreate"}}}}, [], "Recreate"),
+        ({"pods": {"b": PORT}}, [], "does not fit beside it"),
+        (*with_volume("ReadWriteOnce"), "volume"),
+        ({}, [service(**{"pod-template-hash": HASH})], "a Service"),
+        (*with_volume("ReadWriteMany"), ""),
+        ({}, [service()], ""),
+    ],
+)
+def test_downtime_needs_the_flag(cli, options, more, reason):
+    options = options | {"kinds": {"A": "Job"} | options.get("kinds", {})}
+    objects = [*dump("Ab", "", **options), *more]
+    without = foreseen(cli, objects)
+    assert len(without["moves"]) == (not reason)
+    if reason:
+        assert reason in stays(without)["offline-b-0"]
+        assert "--allow-downtime" in stays(without)["offline-b-0"]
+    (move,) = foreseen(cli, objects, "--allow-downtime")["moves"]
+    assert move["downtime"] == bool(reason)
+
+
+def pod_of(objects, name):
+    return next(raw for raw in objects if (raw["kind"], raw["metadata"]["name"]) == ("Pod", name))
+
+
+def opt_out(objects):
+    pod_of(objects, "offline-b-0")["metadata"]["annotations"] = {"sharingaffinity.dev/do-not-move": "true"}
+
+
+def forbid(objects):
+    spec = {"maxUnavailable": 0, "selector": {"matchLabels": {"app": "offline-b"}}}
+    objects.append(
+        {
+            "apiVersion": "policy/v1",
+            "kind": "PodDisruptionBudget",
+            "metadata": o.meta("none", "default"),
+            "spec": spec,
+        }
+    )
+
+
+def fail_probe(objects):
+    pod_of(objects, "offline-b-0")["status"]["conditions"] = [{"type": "Ready", "status": "False"}]
+
+
+def relabel(objects):
+    pod_of(objects, "offline-b-0")["metadata"]["labels"][LABEL] = "test"
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [
+        (opt_out, "do-not-move"),
+        (forbid, "PodDisruptionBudget none"),
+        (fail_probe, "lacks"),
+        (relabel, "label"),
+    ],
+)
+def test_the_rules_of_repacking_hold(cli, change, reason):
+    change(objects := dump("Ab", "", kinds={"A": "Job"}))
+    answer = foreseen(cli, objects, "--allow-downtime")
+    assert not answer["moves"]
+    assert reason in stays(answer)["offline-b-0"]
+    assert "Job" in stays(answer)["online-a-0"]
+
+
+def test_spread_levels_the_devices_and_keeps_the_last_one_for_another_tier(cli):
+    answer = foreseen(cli, dump("AAAA", "BBBB", "", "", "", policy="Spread"))
+    assert sorted(Counter(device for _, device in moves(answer)).values()) == [2, 2]
+    without_key = foreseen(cli, dump("AAAA", "", "", "", policy="Spread", keys=()))
+    assert without_key["sharingPods"] == {"before": 4, "after": 0}
+
+
+def test_a_level_cluster_stays_as_it_is(cli):
+    answer = foreseen(cli, dump("AA", "B", "C", policy="Spread", keys=()))
+    assert (answer["moves"], answer["stays"]) == ([], [])
+
+
+@pytest.mark.parametrize("policy", ["Pack", "Spread"])
+def test_no_move_takes_a_clean_device_that_a_waiting_pod_needs(cli, policy):
+    objects = dump("Ab", "", policy=policy)
+    assert foreseen(cli, objects)["moves"]
+    waiting = [o.claim("large", requests=[o.request(count=2, slots="4")]), o.pod("large")]
+    assert not foreseen(cli, [*objects, *waiting])["moves"]
+
+
+def test_a_run_can_be_limited(cli):
+    objects = dump("AAAb", "CCCd", "EEEf", "")
+    assert len(foreseen(cli, objects, "--max-moves=2")["moves"]) == 2
+    assert not foreseen(cli, [*objects, o.pod("other", namespace="other", resourceClaims=[])], "-n", "other")[
+        "moves"
+    ]
+
+
+@pytest.mark.parametrize(
+    ("flags", "says"),
+    [
+        ([], "-f needs --dry-run"),
+        (["--dry-run", "--driver", "net.example.co"], f'did you mean "{o.DRIVER}"'),
+        (["--dry-run", "-n", "defualt"], 'did you mean "default"'),
+    ],
+)
+def test_mistakes_end_with_2(cli, flags, says):
+    code, out, error = cli.run("rebalance", "-f", cli.file(*dump("Ab", "")), *flags)
+    assert (code, out) == (2, "")
+    assert says in error
+
+
+@pytest.mark.parametrize("policy", ["Pack", "Spread"])
+def test_crowded_clusters_end_apart_with_few_moves(cli, policy):
+    moved = least = 0
+    for seed in range(4):
+        pods = random.Random(seed).choices("ABCDEFGHabcdefgh", k=54)
+        gpus = ["".join(pods[first : first + 4]) for first in range(0, 64, 4)]
+        answer = foreseen(cli, dump(*gpus, policy=policy))
+        assert answer["mixedDevices"]["after"] == 0
+        moved += sum(move["reason"] == "Mixed" for move in answer["moves"])
+        least += sum(min(sum(map(str.isupper, gpu)), sum(map(str.islower, gpu))) for gpu in gpus)
+    assert least <= moved <= 1.2 * least

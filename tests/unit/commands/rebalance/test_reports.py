@@ -1,0 +1,66 @@
+"""The other commands point to `rebalance`, and never the other way."""
+
+import pytest
+from harness.builders import objects as o
+from harness.builders.running import LABEL, PREFERRED, TIER, dump
+
+from sharing_affinity.commands.preflight.adoption import Proposal, findings
+from sharing_affinity.engine import Options
+
+
+@pytest.mark.parametrize(
+    ("gpus", "policy", "keys", "helps"),
+    [
+        (("Ab", ""), "Pack", [PREFERRED], True),
+        (("AA", "", ""), "Spread", [PREFERRED], True),
+        (("AA", ""), "Spread", [PREFERRED], False),  # the reserve
+        (("Ab", ""), "Pack", [], False),
+    ],
+)
+def test_locks_names_the_command_if_it_would_help(cli, gpus, policy, keys, helps):
+    file = cli.file(*dump(*gpus, policy=policy, keys=keys))
+    assert ("sharing-affinity rebalance" in cli.run("locks", "-f", file, "-L", LABEL)[1]) == helps
+    assert bool(cli.answer("rebalance", "--dry-run", "-f", file)["moves"]) == helps
+
+
+def test_capacity_suggests_no_crowding_with_spread(cli):
+    def advice(*objects):
+        (driver,) = cli.answer("capacity", "-f", cli.file(*objects))["drivers"]
+        return bool(driver["repacking"]["devices"]), bool(driver["drains"])
+
+    assert advice(*dump("A", "B", "")) == (True, True)
+    assert advice(*dump("A", "B", "", policy="Spread")) == (False, False)
+    assert advice(*dump("A", "B", policy="Spread")) == (False, True)  # no device is clean
+
+
+def before_adoption(objects, *keys):
+    live = [raw for raw in objects if raw["kind"] not in ("SharingAffinityDriver", "DeviceTaintRule")]
+    proposal = Proposal((o.DRIVER,), (o.affinity_driver(keys),))
+    return {
+        one.found.partition(": ")[2]: one.verdict for one in findings(live, proposal, Options(), "default")
+    }
+
+
+def test_preflight_counts_the_moves_before_the_installation():
+    found = before_adoption(dump("AAb", "CCd", "", kinds={"d": "StatefulSet"}), PREFERRED)
+    assert found["rebalance would move 2 pod(s), 1 of them only with --allow-downtime"] == "ok"
+
+
+def test_preflight_warns_if_a_required_key_finds_no_clean_device():
+    def verdicts(*arguments):
+        return [
+            v for found, v in before_adoption(*arguments).items() if found.startswith("no device is clean")
+        ]
+
+    assert verdicts(dump("A", "b"), TIER) == ["warning"]
+    assert verdicts(dump("A", "b", ""), TIER) == verdicts(dump("A", "b"), PREFERRED) == []
+
+
+def test_explain_gives_the_remedy_that_works_first(cli):
+    pod = o.pod("late")
+    pod["metadata"]["labels"][LABEL] = "offline"
+    objects = [*dump("A", "B", "cccc", keys=[TIER]), o.claim("late"), pod]
+    _, out, _ = cli.run("explain", "pod", "late", "-f", cli.file(*objects))
+    first, second = out.partition("What to do:\n")[2].splitlines()
+    assert "--repack" in first
+    assert "add a device" in second
