@@ -1,13 +1,16 @@
 """The real Argo CD follows docs/tasks/gitops.md, with the page's files and commands, on a real kubelet."""
 
 import json
+import re
 import shutil
 
 import pytest
 import yaml
+from harness.control_plane.history import History
 from harness.manual.reader import Reader
 from harness.manual.transcripts import File, sections, steps
 from harness.nodes.own_nodes import own_nodes
+from harness.real_controllers.progress import fewest_replicas
 from harness.upstream import argo_cd
 
 from e2e import images, revisions
@@ -107,6 +110,32 @@ def test_from_the_first_sync_past_a_typo_to_the_removal(admin):
     add_objects_that_the_cluster_changes(admin)
     admin.until_deployed("shop", "sharing-affinity")
     remove(admin)
+
+
+def test_all_stays_synced_while_rebalance_moves_a_pod(admin):
+    admin.push(CHART)
+    admin.follow(INSTALL)
+    admin.until_deployed("sharing-affinity")
+    # Argo CD compares every 10 seconds, so it sees the released pod.
+    admin.write("shop/web.yaml", changed(WEB, "replicas: 3", "replicas: 3\n  minReadySeconds: 25"))
+    admin.follow(re.sub(r"sharingAffinity:\n.*", "sharingAffinity: []", ADOPT))
+    admin.until_deployed("shop")
+    driver = admin.folder / "shop/driver.yaml"
+    driver.write_text(driver.read_text() + "  allocationPolicy: Spread\n")
+    admin.push("shop")
+    admin.until_deployed("shop")
+    before = admin.pods("web")
+
+    with (
+        History(admin.cluster.kubeconfig, "default", pods=True) as pods,
+        History(admin.cluster.kubeconfig, "argocd", path=f"{argo_cd.API}/applications") as applications,
+    ):
+        moves = json.loads(admin.execute(["sharing-affinity", "rebalance", "-o", "json"]).stdout)["moves"]
+        admin.until_deployed("shop")
+
+    assert len(before.keys() - admin.pods("web").keys()) == len(moves) == 1
+    assert fewest_replicas(pods, "web", 3) == 3
+    assert {one["status"]["sync"]["status"] for _, _, one in applications.events} == {"Synced"}
 
 
 def add_objects_that_the_cluster_changes(admin):

@@ -68,9 +68,9 @@ class Administrator(Rebalancing):
             return False
         self._trial.counts.update({"fit": 1, "pods that fit": self._history.pods})
         for _ in range(_ROUNDS):
-            await self.rebalance(self._trial.counts, self._trial.log)
+            lacks_room = await self.rebalance(self._trial.counts, self._trial.log)
             if (advice := await self._preflight(_REQUIRED)).mixed:
-                await self.amid_churn(self._do(Step("make_room")))
+                await self.amid_churn(self._do(Step("drain_one" if lacks_room else "end_jobs")))
                 continue
             await self._allow_an_unavailable_replica()
             await self._apply(advice)
@@ -111,14 +111,18 @@ class Administrator(Rebalancing):
             await self._clock.wait(_POLL)
         raise judge.BrokenPromiseError(f"the driver does not become ready: {ready}")
 
-    async def make_room(self) -> None:
-        """Let the pods of Jobs on mixed devices end. If there are none, drain the emptiest mixed device."""
+    async def end_jobs(self) -> None:
+        """Let the pods of Jobs on mixed devices end."""
         holders, mixed = judge.holders(self._record), judge.mixed(self._record)
-        if of_jobs := [pod for device in mixed for pod in holders[device] if is_of_job(pod)]:
-            self._trial.counts["ended"] += len(of_jobs)
-            self._leaving.update(map(uid_of, of_jobs))
-            await asyncio.gather(*map(self._kubelets.finish, of_jobs))
-        elif device := min(mixed, key=lambda one: (len(holders[one]), one), default=""):
+        of_jobs = [pod for device in mixed for pod in holders[device] if is_of_job(pod)]
+        self._trial.counts["ended"] += len(of_jobs)
+        self._leaving.update(map(uid_of, of_jobs))
+        await asyncio.gather(*map(self._kubelets.finish, of_jobs))
+
+    async def drain_one(self) -> None:
+        """Drain the emptiest mixed device, and uncordon it."""
+        holders, mixed = judge.holders(self._record), judge.mixed(self._record)
+        if device := min(mixed, key=lambda one: (len(holders[one]), one), default=""):
             self._trial.counts["drains"] += 1
             self._leaving.update(map(uid_of, holders[device]))
             named = ("device", device, "--driver", self._nics.driver)

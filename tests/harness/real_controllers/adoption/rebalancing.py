@@ -16,8 +16,8 @@ from harness.real_controllers.steps import Step
 class Rebalancing(Workloads):
     _has_run = False
 
-    async def rebalance(self, counts: Counter, log: list[str]) -> None:
-        """``counts`` gets the moves, and their lower bound, if all pods may move and nothing interferes."""
+    async def rebalance(self, counts: Counter, log: list[str]) -> bool:
+        """Returns whether a pod stays for lack of room. Without Jobs, ``counts`` gets a lower bound too."""
         trouble, is_first, self._has_run = self._history.trouble, not self._has_run, True
         deployments = [name for name, app in self._apps.items() if app.kind == "Deployment"]
         if is_first and trouble == "autoscaler":
@@ -31,7 +31,10 @@ class Rebalancing(Workloads):
         judge.run_is_finished(self._record, foreseen, done, again=await self._answer("--dry-run"))
         counts.update({"moves": len(done["moves"]), "runs": 1})
         if all(app.kind != "Job" for app in self._apps.values()):
-            counts.update(least=least, separating=sum(move["reason"] == "Mixed" for move in done["moves"]))
+            counts.update(
+                least=least * is_first, separating=sum(move["reason"] == "Mixed" for move in done["moves"])
+            )
+        return any("no clean device" in pod["reason"] for pod in done["stays"])
 
     async def _judged(self, work):
         began, sizes = await self._clock.version(), {name: self._size(name) for name in self._apps}

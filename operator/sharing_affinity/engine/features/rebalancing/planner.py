@@ -114,6 +114,8 @@ class Planner:
                 self._try(pod, separates=True)
 
     def _spread(self, *, downtime: bool = True) -> None:
+        if downtime and not self._scope.allow_downtime:
+            return
         crowds = {device: self._pods_on(device) for device in self._devices() if self._spreads(device)}
         for size in range(max(map(len, crowds.values()), default=0), 1, -1):
             for device in (device for device, pods in crowds.items() if len(pods) >= size):
