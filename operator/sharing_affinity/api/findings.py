@@ -991,10 +991,14 @@ class Finding:
 
 
 class Correction(NamedTuple):
-    """What to change in a request. ``passing``: the text has an amount that changes with other pods."""
+    """What to change in a request. ``passing``: the text has an amount that changes with other pods.
+
+    Without ``has_remedy``, it only states that amount.
+    """
 
     text: str
     passing: bool = False
+    has_remedy: bool = True
 
 
 def sentences(*texts: str) -> str:

@@ -75,7 +75,7 @@ def test_the_advice_for_a_device_that_stored_labels_close_works(tmp_path, capsys
     w.show(o.affinity_driver([preferred(TIER)]))
     w.wait(12)
     assert (w.devices("replica"), separated(w)) == (["eth1"], False)
-    assert doctor(w)["MixedPreferences"].remedy.startswith("replace the pods of mixed devices")
+    assert "run `sharing-affinity rebalance`" in doctor(w)["MixedPreferences"].remedy
     w.end("late")
     assert (separated(w), doctor(w)) == (True, {})
     assert "no device is mixed" in preflight(w, TIER)

@@ -143,8 +143,8 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
                 dict(zip(("driver", "pool", "device"), one.device, strict=True), **reservations.fields(one))
                 for one in reserved
             ]
-        if decision.corrections:
-            content["corrections"] = [correction.text for correction in decision.corrections]
+        if corrections := [one.text for one in decision.corrections if one.has_remedy]:
+            content["corrections"] = corrections
         if stuck := stuck_holders.in_the_way(simulation, decision):
             content.update(stuckHolders=finding_fields(stuck[0]), stuck=stuck[1])
         if not brief:

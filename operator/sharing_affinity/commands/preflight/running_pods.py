@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from sharing_affinity.affinity.locks import several
 from sharing_affinity.api import AffinityDriver, KeyMap
+from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.api.keys import render, some
 from sharing_affinity.checks import sizes
 from sharing_affinity.checks.devices import MIXED
@@ -19,6 +20,7 @@ from sharing_affinity.engine.adoption import replacements
 from sharing_affinity.engine.adoption.effects import way_apart
 from sharing_affinity.engine.core import plan_rebalancing
 from sharing_affinity.engine.features.rebalancing.movers import Scope
+from sharing_affinity.engine.reports.capacity import Availability
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS, TEMPLATES
 
@@ -27,25 +29,18 @@ def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Ite
     """Say whether the pods of mixed devices fit when the proposed object keeps them apart."""
     name, inventory = today.meta.name, after.inventory
     driver, devices = inventory.drivers[name], [one for pool in after.locks[name] for one in pool.devices]
-    is_stricter = driver.by_namespace > today.by_namespace or not {*driver.required} <= {*today.required}
     if not any(device.mixed for device in devices):
         is_known = all(device.state is not DeviceState.UNRECONSTRUCTABLE for device in devices)
         if is_known and (driver.extractors or driver.by_namespace):
             yield Finding(MIXED, OK, f"driver {name}: no device is mixed")
-        if is_stricter and devices and all(device.holders for device in devices):
-            yield Finding(
-                "devices",
-                WARNING,
-                f"driver {name}: no device is clean, so a pod waits if those of its values are full",
-                "add a device, or free one by a drain that `sharing-affinity capacity` suggests; or let "
-                "Deployments roll with a maxUnavailable of at least 1",
-            )
+        yield from _without_clean_device(after, today)
         return
     needed, waiting = replacements.apart(inventory, known, name)
     if not waiting:
         fits = f"driver {name}: the pods fit when kept apart: they need {needed} of {len(devices)} devices"
         yield Finding(MIXED, OK, fits)
         return
+    is_stricter = driver.by_namespace > today.by_namespace or not {*driver.required} <= {*today.required}
     yield Finding(
         MIXED,
         WRONG if is_stricter and any(several(device.keys) for device in devices) else WARNING,
@@ -53,6 +48,20 @@ def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Ite
         "remove cordons and lock limits that are in the way, add devices, or use fewer values. "
         "A key with preferred: true lets no pod wait",
     )
+
+
+def _without_clean_device(after: Snapshot, today: AffinityDriver) -> Iterator[Finding]:
+    """Warn if a pod could wait beside free shares. A setting in a config keeps it off these already today."""
+    driver = after.inventory.drivers[name := today.meta.name]
+    labels = label_keys(driver.required).keys() - label_keys(today.required).keys()
+    uses = after.engine.device_uses(pool.id for pool in after.engine.driver_pools(name))
+    has_room = any(used < total.nano for use in uses for _, total, used in use.capacity)
+    has_clean = any(use.availability is Availability.CLEAN for use in uses)
+    if (labels or driver.by_namespace > today.by_namespace) and has_room and not has_clean:
+        found = f"driver {name}: no device is clean, so a pod waits if those of its values are full"
+        yield Finding(
+            "devices", WARNING, found, "add a device, or free one as `sharing-affinity capacity` suggests"
+        )
 
 
 def moves(after: Snapshot, controllers: Answers, name: str) -> Iterator[Finding]:

@@ -16,6 +16,7 @@ from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 LABEL = "example.com/tier"
 TIER = {"name": "tier", "podLabel": LABEL, "default": "none"}
 PREFERRED = {**TIER, "preferred": True}
+NONE_CLEAN = ("warning", f"driver {o.DRIVER}: no device is clean")
 
 
 def busy(*devices, cpu="100m"):
@@ -107,7 +108,8 @@ def test_a_rollout_that_only_the_key_would_stop_is_a_warning(other, unavailable,
     web["metadata"]["namespace"] = "default"
     found = preflight([*objects, web, makers_of(pod, claim)[1]], TIER)
     said = [(one.verdict, one.found.partition(",")[0]) for one in found if one.verdict != "ok"]
-    assert said == [("warning", "Deployment default/web: its next rollout would stop")] * stops
+    rollout = [("warning", "Deployment default/web: its next rollout would stop")] * stops
+    assert said == [NONE_CLEAN] * (len(other) < 4) + rollout
 
 
 def test_the_advice_names_what_would_keep_replaced_pods_together():
@@ -147,7 +149,10 @@ def test_locks_shows_where_a_preferred_value_is_alone(tmp_path, capsys):
 
 def test_a_pod_that_kube_scheduler_could_not_replace_is_not_listed():
     cordoned = o.node("n0") | {"spec": {"unschedulable": True}}
-    assert {one.verdict for one in preflight([*busy("aa", "bbbb"), cordoned], TIER)} == {"ok"}
+    found = preflight([*busy("aa", "bbbb"), cordoned], TIER)
+    assert [(one.verdict, one.found.partition(",")[0]) for one in found if one.verdict != "ok"] == [
+        NONE_CLEAN
+    ]
 
 
 @pytest.mark.parametrize(

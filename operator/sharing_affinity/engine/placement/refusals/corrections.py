@@ -247,9 +247,9 @@ def _too_full(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
         return
     name, offer = max(short, key=lambda pair: (pair[0], pair[1].free(pair[0])))
     most = _largest(offer.device.capacity[name], free := offer.free(name))
-    if most.nano:  # otherwise the owner can do nothing
-        text = f"{subject} {offer.asks(name)}, and a device that it may share had {free} free"
-        yield Correction(f"{text}: to fit there, {_RECREATE} at most {most}", passing=True)
+    text = f"{subject} {offer.asks(name)}, and a device that it may share had {free} free"
+    remedy = f": to fit there, {_RECREATE} at most {most}" if most.nano else ""
+    yield Correction(text + remedy, passing=True, has_remedy=bool(remedy))
 
 
 def _too_large(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
