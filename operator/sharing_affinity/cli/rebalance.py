@@ -73,6 +73,8 @@ def run(args: argparse.Namespace) -> int:
     most = math.inf if args.max_moves is None else args.max_moves
     plan = (_of_files if args.filename else _of_cluster)(args, scope, most)
     moves.show(plan, scope, args.output, dry_run=args.dry_run)
+    if len(plan.moves) >= most:
+        print("--max-moves is reached, so further pods were not looked at", file=sys.stderr)
     return FINDINGS if plan.after.mixed_devices or scope.failed else GOOD
 
 
@@ -88,7 +90,7 @@ def _of_files(args: argparse.Namespace, scope: Scope, most: float) -> Plan:
 
 
 def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> Plan:
-    from sharing_affinity.cli._cluster import _access, _live
+    from sharing_affinity.cli._cluster import _access, _live, _outage
     from sharing_affinity.cli._printing.formats import safe
     from sharing_affinity.commands.cluster import partial_view
     from sharing_affinity.commands.drain import rights
@@ -127,10 +129,10 @@ def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> Plan:
 
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
-        return _access.ask(args, work)
+        return _outage.ask(args, work)
     except (KeyboardInterrupt, CommandError):
         if told:
-            tell("an old and a new pod may both be running; run the command again to finish their move")
+            tell("run the command again to finish any open move")
         raise
 
 

@@ -7,7 +7,7 @@ placements, and reports how each write ended: confirm, forget, reject or doubt.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -35,9 +35,8 @@ from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.engine.features.preemption.feature import Preemption
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.outlook import describe
-from sharing_affinity.engine.features.rebalancing import places
+from sharing_affinity.engine.features.rebalancing import planner
 from sharing_affinity.engine.features.rebalancing.movers import Scope
-from sharing_affinity.engine.features.rebalancing.planner import Plan, Planner
 from sharing_affinity.engine.features.repacking.feature import Repacking
 from sharing_affinity.engine.features.rollouts.feature import Rollouts
 from sharing_affinity.engine.follow_ups import FollowUps
@@ -596,14 +595,12 @@ def pods_short_of_room(engine: Engine, driver: str) -> list[PodKey]:
     return sorted({key for pods in shortage(engine._state, driver, 1)[2] for _, _, key in pods})
 
 
-def plan_rebalancing(engine: Engine, now: float, scope: Scope, most: float = inf) -> Plan:
+def plan_rebalancing(engine: Engine, now: float, scope: Scope, most: float = inf) -> planner.Plan:
     """Plan the moves of running pods. The pending pods have their decisions already."""
     waiting = [group.pod for group in engine.waiting_pods() if group.category is Category.SHORTAGE]
-    return Planner(engine._preemption.plans, now, scope, waiting).plan(most)
+    return planner.Planner(engine._preemption.plans, now, scope, waiting).plan(most)
 
 
-def devices_if_better(
-    engine: Engine, old: Pod, new: Pod, had: Collection[DeviceId] | None
-) -> tuple[DeviceId, ...]:
-    """Judge the place of a replacement, for ``rebalance``: see `places.if_better`."""
-    return places.if_better(engine._handle, old, new, had)
+def move_if_better(engine: Engine, old: Pod, new: Pod, planned: planner.Move | None) -> planner.Move | None:
+    """Judge the place of a replacement, for ``rebalance``: see `planner.as_made`."""
+    return planner.as_made(engine._handle, old, new, planned)

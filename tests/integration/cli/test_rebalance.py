@@ -30,6 +30,7 @@ class Shop:
         stage.publish(stage.node("n"), ["gpu0", "gpu1", "gpu2"], slots=4, extractors=None, fenced=False)
         stage.template("gpu", stage.claim_spec(None))
         self.kubeconfig = stage.caller("mover", role="sharing-affinity-rebalance")
+        self.access = [f"--kubeconfig={self.kubeconfig}"]
 
     def fill(self, kind="Deployment", policy="Pack"):
         self.serve("Deployment", "chat", 2, annotations={"sharingaffinity.dev/do-not-move": "true"})
@@ -67,11 +68,14 @@ class Shop:
     def interrupt(self):
         """Kill the command while the new pod starts."""
         self.stage.starting = False
-        process = forks.start(["rebalance", "--driver", self.stage.driver, f"--kubeconfig={self.kubeconfig}"])
-        eventually("a new pod", lambda: sum("nodeName" in pod["spec"] for pod in self.pods().values()) == 2)
+        process = forks.start(["rebalance", "--driver", self.stage.driver, *self.access])
+        self.until_two_pods()
         process.kill()
         process.wait(60)
         process.stdout.close()
+
+    def until_two_pods(self):
+        eventually("a new pod", lambda: sum("nodeName" in pod["spec"] for pod in self.pods().values()) == 2)
 
     def is_as_before(self):
         metadata = {uid: pod["metadata"] for uid, pod in self.pods().items()}
@@ -124,6 +128,25 @@ def test_doctor_names_a_killed_move_and_two_runs_finish_it(shop):
     assert len(shop.pods().keys() - {shop.old}) == len(shop.pods()) == 1
 
 
+def test_a_resumed_move_is_counted(shop):
+    shop.fill()
+    shop.interrupt()
+    assert any("its move is open" in pod["reason"] for pod in shop.rebalance("--dry-run")["stays"])
+    shop.stage.starting = True
+    answer = shop.rebalance()
+    assert (len(answer["moves"]), answer["mixedDevices"]) == (1, {"before": 1, "after": 0})
+
+
+def test_a_move_is_no_success_if_the_old_pod_ends_before_the_new_one_is_ready(shop):
+    shop.fill()
+    shop.stage.starting = False
+    process = forks.start(["rebalance", "--driver", shop.stage.driver, "--timeout=4s", *shop.access])
+    shop.until_two_pods()
+    shop.kubectl("delete", "pods", "--selector=sharingaffinity.dev/moving")
+    assert (process.wait(60), "was not available" in process.stdout.read()) == (1, True)
+    process.stdout.close()
+
+
 def test_a_released_pod_ends_with_its_deployment(shop):
     shop.fill()
     shop.interrupt()
@@ -174,5 +197,6 @@ def test_cleanup_undoes_a_move_even_if_the_new_pod_is_ready(shop, leader):
     shop.stage.starting = True
     eventually("the new pod", lambda: all(map(is_available, shop.pods().values())))
     leader.stop()
+    assert "warning: no operator" in command(shop.kubeconfig, "rebalance", "--dry-run").stderr
     assert "give it back" in command(shop.cluster.kubeconfig, "cleanup", "--yes").stdout
     eventually("the new pod to end", shop.is_as_before)

@@ -21,9 +21,9 @@ from sharing_affinity.commands.rebalance.replacement import (
     open_moves,
     polls,
 )
-from sharing_affinity.engine.core import devices_if_better, plan_rebalancing
+from sharing_affinity.engine.core import move_if_better, plan_rebalancing
 from sharing_affinity.engine.features.rebalancing.movers import Scope
-from sharing_affinity.engine.features.rebalancing.planner import Move, Plan
+from sharing_affinity.engine.features.rebalancing.planner import Counts, Move, Plan
 from sharing_affinity.engine.workloads.reader import references
 from sharing_affinity.kube import workloads
 from sharing_affinity.kube.client import Client
@@ -71,19 +71,20 @@ class Run:
         self._client, self._load, self._scope, self._timeout, self._tell = client, load, scope, timeout, tell
         self._done: list[Move] = []
         self._expected = 0
+        self._before: Counts | None = None
 
     async def until_balanced(self, most: float) -> Plan:
         """Return what was done. Raises `CommandError`, `ApiError` and `NoAnswerError`."""
         first = latest = await self._plan(most)
-        self._expected = len(first.moves)
+        self._expected = len(self._done) + len(first.moves)
         while latest.rounds:
             moves = latest.rounds[0][:AT_ONCE]
             await self._finish([one for move in moves if (one := await self._begin(move))])
-            latest = await self._plan(min(AT_ONCE, most - len(self._done)))
-        return Plan([self._done], latest.stays, first.before, latest.after)
+            latest = await self._plan(min(most, len(self._done) + AT_ONCE))
+        return Plan([self._done], latest.stays, self._before or first.before, latest.after)
 
     async def _plan(self, most: float) -> Plan:
-        """An open move would look like a pod without a controller, so it is finished first."""
+        """Finish the open moves, and plan the next ones. ``most`` includes those that are done."""
         while released := await open_moves(self._client, self._scope.namespace):
             resumed = [Replacement.resumed(self._client, raw) for raw in released]
             for one in resumed:
@@ -92,7 +93,7 @@ class Run:
         async for _ in polls(SCHEDULING):
             if not (outage := (simulation := await self._load()).outage):
                 await read_workloads(self._client, simulation, self._scope)
-                return plan(simulation, self._scope, most)
+                return plan(simulation, self._scope, most - len(self._done))
         assert outage is not None
         raise CommandError(f"{outage.sentence}; no pod is moved meanwhile", FINDINGS)
 
@@ -117,26 +118,26 @@ class Run:
         if begun:
             simulation = await self._load()
             await asyncio.gather(*(self._finish_one(simulation, *one) for one in begun))
+            if not self._expected and not self._before:  # these moves come before the first plan
+                self._before = plan(simulation, self._scope, 0).before
 
     async def _finish_one(
         self, simulation: Simulation, replacement: Replacement, new: list[Pod], move: Move | None
     ) -> None:
-        old = replacement.old
-        source = move.source if move and not move.overlaps else None
-        places = ((pod, devices_if_better(simulation.engine, old, pod, source)) for pod in new)
-        pod, target = next((place for place in places if place[1]), (new[0], ()))
+        old, overlaps = replacement.old, _overlaps(move)
+        made = ((pod, move_if_better(simulation.engine, old, pod, move)) for pod in new)
+        pod, better = next((one for one in made if one[1]), (new[0], None))
         try:
-            if target or not _overlaps(move):  # an evicted pod has no way back
-                await replacement.finish(pod, self._timeout, overlaps=_overlaps(move))
-            if not target:
+            if better or not overlaps:  # an evicted pod has no way back
+                await replacement.finish(pod, self._timeout, overlaps=overlaps)
+            if not better:
                 raise FailedError("a replacement got no better device")
         except FailedError as error:
             await self._fail(replacement, error)
             return
-        if move is not None:
-            self._done.append(move._replace(target=target))
-        count = f" ({len(self._done)} of {max(self._expected, len(self._done))})" if move else ""
-        self._tell(f"pod {_named(pod)} has replaced {old.meta.name}, on {names_of(target)}{count}")
+        self._done.append(better)
+        count = f"{len(self._done)} of {max(self._expected, len(self._done))}"
+        self._tell(f"pod {_named(pod)} has replaced {old.meta.name}, on {names_of(better.target)} ({count})")
 
     async def _fail(self, replacement: Replacement, error: FailedError) -> None:
         self._tell(f"giving up on pod {_named(replacement.old)}: {error}")

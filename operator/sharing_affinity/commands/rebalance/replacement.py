@@ -125,14 +125,13 @@ class Replacement:
         problem = f"its workload was not available in {seconds:g}s, with the new pod {new.meta.name}"
         async for _ in polls(seconds):
             raw, (replicas, _) = await self._old(), await self._replicas()
-            if overlaps and (not raw or raw["metadata"].get("deletionTimestamp")):
-                return await self._until_released(self.old)
-            if not _is_among(new, replicas.live) or (overlaps and raw and not moves.read(raw)):
+            released = raw if overlaps and raw and not raw["metadata"].get("deletionTimestamp") else None
+            if not _is_among(new, replicas.live) or (released and not moves.read(released)):
                 raise FailedError("its workload changed during the move")
             try:
                 if replicas.is_whole(self.client.server_time):
-                    if overlaps and raw:
-                        await self._evict(raw)
+                    if released:
+                        await self._evict(released)
                     return await self._until_released(self.old)
             except ApiError as error:
                 problem = f"the API server refused: {'; '.join(error.causes) or error.message}"

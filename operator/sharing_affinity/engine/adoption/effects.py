@@ -40,7 +40,7 @@ OTHER_DEVICES: Final = Obstacle(
 )
 TOLERANT: Final = Obstacle("new claims that tolerate every taint would be refused", "name the taints")
 _STEPS: Final = "docs/tasks/your-cluster.md#separate-running-pods"
-SEPARATE: Final = f"once the driver is adopted, run `sharing-affinity rebalance` ({_STEPS})"
+SEPARATE: Final = f"run `sharing-affinity rebalance` on the adopted driver ({_STEPS})"
 OWN_RESOURCE: Final = (
     "for the DRA driver's nodes, use a DeviceClass with a resource name of its own (docs/tasks/pilot.md)"
 )

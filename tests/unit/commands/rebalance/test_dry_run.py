@@ -131,9 +131,21 @@ def relabel(objects):
     pod_of(objects, "offline-b-0")["metadata"]["labels"][LABEL] = "test"
 
 
+def cordon(objects):
+    next(raw for raw in objects if raw["kind"] == "Node").setdefault("spec", {})["unschedulable"] = True
+
+
+def release(objects):
+    metadata = pod_of(objects, "offline-b-0")["metadata"]
+    metadata["labels"]["sharingaffinity.dev/moving"] = "true"
+    del metadata["ownerReferences"], metadata["labels"]["pod-template-hash"]
+
+
 @pytest.mark.parametrize(
     ("change", "reason"),
     [
+        (cordon, "cordon"),
+        (release, "its move is open"),
         (opt_out, "do-not-move"),
         (forbid, "PodDisruptionBudget none"),
         (fail_probe, "lacks"),
@@ -146,6 +158,19 @@ def test_the_rules_of_repacking_hold(cli, change, reason):
     assert not answer["moves"]
     assert reason in stays(answer)["offline-b-0"]
     assert "Job" in stays(answer)["online-a-0"]
+
+
+def test_a_lock_limit_is_named(cli):
+    objects = dump("Ab", "", "", keys=[TIER], kinds={"A": "Job"})
+    objects[1]["spec"]["lockLimits"] = {"default": 1}
+    assert "lock limit" in stays(foreseen(cli, objects))["offline-b-0"]
+
+
+def test_a_pod_that_is_ending_mixes_no_device(cli):
+    objects = dump("Ab", "")
+    pod_of(objects, "offline-b-0")["metadata"]["deletionTimestamp"] = "2030-01-01T00:00:00Z"
+    answer = foreseen(cli, objects)
+    assert (answer["moves"], answer["mixedDevices"]["after"]) == ([], 0)
 
 
 def test_spread_levels_the_devices_and_keeps_the_last_one_for_another_tier(cli):

@@ -10,11 +10,14 @@ from typing import Final
 from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import TEMPLATE_HASH, Controller, Ref, workload_of
 from sharing_affinity.api.extractors import label_keys
+from sharing_affinity.api.stored import moves
 from sharing_affinity.engine.features.preemption.holders import Allowance, is_doomed
 from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.repacking.repacker import Repacker
+from sharing_affinity.engine.workloads.reader import Stay
 
 NEEDS_DOWNTIME: Final = "so it would be down; --allow-downtime moves it"
+_NO_RETURN: Final = "look for a cordon or taint on its node, NeverSetLock, or an exceeded lock limit"
 _SHARED_ACCESS: Final = frozenset({"ReadWriteMany", "ReadOnlyMany"})
 
 
@@ -58,12 +61,14 @@ class Movers:
             return f"it is not in namespace {scope.namespace}"
         if pod.ends_by_itself:
             return "it ends by itself, as the pod of a Job does"
+        if moves.LABEL in pod.labels:
+            return "its move is open; a run without --dry-run finishes it"
         if (workload := workload_of(pod)) is None:
             return "no controller would replace it"
         if pod.stays:
             return "an annotation such as do-not-move forbids it"
         if reason := scope.failed.get(workload) or self._repacker.objection([pod]):
-            return str(reason)
+            return f"{reason}: {_NO_RETURN}" if reason is Stay.NO_RETURN else str(reason)
         own = {claim.meta.uid for claim in self.mover(pod).claims}
         if any(state.ledger.devices_of(c.meta.uid) for c in state.claims_of(pod) if c.meta.uid not in own):
             return "its replacement would use the same ResourceClaim"

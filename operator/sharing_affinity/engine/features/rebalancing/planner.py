@@ -26,11 +26,13 @@ from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.rebalancing import places
 from sharing_affinity.engine.features.rebalancing.movers import NEEDS_DOWNTIME, Movers, Scope
 from sharing_affinity.engine.features.rebalancing.places import Place
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.relocation import Mover
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
 
 _NO_ROOM: Final = "its replacement would get no clean device, and none that has only its own values"
+_AT_LIMIT: Final = "its namespace has reached its lock limit, so its replacement would get no clean device"
 _NO_OVERLAP: Final = f"its replacement does not fit beside it, {NEEDS_DOWNTIME}"
 _NOT_ALONE: Final = "its device would stay mixed, because another pod with its values has to stay"
 
@@ -61,6 +63,17 @@ class Plan(NamedTuple):
     @property
     def moves(self) -> list[Move]:
         return [move for one in self.rounds for move in one]
+
+
+def as_made(state: Handle, old: Pod, new: Pod, planned: Move | None) -> Move | None:
+    """Return a move with the devices that its replacement has really got, or None if they are no better.
+
+    Nothing is ``planned`` if an earlier run has released the old pod.
+    """
+    source = places.held_by(state, old)
+    move = planned or Move(old, source, (), any(map(state.mixed_values, source)), overlaps=True)
+    target = places.if_better(state, old, new, None if move.overlaps else move.source)
+    return move._replace(target=target) if target else None
 
 
 class Planner:
@@ -212,7 +225,12 @@ class Planner:
     def _counts(self) -> Counts:
         crowds = {device: self._pods_on(device) for device in self._devices()}
         sharing = {pod.key for pods in crowds.values() if len(pods) > 1 for pod in pods}
-        return Counts(sum(bool(self._state.mixed_values(device)) for device in crowds), len(sharing))
+        return Counts(sum(map(self._stays_mixed, crowds)), len(sharing))
+
+    def _stays_mixed(self, device: DeviceId) -> bool:
+        staying = {claim for claim, pods in self._claims_on(device) if pods}
+        keys = [one.key for one in self._state.mixed_values(device) if not staying.isdisjoint(one.claims)]
+        return len(set(keys)) < len(keys)
 
     def _stays(self) -> Iterator[tuple[PodKey, str]]:
         objection, mixed = self._movers.objection, self._mixed()
@@ -221,7 +239,7 @@ class Planner:
                 if reason := objection(pod) or (self._is_pinned(part) and _NOT_ALONE):
                     yield pod.key, reason
                 else:
-                    yield pod.key, _NO_OVERLAP if self._helps(pod, separates=True) else _NO_ROOM
+                    yield pod.key, _NO_OVERLAP if self._helps(pod, separates=True) else self._no_room(pod)
         on_mixed, helps = {pod.key for parts in mixed for part in parts for pod in part}, dict[object, bool]()
         for pods in map(self._pods_on, filter(self._spreads, self._devices())):
             for pod in (pod for pod in pods if len(pods) > 1 and pod.key not in on_mixed):
@@ -231,6 +249,11 @@ class Planner:
                     reason := objection(pod) or (not self._scope.allow_downtime and _NO_OVERLAP)
                 ):
                     yield pod.key, reason
+
+    def _no_room(self, pod: Pod) -> str:
+        drivers = {device[0] for device in places.held_by(self._state, pod)}
+        left = (self._state.reservations.headroom(one, pod.meta.namespace, now=self._now) for one in drivers)
+        return _AT_LIMIT if any(count < 1 for count in left) else _NO_ROOM
 
     def _helps(self, pod: Pod, *, separates: bool) -> bool:
         """Check whether a replacement would get a better place once the pod has ended."""
