@@ -114,7 +114,7 @@ def test_from_the_first_sync_past_a_typo_to_the_removal(admin):
 
 def test_all_stays_synced_while_rebalance_moves_a_pod(admin):
     admin.push(CHART)
-    admin.follow(INSTALL)
+    admin.follow(changed(INSTALL, "valuesObject:", FEATURES))
     admin.until_deployed("sharing-affinity")
     # Argo CD compares every 10 seconds, so it sees the released pod.
     admin.write("shop/web.yaml", changed(WEB, "replicas: 3", "replicas: 3\n  minReadySeconds: 25"))
