@@ -43,12 +43,11 @@ def test_tiers_are_separated_and_everything_is_removed_without_losing_a_replica(
     kinds = ",".join(
         cluster.kubectl("api-resources", "--namespaced=false", "--verbs=watch", "-oname").split()
     )
-    before = cluster.kubectl("get", kinds, "-o", "name")
-
     reader.check("kubectl expose deployment reports --port=80")
     reader.check(
         "kubectl wait --for=jsonpath={.endpoints[0].conditions.ready}=true endpointslices -l " + SERVICE
     )
+    before = cluster.kubectl("get", kinds, "-o", "name")
 
     with (
         History(cluster.kubeconfig, "default", pods=True) as history,
