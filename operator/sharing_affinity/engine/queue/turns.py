@@ -54,7 +54,6 @@ class Turns(Generic[Name, Item]):
     def least(self, debt: Callable[[Name], int]) -> Name:
         """Give the turn to the first lane with the least debt, and return its name."""
         if debt(name := next(iter(self._lanes))):
-            self.rotate()
             name = min(self._lanes, key=debt)
             self._lanes.move_to_end(name, last=False)
         return name

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -18,6 +19,21 @@ def test_a_long_lane_does_not_delay_a_short_one() -> None:
         done.append(turns.first())
         turns.done(turn_over=True)
     assert done == ["m0", "first", "m1"]
+
+
+@pytest.mark.parametrize("questions", [1, 2, 3, 4])
+def test_lanes_with_the_same_debt_take_turns_however_often_the_next_is_asked_for(questions):
+    turns = Turns(1 << 20)
+    for lane in "abc":
+        for index in range(2):
+            turns.put(lane, f"{lane}{index}", 100)
+    done = []
+    while turns:
+        for _ in range(questions):
+            turns.least(lambda _: 7)
+        done.append(turns.first())
+        turns.done(turn_over=True)
+    assert done == ["a0", "b0", "c0", "a1", "b1", "c1"]
 
 
 def test_a_full_queue_accepts_nothing_from_lanes_above_their_share() -> None:
