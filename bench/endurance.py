@@ -27,7 +27,7 @@ from harness.week.feed import Change, follow
 from harness.week.manifests import SECONDS
 
 from bench._real_pods import VerboseKubelets, template
-from bench.operator import DEVICES, Bench, Json, mebibytes, running, show, until
+from bench._runs import DEVICES, Bench, Json, mebibytes, running, show, until
 from e2e import local
 from e2e.controlplane import FEW_CONTROLLERS
 from e2e.product import MANIFESTS, allow_evictions

@@ -50,8 +50,8 @@ from typing import Any, NamedTuple
 from harness.builders import objects, real_pods
 from harness.engine.lagging import priority_class
 
+from bench._runs import checkout
 from bench.engine import DEVICES, SLOTS, VALUES, claim, device_slice, node_name
-from bench.operator import checkout
 
 Json = dict[str, Any]
 ROOT = Path(__file__).parents[1]

@@ -22,7 +22,7 @@ import urllib3
 from harness.control_plane.operator import Json, Process, eventually, install
 
 from bench._population import population
-from bench.operator import checkout, code_of, cpu_seconds, mebibytes, show
+from bench._runs import checkout, code_of, cpu_seconds, mebibytes, show
 from e2e import local, state
 from e2e.cluster import Cluster
 from sharing_affinity.kube.kinds import CLAIMS

@@ -33,7 +33,7 @@ from functools import partial
 from harness.control_plane.operator import Process, Site, install
 
 from bench._observer import Seen
-from bench.operator import DEVICES, SUBNETS, Bench, Json, cpu_seconds, mebibytes, running, show, until
+from bench._runs import DEVICES, SUBNETS, Bench, Json, cpu_seconds, mebibytes, running, show, until
 from e2e import local
 from e2e.product import allow_evictions
 from sharing_affinity.kube.client import Client

@@ -23,7 +23,7 @@ from typing import Final
 
 from bench._overload.player import Result, play
 from bench._overload.scenarios import SCENARIOS
-from bench.operator import show
+from bench._runs import show
 
 SIDES: Final = ("stock", "operator", "webhook")
 USUAL: Final = ("quiet", "slow-api", "full")

@@ -28,7 +28,7 @@ from harness.week.kubelets import Kubelets
 from harness.week.manifests import SECONDS
 
 from bench import newcomers
-from bench.operator import DEVICES, Bench, running, show, until
+from bench._runs import DEVICES, Bench, running, show, until
 from e2e import local
 from e2e.product import allow_evictions
 from sharing_affinity.kube.client import Client

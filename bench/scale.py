@@ -29,7 +29,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench import _busy_cluster
-from bench.operator import checkout, cpu_seconds
+from bench._runs import checkout, cpu_seconds
 
 ROOT = Path(__file__).parents[1]
 PATIENCE = 120.0

@@ -27,10 +27,10 @@ from harness.control_plane.operator import ROOT, install
 from harness.engine.node_groups import ZONE, finish, machine, node_group
 
 from bench._observer import Seen
+from bench._runs import Json, running, show
 from bench.engine import CONTAINERS, claim, node_name
 from bench.engine import running as plain_pods
 from bench.newcomers import LOCKED, Newcomers
-from bench.operator import Json, running, show
 from e2e import local
 from sharing_affinity.api.sharing.placeholders import ASK, KEEP, NAMESPACE, ROLE_LABEL
 from sharing_affinity.engine import Applied, Engine, Options

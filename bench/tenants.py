@@ -38,7 +38,7 @@ from harness.control_plane.operator import install
 from harness.engine.worlds import World
 
 from bench._observer import Seen
-from bench.operator import Bench, Json, running, show, until
+from bench._runs import Bench, Json, running, show, until
 from e2e import local
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Placed

@@ -49,10 +49,10 @@ from pathlib import Path
 from statistics import fmean, median
 from typing import Final, NamedTuple
 
+from bench._runs import checkout
 from bench._trace import crowding, figure, labels, live, product, references, timelines, warm
 from bench._trace.judge import ReplayError, Result, judge, replay
 from bench._trace.workload import Case, DataError, Workload, draw, read_nodes, read_pods
-from bench.operator import checkout
 from e2e.errors import ClusterError
 from sharing_affinity.simulator.files.documents import InputError
 

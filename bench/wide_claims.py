@@ -29,9 +29,9 @@ from typing import NamedTuple
 from harness.builders import objects
 from harness.control_plane.operator import install
 
+from bench._runs import Json, running, show, until
 from bench.engine import CONTAINERS, HOST, extract, new_uuid
 from bench.newcomers import Newcomers
-from bench.operator import Json, running, show, until
 from e2e import local
 from sharing_affinity.engine import Applied, Engine, Gone, Options, Placed
 from sharing_affinity.kube.client import Client

@@ -17,7 +17,7 @@ from harness.week.feed import Change, follow, insist
 
 from bench._overload.plane import limits, started
 from bench._overload.scenarios import TENANTS, Job, Scenario, jobs
-from bench.operator import SELF_TAINTING, failed_attempts, serve_webhook
+from bench._runs import SELF_TAINTING, failed_attempts, serve_webhook
 from e2e import local
 from e2e.cluster import Cluster
 from sharing_affinity.kube.client import Client
