@@ -4,8 +4,9 @@ These watches are part of the load, so there are only two, and only pods with a 
 server ends watches that cannot keep up. They are resumed from the last event, as in every informer, and the
 resumptions are counted.
 
-Arguments: kubeconfig, namespace, resourceVersions of pods and claims to start from, number of pods. Prints
-``watching`` when both watches are ready, then one line of JSON: ``bound`` and ``allocated`` by name, in
+Arguments: kubeconfig, namespace, resourceVersions of pods and claims to start from, number of pods. Without
+the second version, claims are not watched, so the API server need not encode them as JSON. Prints
+``watching`` when the watches are ready, then one line of JSON: ``bound`` and ``allocated`` by name, in
 seconds of the monotonic clock, which all processes share, and ``resumed``.
 """
 
@@ -76,11 +77,13 @@ async def main(kubeconfig: str, namespace: str, pods_from: str, claims_from: str
         )
         async with asyncio.TaskGroup() as group:
             group.create_task(pods.follow(pods_from, total))
-            group.create_task(claims.follow(claims_from, total))
             await pods.open.wait()
-            await claims.open.wait()
+            if claims_from:
+                group.create_task(claims.follow(claims_from, total))
+                await claims.open.wait()
             print("watching", flush=True)
-        answer = {"bound": pods.times, "allocated": claims.times, "resumed": pods.resumed + claims.resumed}
+        resumed = pods.resumed + max(0, claims.resumed)
+        answer = {"bound": pods.times, "allocated": claims.times, "resumed": resumed}
         print(json.dumps(answer), flush=True)
 
 

@@ -9,14 +9,17 @@ import os
 import re
 import sys
 import time
+from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from functools import partial
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
 from harness.control_plane import pod_webhook
 from harness.control_plane.operator import ACCOUNT, MERGE, SUBNET, SYSTEM, Process, Site, eventually
+from prometheus_client.parser import text_string_to_metric_families
 
 from bench._admission import policy_times
 from bench._real_pods import template
@@ -33,6 +36,10 @@ REPLICAS = 25
 SINGLES = 24
 TOGETHER = "scheduling CPU ms"
 """Of kube-scheduler and the operator's process, which also serves the webhook."""
+WHOLE = "whole CPU ms"
+"""Also of the API server, etcd and kube-controller-manager."""
+REST, IDLE = 2.0, 0.15
+"""A cluster is at rest if it needs less than this share of a core for so many seconds."""
 SELF_TAINTING = "--self-tainting-drivers"
 DEVICES = [f"eth{number}" for number in range(8)]
 Json = dict[str, Any]
@@ -120,6 +127,8 @@ class Bench:
         self.cluster, self.admin, self.args = cluster, admin, args
         self.folder = paths.cluster_dir(cluster.name)
         self.installed = ROOT
+        self.last_requests: dict[str, float] = {}
+        """Those of one pod in the last run."""
 
     async def many(self, work: Iterable[Callable[[], Awaitable[Any]]], concurrency: int = 24) -> None:
         queue = list(work)
@@ -286,7 +295,10 @@ class Bench:
         await self.clear(site)
         self.cluster.start("controller-manager")
 
-    async def measure(self, site: Site, operator: Process | None) -> dict[str, float]:
+    async def measure(
+        self, site: Site, operator: Process | None, standby: Process | None = None
+    ) -> dict[str, float]:
+        """Start the pods. Returns what one costs, until the cluster is at rest again."""
         name, claims, pods, total = site.namespace, site.path("claim"), site.path("pod"), self.args.pods
         before, starting = self.workload(site)
         await self.create(before)
@@ -298,14 +310,19 @@ class Bench:
         # Start before the first pod, or a slow watch would miss a fast scheduler.
         observer = await asyncio.create_subprocess_exec(
             *(sys.executable, "-m", "bench._observer", str(self.cluster.kubeconfig), name),
-            *(await self.version(pods), await self.version(claims), str(total)),
+            *(
+                await self.version(pods),
+                "" if self.args.deployments else await self.version(claims),
+                str(total),
+            ),
             cwd=ROOT,
             stdout=asyncio.subprocess.PIPE,
             limit=1 << 26,
         )
         assert observer.stdout is not None
         await observer.stdout.readline()
-        spent = self.cpu(operator)
+        asked = await self.requests()
+        spent = self.cpu(standby or operator)
         started = time.monotonic()
         created = await self.create(starting)
         making = time.monotonic() - started
@@ -321,14 +338,40 @@ class Bench:
         if not self.args.deployments:
             waits = sorted(seen["allocated"][f"c{n}"] - created[f"p{n}"] for n in range(total))
             figures |= {"p50": waits[len(waits) // 2], "p99": waits[int(len(waits) * 0.99)]}
-        figures |= {
-            f"{what} CPU ms": (now - spent[what]) * 1000 / total for what, now in self.cpu(operator).items()
-        }
+        figures["pause"] = max((b - a for a, b in pairwise(sorted(seen["bound"].values()))), default=0)
+        operator = standby or operator
+        at_rest = await self.at_rest(operator)
+        figures |= {f"{what} CPU ms": (now - spent[what]) * 1000 / total for what, now in at_rest.items()}
+        figures[WHOLE] = (sum(at_rest.values()) - sum(spent.values())) * 1000 / total
+        self.last_requests = {what: n / total for what, n in (await self.requests() - asked).most_common()}
+        figures["requests"] = sum(self.last_requests.values())
         figures[TOGETHER] = figures["scheduler CPU ms"] + figures.get("operator CPU ms", 0)
         figures["attempts"] = 1 + failed_attempts(self.cluster, f"{name}/") / total
         if operator is not None:
             figures["MiB"] = mebibytes(operator)
         return figures
+
+    async def at_rest(self, operator: Process | None) -> dict[str, float]:
+        """Wait for the Events and views that follow a burst. Returns the CPU time so far."""
+        spent = self.cpu(operator)
+        while True:
+            await asyncio.sleep(REST)
+            before, spent = spent, self.cpu(operator)
+            if sum(spent.values()) - sum(before.values()) < REST * IDLE:
+                return before
+
+    async def requests(self) -> Counter[str]:
+        """Count the requests that the API server has answered, by verb and resource."""
+        found = Counter[str]()
+        text = await self.admin.request("GET", "/metrics", decoder=bytes.decode)
+        for family in text_string_to_metric_families(
+            "\n".join(re.findall(r"(?m)^apiserver_request_total.*", text))
+        ):
+            for one in family.samples:
+                if one.labels["resource"] and one.labels["verb"] != "WATCH":
+                    what = "{verb} {resource}/{subresource}".format_map(one.labels)
+                    found[what.rstrip("/")] += int(one.value)
+        return found
 
     async def version(self, path: str) -> str:
         """Where a watch of ``path`` starts that shall miss nothing from now on."""
@@ -347,19 +390,25 @@ class Bench:
     async def hold(self, site: Site, number: int, node: str, device: str, pod: Json | None) -> None:
         """Write an allocated claim, reserved for a pod if there is one."""
         stored = await self.admin.request("POST", site.path("claim"), body=self.claim(site, number))
-        result = {
-            "request": "nic",
-            "driver": site.driver,
-            "pool": node,
-            "device": device,
-            "shareID": _share(number),
-            "consumedCapacity": {"slots": "1"},
-        }
+        await self.allocate(site, stored, node, [(device, _share(number))], {"slots": "1"}, pod)
+
+    async def allocate(
+        self,
+        site: Site,
+        stored: Json,
+        node: str,
+        shares: Iterable[tuple[str, str]],
+        each: Json,
+        pod: Json | None,
+    ) -> None:
+        """Write the allocation of a claim. ``shares`` are devices with IDs, ``each`` their capacity."""
+        common = {"request": "nic", "driver": site.driver, "pool": node, "consumedCapacity": each}
+        results = [common | {"device": device, "shareID": share} for device, share in shares]
         config = {"source": "FromClaim", **stored["spec"]["devices"]["config"][0]}
         only = {"key": "metadata.name", "operator": "In", "values": [node]}
         stored["status"] = {
             "allocation": {
-                "devices": {"results": [result], "config": [config]},
+                "devices": {"results": results, "config": [config]},
                 "nodeSelector": {"nodeSelectorTerms": [{"matchFields": [only]}]},
                 "allocationTimestamp": "2026-01-01T00:00:00Z",
             }
@@ -367,7 +416,7 @@ class Bench:
         if pod is not None:
             user = {"resource": "pods", "name": pod["metadata"]["name"], "uid": pod["metadata"]["uid"]}
             stored["status"]["reservedFor"] = [user]
-        await self.admin.request("PUT", site.path("claim", f"c{number}", "status"), body=stored)
+        await self.admin.request("PUT", site.path("claim", stored["metadata"]["name"], "status"), body=stored)
 
     async def restart(self, total: int) -> dict[str, float]:
         """A fresh process over ``total`` allocated claims."""

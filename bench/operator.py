@@ -13,10 +13,12 @@ The pod webhook is on. With ``--other``, the operators of other checkouts take t
 webhook, with their own rights and policies, and with this checkout's libraries.
 ``--admission`` adds the API server's time in admission policies, for pods that come one by one after a run.
 
-Targets: with raised limits and pods of real size, at most 0.85 of stock kube-scheduler's CPU for each pod;
-the policies add at most 3 % to the API server's CPU with the other checkout; ready after at most 4 times the
-bare list and under 250 MiB. Exit code 1 when one is missed. Pods per second have no target: on few cores, the
-API server decides them.
+With ``--filled``, the cluster has a shape of Kubernetes' own test for shared devices instead, and each run a
+new control plane; see `_large_cluster`.
+
+Targets without it: with raised limits and pods of real size, at most 0.85 of stock kube-scheduler's CPU for
+each pod; the policies add at most 3 % to the API server's CPU with the other checkout; ready after at most 4
+times the bare list and under 250 MiB. Exit code 1 when one is missed.
 """
 
 from __future__ import annotations
@@ -24,14 +26,20 @@ from __future__ import annotations
 import argparse
 import asyncio
 import os
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import partial
+from itertools import product
+from pathlib import Path
 from statistics import median
 
+from harness.control_plane.operator import install
 from harness.machines import image_python
 
-from bench._runs import REPLICAS, ROOT, TOGETHER, Bench, checkout, running, show, until
-from e2e import local
+from bench._large_cluster import FAILOVER, FILLED, SIDES, STOCK, WEBHOOK, LargeCluster
+from bench._runs import REPLICAS, TOGETHER, WHOLE, Bench, checkout, running, show, until
+from bench._trace import figure
+from e2e import local, versions
 from e2e.cluster import Cluster
 from e2e.controlplane import FEW_CONTROLLERS
 from sharing_affinity.kube.client import Client
@@ -40,6 +48,10 @@ from sharing_affinity.kube.login import Login
 LIMITED = ("controller-manager", "scheduler", "operator")
 OPERATOR_CPU = 0.85
 ADDED_POLICIES = 3
+LARGE_TARGETS = {(500, False): (1.0, 1.0), (1000, False): (1.2, 0.8), (1000, True): (1.5, 0.6)}
+"""By nodes and webhook, half full: the least pods per second and the most CPU of scheduling, by stock's."""
+OF_LIMIT = 0.85
+"""With the webhook, this share of the limit is enough pods per second."""
 PRIORITY = 1000
 """Of the PriorityClass. The pods do not name it, so their allocations must be able to give way."""
 
@@ -50,7 +62,11 @@ def main(argv: Sequence[str]) -> int:
         prog="python -m bench operator", description=(__doc__ or "").splitlines()[0]
     )
     parser.add_argument("--pods", type=int, default=1000)
-    parser.add_argument("--nodes", type=int, default=20)
+    parser.add_argument("--nodes", type=int, nargs="+", default=[20], dest="sizes")
+    parser.add_argument("--filled", nargs="+", choices=FILLED, help="compare in clusters with running pods")
+    parser.add_argument("--sides", nargs="+", choices=SIDES, default=SIDES[:-1], help="for --filled")
+    parser.add_argument("--figure", type=Path, help="for --filled: draw pods per second into this SVG file")
+    parser.add_argument("--kubernetes", choices=versions.KUBERNETES, default=versions.DEFAULT_MINOR)
     parser.add_argument("--pairs", type=int, default=3, help="runs of each kind; 0 leaves them out")
     parser.add_argument("--claims", type=int, default=10_000, help="claims of the restart; 0 leaves it out")
     parser.add_argument(
@@ -87,10 +103,28 @@ def main(argv: Sequence[str]) -> int:
     args = parser.parse_args(argv)
     args.raised_limits = set(LIMITED if args.raised_limits == [] else args.raised_limits or ())
     args.python = args.python or str(image_python.environment())
+    missed: list[str] = []
+    rates: dict[str, dict[int, float]] = {}
+    for nodes, filled in product(args.sizes, args.filled or [""]):
+        args.nodes = nodes
+        with control_plane(args) as cluster:
+            missed += asyncio.run(
+                compare_large(cluster, args, filled, rates) if filled else run(cluster, args)
+            )
+    if args.figure and rates:
+        args.figure.write_text(figure.rates(f"Pods per second, {args.filled[-1]}", rates))
+    print("missed: " + ", ".join(missed) if missed else "all targets met")
+    return 1 if missed else 0
+
+
+@contextmanager
+def control_plane(args: argparse.Namespace) -> Iterator[Cluster]:
+    """Run one with the hand-made nodes."""
     replicating = ("deployment-controller", "replicaset-controller") if args.deployments else ()
     cluster = local.up(
         local.Options(
             name=f"bench-{os.getpid()}",
+            kubernetes=args.kubernetes,
             nodes=0,
             scheduler_qps=1000 if "scheduler" in args.raised_limits else 50,
             default_controller_qps="controller-manager" not in args.raised_limits,
@@ -98,16 +132,17 @@ def main(argv: Sequence[str]) -> int:
         )
     )
     try:
-        cluster.kubectl("apply", "--server-side", "-k", str(ROOT / "manifests/overlays/local"))
         for number in range(args.nodes):
             zone = {"topology.kubernetes.io/zone": f"zone-{number % 3}"}
             cluster.add_node(f"node-{number:02}", labels=zone, allocatable={"cpu": "640", "pods": "1000"})
-        return asyncio.run(run(cluster, args))
+        yield cluster
     finally:
         cluster.down()
 
 
-async def run(cluster: Cluster, args: argparse.Namespace) -> int:
+async def run(cluster: Cluster, args: argparse.Namespace) -> list[str]:
+    """Compare on one control plane, and restart. Returns the missed targets."""
+    install(cluster)
     missed: list[str] = []
     async with Client(Login(str(cluster.kubeconfig))) as admin:
         bench = Bench(cluster, admin, args)
@@ -120,8 +155,58 @@ async def run(cluster: Cluster, args: argparse.Namespace) -> int:
                 missed.append("restart time")
             if figures["MiB"] > 250:
                 missed.append("memory")
-    print("missed: " + ", ".join(missed) if missed else "all targets met")
-    return 1 if missed else 0
+    return missed
+
+
+async def compare_large(
+    cluster: Cluster, args: argparse.Namespace, filled: str, rates: dict[str, dict[int, float]]
+) -> list[str]:
+    """Let the sides take turns, and add their pods per second to ``rates``. Returns the missed targets."""
+    print(f"{args.nodes} nodes, {filled}:", flush=True)
+    runs: dict[str, list[dict[str, float]]] = {side: [] for side in (STOCK, *args.sides)}
+    sides, requests = list(runs), {}
+    async with Client(Login(str(cluster.kubeconfig))) as admin:
+        large = LargeCluster(cluster, admin, args)
+        if not args.no_priority_class:
+            await large.priority_classes(PRIORITY)
+        await large.fill(filled)
+        for pair in range(args.pairs):
+            for side in reversed(sides) if pair % 2 else sides:
+                runs[side].append(await large.run(side))
+                requests[side] = large.last_requests
+                show(side, runs[side][-1])
+    print(f"medians of {args.pairs}, {args.nodes} nodes, {filled}:")
+    missed = []
+    for side, rows in runs.items():
+        medians = {name: median(row[name] for row in rows) for name in rows[0]}
+        show(side, medians)
+        show("", {what: count for what, count in requests[side].items() if count >= 0.05})
+        rates.setdefault(side, {})[args.nodes] = medians["rate"]
+        if side == STOCK:
+            rates.setdefault("limit", {})[args.nodes] = medians["limit"]
+        else:
+            missed += (
+                f"{args.nodes} nodes, {side}: {what}" for what in judge(args.nodes, filled, side, runs)
+            )
+    return missed
+
+
+def judge(nodes: int, filled: str, side: str, runs: Mapping[str, list[dict[str, float]]]) -> Iterator[str]:
+    """Print the ratios of a side to kube-scheduler alone. Yields the missed targets."""
+
+    def ratio(ours: str, theirs: str = "") -> float:
+        pairs = sorted(a[ours] / b[theirs or ours] for a, b in zip(runs[side], runs[STOCK], strict=True))
+        each = " ".join(f"{one:.2f}" for one in pairs)
+        print(f"{'':9} {ours} / stock's {theirs or ours}: median {median(pairs):.2f}, pairs {each}")
+        return median(pairs)
+
+    rate, of_limit, cpu, _ = ratio("rate"), ratio("rate", "limit"), ratio(TOGETHER), ratio(WHOLE)
+    webhook = side.endswith(WEBHOOK)
+    if filled == "half" and side != FAILOVER and (target := LARGE_TARGETS.get((nodes, webhook))):
+        if rate < target[0] and not (webhook and of_limit >= OF_LIMIT):
+            yield "pods per second"
+        if cpu > target[1]:
+            yield TOGETHER
 
 
 async def compare(bench: Bench, args: argparse.Namespace) -> list[str]:

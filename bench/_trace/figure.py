@@ -52,6 +52,11 @@ def bars(
     return _card(title, title, y + 10, parts)
 
 
+def rates(title: str, lines: Mapping[str, Mapping[int, float]]) -> str:
+    """Draw the pods per second of each side, which are listed by the number of nodes."""
+    return _card(title, title, 350, [])
+
+
 def _card(title: str, heading: str, height: int, parts: Iterable[str]) -> str:
     return "\n".join(
         (
