@@ -20,9 +20,9 @@ CONDA_VERSION = "4.2.0"
 CONDA_VERSION_3 = "3.19.0"
 
 
-def program() -> Path:
+def program(oldest: int = OLDEST_MAJOR) -> Path:
     """Return the program to use. It is installed or built once, into the cache."""
-    if found := _on_path(lambda major: major >= OLDEST_MAJOR):
+    if found := _on_path(lambda major: major >= oldest):
         return found
     installed = _from_conda_forge(CONDA_VERSION, install=not build.output_dir(versions.HELM).is_dir())
     return installed or build.ensure(versions.HELM)[0] / "helm"

@@ -19,11 +19,12 @@ import sys
 import tarfile
 import tempfile
 from collections.abc import Mapping
+from itertools import product
 from pathlib import Path
 
 import yaml
 
-from e2e import build, images, versions
+from e2e import build, helm, images, versions
 from e2e.errors import ClusterError
 from e2e.images import archives
 from sharing_affinity import __version__
@@ -70,6 +71,7 @@ def write(version: str, registry: str, target: Path = TARGET) -> None:
         _write_chart(tree, version, registry, references[images.OPERATOR], target)
         _run(sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", str(target), cwd=tree)
     _write_plugin(version, registry, target)
+    _write_sboms(version, target)
     notes = _notes(version, registry, references, target)
     (target / "NOTES.md").write_text(notes)
     files = sorted(path for path in target.iterdir() if path.is_file())
@@ -157,12 +159,35 @@ def _write_plugin(version: str, registry: str, target: Path) -> None:
     (target / "krew.yaml").write_text(yaml.safe_dump(manifest, sort_keys=False))
 
 
+def _write_sboms(version: str, target: Path) -> None:
+    """Let Syft list the packages of each image."""
+    if shutil.which("syft") is None:
+        print("no syft on PATH, so this release has no SBOM", flush=True)
+        return
+    for name, architecture in product(APPLICATIONS, archives.MACHINES):
+        with tempfile.TemporaryDirectory() as folder:
+            _unpack(target / "images" / name, architecture, Path(folder))
+            source = (
+                f"dir:{folder}",
+                f"--base-path={folder}",
+                f"--source-name={name}",
+                f"--source-version={version}",
+            )
+            output = f"--output=spdx-json={target}/{name}-{architecture}.spdx.json"
+            _run("env", "SYFT_CHECK_FOR_APP_UPDATE=false", "syft", "scan", *source, output)
+
+
 def _notes(version: str, registry: str, references: Mapping[str, str], target: Path) -> str:
     changes = re.split(r"^## (.*)\n", (ROOT / "CHANGELOG.md").read_text(), flags=re.MULTILINE)
     sections = dict(zip(changes[1::2], changes[2::2], strict=True))
-    found = next(
-        (text for title, text in sections.items() if version in title), sections.get("Unreleased", "")
+    # A pre-release has the notes of the release that it precedes.
+    titles = (
+        title
+        for wanted in (version, "Unreleased", version.partition("-")[0])
+        for title in sections
+        if wanted in title
     )
+    found = sections.get(next(titles, ""), "")
     lines = [
         # The page of a release is outside of the repository's tree.
         re.sub(r"\]\((?!https?:)", f"]({_home(registry)}/blob/v{version}/", found.strip()),
@@ -220,7 +245,7 @@ def _plain_http(registry: str) -> list[str]:
 
 
 def _helm() -> str:
-    return str(build.ensure(versions.HELM)[0] / "helm")
+    return str(helm.program(oldest=3))
 
 
 def _run(*command: str, cwd: Path = ROOT) -> None:

@@ -32,6 +32,9 @@ jobs:
         with:
           path: ~/.cache/dra-sharing-affinity
           key: programs-${{ inputs.long && 'long' || 'ci' }}-${{ runner.arch }}-${{ hashFiles('e2e/go/**', 'e2e/build.py', 'e2e/recipe.py', 'e2e/versions.py', 'tests/harness/plugins/programs.py', 'tests/oracle/**') }}
+      - name: make room, because Go's caches outgrow the 14 GB that a runner promises
+        if: steps.cache.outputs.cache-hit != 'true'
+        run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
       - name: build, as root because only root gets the programs of real nodes
         if: steps.cache.outputs.cache-hit != 'true'
         run: |

@@ -8,7 +8,7 @@ on:
 permissions:
   contents: read
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.ref }} # a push must not cancel a pre-release
   cancel-in-progress: true
 
 jobs:

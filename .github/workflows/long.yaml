@@ -47,8 +47,12 @@ jobs:
           path: ~/.cache/dra-sharing-affinity
           key: ${{ needs.build.outputs.key }}
           fail-on-cache-miss: true # without Prometheus, the tests of alerts would be skipped
-      - if: startsWith(matrix.group, 'kind') || matrix.group == 'platforms'
-        run: sudo apt-get update && sudo apt-get install -y debian-archive-keyring e2fsprogs mmdebstrap qemu-system-x86 slirp4netns
+      - name: the programs that the runner lacks
+        run: |
+          sudo apt-get update
+          sudo apt-get install -y debian-archive-keyring e2fsprogs lua5.1 mmdebstrap qemu-system-x86 slirp4netns
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/conda" --override-channels --channel conda-forge micromamba
+          sudo install "$RUNNER_TEMP/conda/bin/micromamba" /usr/local/bin
       - name: long tests, with real nodes
         run: sudo --preserve-env=CI,HOME,PATH CLUSTER=local make test-long STAGES=${{ matrix.group }}
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0

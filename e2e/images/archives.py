@@ -32,7 +32,7 @@ IMAGES = Path("e2e/images")
 #: Archives of one application that stay in the cache: revisions that are compared, and other clones.
 KEPT = 4
 # Change this if the way of building changes the result.
-RECIPE = "4"
+RECIPE = "5"
 
 BASE_PACKAGES = ("python3", "libstdc++6", "coreutils")
 # Not followed: only maintainer scripts need them, and none is run.
@@ -226,6 +226,10 @@ def _base_layer(architecture: str) -> bytes:
                 layer.merge(unpack.stdout, _place)
             if unpack.returncode:
                 raise ClusterError(f"dpkg-deb cannot unpack {archive.name}")
+            # Without these two files, an SBOM or a scanner would find no package of the distribution.
+            fields = subprocess.check_output(["dpkg-deb", "--field", str(archive)])
+            layer.file(f"var/lib/dpkg/status.d/{archive.name.partition('_')[0]}", fields, 0o644)
+    layer.file("etc/os-release", debian.OS_RELEASE.read_bytes(), 0o644)
     layer.file("etc/passwd", USERS.encode(), 0o644)
     layer.file("etc/group", GROUPS.encode(), 0o644)
     layer.folder("tmp", 0o1777)

@@ -3,6 +3,8 @@ command line from its files."""
 
 from __future__ import annotations
 
+import hashlib
+import json
 import os
 import socket
 import subprocess
@@ -12,8 +14,9 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
+from harness.machines import conda
 
-from e2e import build, node, product, versions
+from e2e import build, helm, node, product, versions
 from e2e.cluster import Cluster, wait_for
 from e2e.fixtures import CRDS
 from tools import bootstrap, release
@@ -47,7 +50,9 @@ def registry(two_nodes: Cluster) -> Iterator[str]:
 @pytest.fixture(scope="module")
 def files(registry: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("release")
-    release.write(VERSION, registry, folder)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PATH", f"{os.environ['PATH']}:{conda.program('syft', 'syft', '1.44.0').parent}")
+        release.write(VERSION, registry, folder)
     release.push(VERSION, registry, folder)
     return folder
 
@@ -75,12 +80,11 @@ def runs_from(cluster: Cluster, registry: str) -> None:
 def test_install_from_a_registry(two_nodes: Cluster, registry: str, files: Path) -> None:
     # Other tests of the session may have left parts of it.
     two_nodes.kubectl("delete", "-f", str(files / "install.yaml"), "--ignore-not-found", timeout=120)
-    helm = str(build.output_dir(versions.HELM) / "helm")
     where = ("--namespace", product.NAMESPACE, "--kubeconfig", str(two_nodes.kubeconfig))
     package = (f"oci://{registry}/charts/sharing-affinity", "--version", VERSION, "--plain-http")
-    run(helm, "install", "sharing-affinity", *package, *where, "--create-namespace")
+    run(str(helm.program()), "install", "sharing-affinity", *package, *where, "--create-namespace")
     runs_from(two_nodes, registry)
-    run(helm, "uninstall", "sharing-affinity", *where, "--wait")
+    run(str(helm.program()), "uninstall", "sharing-affinity", *where, "--wait")
 
     two_nodes.kubectl("apply", "--server-side", "-f", str(files / "install.yaml"))
     runs_from(two_nodes, registry)
@@ -98,6 +102,18 @@ def test_the_wheel_has_all_that_the_command_line_needs(
     assert run(*program, "--version", PYTHONPATH=str(tmp_path)) == f"sharing-affinity {VERSION}\n"
     checked = run(*program, "preflight", "--kubeconfig", str(two_nodes.kubeconfig), PYTHONPATH=str(tmp_path))
     assert "you may create all that is installed" in checked
+
+
+@pytest.mark.parametrize("image", ["operator-amd64", "operator-arm64", "driver-amd64", "driver-arm64"])
+def test_an_sbom_lists_both_kinds_of_packages_and_has_a_checksum(files, image):
+    sbom = (files / f"{image}.spdx.json").read_bytes()
+    packages = json.loads(sbom)["packages"]
+    urls = [one["referenceLocator"] for package in packages for one in package.get("externalRefs", ())]
+    assert any(url.startswith("pkg:pypi/structlog@") for url in urls)
+    assert any(
+        url.startswith("pkg:deb/") and "/libc6@" in url and f"arch={image[-5:]}" in url for url in urls
+    )
+    assert f"{hashlib.sha256(sbom).hexdigest()}  {image}.spdx.json" in (files / "SHA256SUMS").read_text()
 
 
 def test_krew_installs_the_plugin(files: Path, tmp_path: Path) -> None:

@@ -65,6 +65,11 @@ def no_apt() -> str | None:
     return next((f"no {name}" for name in ("apt-get", "dpkg-deb") if shutil.which(name) is None), None)
 
 
+def no_release_tools() -> str | None:
+    """Images consist of apt's packages, and Syft comes from conda-forge."""
+    return no_apt() or (None if shutil.which("micromamba") else "no micromamba on PATH")
+
+
 def no_helm_3() -> str | None:
     """Helm 3 is installed into the cache here and now, if the machine has micromamba."""
     return None if helm.version_3() else "no Helm 3 on PATH, and none from conda-forge"
