@@ -44,8 +44,9 @@ from sharing_affinity.runtime.reporting.waits import WaitingCount, Waits
 
 VIEWS: Final = 0.5
 """Seconds from the last update of the views, and from the last placement, to the next update."""
-BUSY_VIEWS: Final = 15.0
-"""Seconds between two updates while pods are being placed, or allocations are being written."""
+BUSY_VIEWS: Final = 60.0
+"""Seconds between two updates while pods are being placed, or allocations are being written. With `Spread`,
+each pod changes another view, which costs the API server a third as much as the pod itself."""
 FIGURES: Final = 0.5
 """Seconds between two updates of the metrics that are read from the engine."""
 UNTOLD: Final = 30.0

@@ -120,16 +120,16 @@ async def test_waiting_pods_are_not_counted_in_every_turn_while_views_are_put_of
     assert counted == [1.0, 1.5]
 
 
-async def test_pools_are_shown_when_placements_pause_and_at_least_every_15_seconds() -> None:
+async def test_pools_are_shown_when_placements_pause_and_at_least_every_minute() -> None:
     world, reporting, shown_at = nics(), controller().reporting, []
     world.add("p", "A")
     decided = Decided(("default", "p"), world.decide("p"), {})
-    for now in (step / 4 for step in range(100)):
+    for now in (step / 4 for step in range(300)):
         reporting._clock = lambda now=now: now
-        if now <= 20:
+        if now <= 70:
             reporting.placed(decided)
             reporting.changed(Changes(pools=frozenset(world.engine.affinity_pools())))
         if wanted := reporting.due(busy=False):
             reporting.show(wanted.look_up(world.engine, float("inf")))
             shown_at += [now] * bool(wanted.pools)
-    assert shown_at == [15, 20.5]
+    assert shown_at == [60, 70.5]

@@ -13,8 +13,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from functools import reduce
-from heapq import nsmallest
-from itertools import accumulate, chain, islice
+from heapq import merge, nsmallest
+from itertools import accumulate, chain, groupby, islice
 from operator import or_
 from typing import Final
 
@@ -171,7 +171,7 @@ class _Lookahead:
         """Yield for each node of a request how many of the largest pods fit on its idle devices."""
         state, attempt = self._state, self._trials.attempt_of(claims)
         for matches in way.matches:
-            for name in matches.where.nodes:
+            for name, _ in groupby(merge(*(one.clean for one in matches.where.openings.values()))):
                 seats, node = matches.where.clean_on(name) // devices, state.nodes.get(name)
                 if seats and node and attempt.fits(node) and not attempt.has_neighbours:
                     used = state.usage.load(name).amounts

@@ -6,6 +6,7 @@ from harness.engine.placements import HOST
 from harness.engine.spreading import CARD, HALF, JOB, WHOLE, Cards, Gpus, asks, nodes_of
 
 from sharing_affinity.engine.placement.ranking.trials import Trials
+from sharing_affinity.engine.state.devices.node_index import NodeIndex
 
 NODE = [o.request(slots="4", count=4)]
 
@@ -52,6 +53,18 @@ def test_no_pod_is_tried_while_idle_devices_abound(monkeypatch):
     monkeypatch.delattr(Trials, "place")
     w = Gpus(4, 8, (o.SUBNET,))
     assert w.waiting_after_all_turns([*w.queue(4), *w.queue(4, "B", asks(2))]) == []
+
+
+def test_the_search_for_idle_devices_skips_nodes_that_have_none(monkeypatch):
+    w = Gpus(60, 1, (o.SUBNET,))
+    for number in range(50):
+        w.start(nodeSelector={HOST: f"n{number:03}"})
+    asked, clean_on = [], NodeIndex.clean_on
+    monkeypatch.setattr(
+        NodeIndex, "clean_on", lambda index, node: asked.append(node) or clean_on(index, node)
+    )
+    assert w.waiting_after_all_turns(w.queue(1) + w.queue(2, requests=WHOLE)) == []
+    assert min(asked) >= "n050"
 
 
 @pytest.mark.parametrize("count", [8, 40])
