@@ -33,7 +33,7 @@ from sharing_affinity.kube.snapshot import pages
 FILLED: Final = ("empty", "half", "full")
 STOCK, WEBHOOK, FAILOVER = "stock", "+webhook", "failover"
 SIDES: Final = ("Pack", "Spread", f"Pack{WEBHOOK}", f"Spread{WEBHOOK}", FAILOVER)
-"""The last is Pack with a standby. The leader gets SIGKILL after a third of the burst."""
+"""The last is Pack with a standby. Its leader is killed after a third of the burst, and not counted."""
 VALUES: Final = 4
 DEVICES, SHARES, COUNT = 4, 4, 2
 PODS: Final = DEVICES * SHARES // COUNT
@@ -41,6 +41,11 @@ PODS: Final = DEVICES * SHARES // COUNT
 _BANDWIDTH, _SHARE, _INDEX = "10G", "2500M", "dra.example.com/index"
 _PROGRAMS: Final = ("etcd", "apiserver", "controller-manager", "scheduler")
 _DRIVERS: Final = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitydrivers"
+
+
+def running_pods(nodes: int, filled: str, burst: int) -> int:
+    """Count the pods that run before the burst."""
+    return {"empty": 0, "half": PODS * nodes // 2, "full": PODS * nodes - 2 * burst}[filled]
 
 
 class LargeCluster(Bench):
@@ -57,16 +62,12 @@ class LargeCluster(Bench):
         spec["devices"]["requests"][0]["exactly"] |= wanted
         return {"metadata": {"name": f"c{number}"}, "spec": spec}
 
-    async def fill(self, filled: str) -> None:
-        """Publish the devices, add the running pods, and save the cluster without and with the adoption."""
+    async def fill(self, total: int) -> None:
+        """Publish the devices, add so many running pods, and save the cluster before and after adoption."""
         nodes, site = self.args.nodes, self._site
         for name in (site.namespace, "first", "running"):
             await self.namespace(name)
         await self.create(("/apis/resource.k8s.io/v1/resourceslices", self._slice(n)) for n in range(nodes))
-        room = PODS * nodes
-        total = {"empty": 0, "half": room // 2, "full": room - 2 * self.args.pods}[filled]
-        if room - max(total, 0) < self.args.pods or total < 0:
-            raise SystemExit(f"{nodes} nodes, {filled}: no room for {self.args.pods} pods; use fewer --pods")
         await self.many(partial(self._add_running, number) for number in range(total))
         await self._save(STOCK)
         install(self.cluster)
@@ -84,7 +85,7 @@ class LargeCluster(Bench):
             if side != STOCK:
                 spec = {"spec": {"allocationPolicy": "Spread" if side.startswith("Spread") else "Pack"}}
                 self.cluster.request("PATCH", f"{_DRIVERS}/{self._site.driver}", spec, content_type=MERGE)
-                operator = stack.enter_context(running(self.cluster, self.args, *self.args.other[:1]))
+                operator = stack.enter_context(running(self.cluster, self.args))
                 await until("the operator to allocate", operator.allocating, operator)
                 if side.endswith(WEBHOOK):
                     serve_webhook(self.cluster, operator)

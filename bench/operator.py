@@ -36,9 +36,9 @@ from statistics import median
 from harness.control_plane.operator import install
 from harness.machines import image_python
 
-from bench._large_cluster import FAILOVER, FILLED, SIDES, STOCK, WEBHOOK, LargeCluster
+from bench import _figure as figure
+from bench._large_cluster import FAILOVER, FILLED, PODS, SIDES, STOCK, WEBHOOK, LargeCluster, running_pods
 from bench._runs import REPLICAS, TOGETHER, WHOLE, Bench, checkout, running, show, until
-from bench._trace import figure
 from e2e import local, versions
 from e2e.cluster import Cluster
 from e2e.controlplane import FEW_CONTROLLERS
@@ -101,6 +101,15 @@ def main(argv: Sequence[str]) -> int:
     parser.add_argument("--tiny-pods", action="store_true", help="pods with only an image and a claim")
     parser.add_argument("--python", help="run the operator with this Python (default: that of the images)")
     args = parser.parse_args(argv)
+    if args.filled and (args.other or args.admission or args.no_webhook or not args.pairs):
+        parser.error(
+            "--filled compares --sides in at least one pair, without --other, --admission or --no-webhook"
+        )
+    if args.figure and len(args.filled or ()) != 1:
+        parser.error("--figure needs one value of --filled")
+    for nodes, filled in product(args.sizes, args.filled or ()):
+        if not 0 <= running_pods(nodes, filled, args.pods) <= PODS * nodes - 2 * args.pods:
+            parser.error(f"{nodes} nodes, {filled}: room for twice {args.pods} pods is needed; lower --pods")
     args.raised_limits = set(LIMITED if args.raised_limits == [] else args.raised_limits or ())
     args.python = args.python or str(image_python.environment())
     missed: list[str] = []
@@ -111,8 +120,9 @@ def main(argv: Sequence[str]) -> int:
             missed += asyncio.run(
                 compare_large(cluster, args, filled, rates) if filled else run(cluster, args)
             )
-    if args.figure and rates:
-        args.figure.write_text(figure.rates(f"Pods per second, {args.filled[-1]}", rates))
+    if args.figure:
+        title = f"Pods per second on Kubernetes {args.kubernetes}; higher is better"
+        args.figure.write_text(figure.rates(title, rates))
     print("missed: " + ", ".join(missed) if missed else "all targets met")
     return 1 if missed else 0
 
@@ -169,7 +179,7 @@ async def compare_large(
         large = LargeCluster(cluster, admin, args)
         if not args.no_priority_class:
             await large.priority_classes(PRIORITY)
-        await large.fill(filled)
+        await large.fill(running_pods(args.nodes, filled, args.pods))
         for pair in range(args.pairs):
             for side in reversed(sides) if pair % 2 else sides:
                 runs[side].append(await large.run(side))
@@ -181,7 +191,7 @@ async def compare_large(
         medians = {name: median(row[name] for row in rows) for name in rows[0]}
         show(side, medians)
         show("", {what: count for what, count in requests[side].items() if count >= 0.05})
-        rates.setdefault(side, {})[args.nodes] = medians["rate"]
+        rates.setdefault("kube-scheduler alone" if side == STOCK else side, {})[args.nodes] = medians["rate"]
         if side == STOCK:
             rates.setdefault("limit", {})[args.nodes] = medians["limit"]
         else:

@@ -49,8 +49,9 @@ from pathlib import Path
 from statistics import fmean, median
 from typing import Final, NamedTuple
 
+from bench import _figure as figure
 from bench._runs import checkout
-from bench._trace import crowding, figure, labels, live, product, references, timelines, warm
+from bench._trace import crowding, labels, live, product, references, timelines, warm
 from bench._trace.judge import ReplayError, Result, judge, replay
 from bench._trace.workload import Case, DataError, Workload, draw, read_nodes, read_pods
 from e2e.errors import ClusterError

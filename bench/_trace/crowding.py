@@ -13,7 +13,8 @@ from random import Random
 from statistics import fmean
 from typing import Final, Literal, NamedTuple
 
-from bench._trace import figure, references, timed_judge, timelines
+from bench import _figure as figure
+from bench._trace import references, timed_judge, timelines
 from bench._trace.judge import Policy
 from bench._trace.neighbours import BEST_EFFORT
 from bench._trace.product import Product

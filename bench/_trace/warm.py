@@ -7,7 +7,8 @@ from pathlib import Path
 from statistics import fmean
 from typing import Final
 
-from bench._trace import figure, timelines, warm_rules
+from bench import _figure as figure
+from bench._trace import timelines, warm_rules
 from bench._trace.judge import Policy
 from bench._trace.product import Product
 from bench._trace.timed_judge import Outcome, replay

@@ -16,6 +16,11 @@ _STYLES: Final = {
     "FGD": ("#b3500a", 'stroke-width="1.5"'),
     "best fit": ("#1a7a54", 'stroke-width="1.5" stroke-dasharray="7 3"'),
     "exclusive": ("#566173", 'stroke-width="1.5"'),
+    "kube-scheduler alone": ("#566173", 'stroke-width="3"'),
+    "Pack": ("#1d63c4", 'stroke-width="2"'),
+    "Pack+webhook": ("#1d63c4", 'stroke-width="2" stroke-dasharray="7 3"'),
+    "Spread": ("#b3500a", 'stroke-width="2"'),
+    "Spread+webhook": ("#b3500a", 'stroke-width="2" stroke-dasharray="7 3"'),
 }
 _OTHER_STYLE: Final = ("#8a3fa8", 'stroke-width="2" stroke-dasharray="2 3"')
 
@@ -54,7 +59,22 @@ def bars(
 
 def rates(title: str, lines: Mapping[str, Mapping[int, float]]) -> str:
     """Draw the pods per second of each side, which are listed by the number of nodes."""
-    return _card(title, title, 350, [])
+    top = 10 * math.ceil(max(max(line.values()) for line in lines.values()) / 10)
+    sizes = sorted({nodes for line in lines.values() for nodes in line})
+
+    def x(nodes: int) -> int:
+        return round(_LEFT + (_RIGHT - _LEFT) * nodes / sizes[-1])
+
+    def y(rate: float) -> float:
+        return round(_BOTTOM - (_BOTTOM - _TOP) * rate / top, 1)
+
+    parts = [
+        *_grid(
+            {str(rate): y(rate) for rate in range(0, top + 1, 10)}, {f"{n:,}": x(n) for n in sizes}, "Nodes"
+        ),
+        *_lines({name: (name, [(x(n), y(line[n])) for n in sorted(line)]) for name, line in lines.items()}),
+    ]
+    return _card(title, title, 350, parts)
 
 
 def _card(title: str, heading: str, height: int, parts: Iterable[str]) -> str:
@@ -74,25 +94,39 @@ def _card(title: str, heading: str, height: int, parts: Iterable[str]) -> str:
 def _plot(idle: Mapping[str, Sequence[float]]) -> Iterator[str]:
     top = 5 * math.ceil(max(map(max, idle.values())) / 5)
 
-    def x(load: float) -> str:
-        return f"{_LEFT + (_RIGHT - _LEFT) * (load - _LOADS[0]) / (len(_LOADS) - 1):.0f}"
+    def x(load: float) -> int:
+        return round(_LEFT + (_RIGHT - _LEFT) * (load - _LOADS[0]) / (len(_LOADS) - 1))
 
     def y(share: float) -> float:
         return round(_BOTTOM - (_BOTTOM - _TOP) * share / top, 1)
 
-    for share in range(0, top + 1, 5 if top <= 50 else 10):
-        yield f'<path d="M{_LEFT} {y(share)}H{_RIGHT}" stroke="#e1e5eb"/>'
-        yield f'<text x="{_LEFT - 8}" y="{y(share) + 5:.0f}" text-anchor="end">{share} %</text>'
-    for load in _LOADS[::10]:
-        yield f'<text x="{x(load)}" y="{_BOTTOM + 20}" text-anchor="middle">{load} %</text>'
-    yield f'<text x="{x(100)}" y="{_BOTTOM + 42}" text-anchor="middle">Requested GPU capacity</text>'
+    rows = {f"{share} %": y(share) for share in range(0, top + 1, 5 if top <= 50 else 10)}
+    yield from _grid(rows, {f"{load} %": x(load) for load in _LOADS[::10]}, "Requested GPU capacity")
+    yield from _lines(
+        {
+            name: (f"{name}: {shares[-1]:.1f} %", [*zip(map(x, _LOADS), map(y, shares), strict=True)])
+            for name, shares in idle.items()
+        }
+    )
+
+
+def _grid(rows: Mapping[str, float], columns: Mapping[str, int], axis: str) -> Iterator[str]:
+    for text, y in rows.items():
+        yield f'<path d="M{_LEFT} {y}H{_RIGHT}" stroke="#e1e5eb"/>'
+        yield f'<text x="{_LEFT - 8}" y="{y + 5:.0f}" text-anchor="end">{text}</text>'
+    for text, x in columns.items():
+        yield f'<text x="{x}" y="{_BOTTOM + 20}" text-anchor="middle">{text}</text>'
+    yield f'<text x="{(_LEFT + _RIGHT) // 2}" y="{_BOTTOM + 42}" text-anchor="middle">{axis}</text>'
+
+
+def _lines(lines: Mapping[str, tuple[str, Sequence[tuple[int, float]]]]) -> Iterator[str]:
+    """Draw the points of each line, and its text at the end."""
     label = _BOTTOM + _LINE_HEIGHT - 8.0
-    for name in sorted(idle, key=lambda name: idle[name][-1]):
+    for name, (text, points) in sorted(lines.items(), key=lambda line: -line[1][1][-1][1]):
         colour, style = _STYLES.get(name, _OTHER_STYLE)
-        last = idle[name][-1]
-        label = round(min(label - _LINE_HEIGHT, y(last)), 1)  # close lines get labels one above the other
-        points = " ".join(f"{x(load)},{y(share)}" for load, share in zip(_LOADS, idle[name], strict=True))
-        yield f'<polyline points="{points}" fill="none" stroke="{colour}" {style}/>'
-        yield f'<path d="M{_RIGHT + 4} {y(last)}L{_RIGHT + 26} {label}" stroke="{colour}" opacity=".5"/>'
-        text = f"{escape(name)}: {last:.1f} %"
-        yield f'<text x="{_RIGHT + 30}" y="{label + 5:.0f}" fill="{colour}">{text}</text>'
+        last = points[-1][1]
+        label = round(min(label - _LINE_HEIGHT, last), 1)  # close lines get labels one above the other
+        listed = " ".join(f"{x},{y}" for x, y in points)
+        yield f'<polyline points="{listed}" fill="none" stroke="{colour}" {style}/>'
+        yield f'<path d="M{_RIGHT + 4} {last}L{_RIGHT + 26} {label}" stroke="{colour}" opacity=".5"/>'
+        yield f'<text x="{_RIGHT + 30}" y="{label + 5:.0f}" fill="{colour}">{escape(text)}</text>'
