@@ -705,7 +705,7 @@ spec:
         description: |-
           SharingAffinityPool shows the devices of one pool, their locks, and the claims that use them. The operator
           writes this object for people to read. After a restart, it reads the devices' last settings from here.
-          If you edit the object, no lock changes.
+          If you edit the object, no lock changes. While many pods start, it can be a minute old.
         properties:
           apiVersion:
             type: string
