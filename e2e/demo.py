@@ -1,8 +1,8 @@
 """`make demo`: the product's main job on a real cluster, as a story for a terminal.
 
 Three acts. On stock Kubernetes, tiers share a NIC, and a pod of another subnet cannot start. Then the
-operator adopts the driver under the running pods. At last the driver publishes its own extractor. Every step
-says what should happen and checks the result; a wrong result ends the demo with exit code 1.
+operator adopts the driver, and `rebalance` moves the running pods apart. At last the driver publishes its own
+extractor. Every step says what should happen and checks the result; a wrong one ends the demo with 1.
 
 Where this host can run nodes, real kubelets start real containers. Elsewhere the cluster is a control plane
 with a hand-made node, and the demo plays the kubelet: it calls the driver over its socket, and says so.
@@ -14,7 +14,8 @@ import os
 import sys
 import textwrap
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from typing import Any
@@ -25,8 +26,8 @@ from e2e import progress, run
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ClusterError
 from e2e.installation import LEASE_SECONDS, AsPods, Installation, install
-from e2e.kubelets import Kubelet, kubelet_of
-from e2e.product import METADATA, NIC_DRIVER, ROOT, command
+from e2e.kubelets import PODS, Kubelet, kubelet_of
+from e2e.product import METADATA, NIC_DRIVER, command
 
 CLAIMS = "/apis/resource.k8s.io/v1/namespaces/default"
 POOLS = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitypools"
@@ -115,13 +116,40 @@ class Stage:
     kubelet: Kubelet
     story: Story
 
-    def pod(self, name: str, subnet: str | None, tier: str = "") -> None:
+    def pod(self, name: str, subnet: str) -> None:
         """Create a pod that asks for one slot of a shared NIC, in a subnet."""
-        template = f"nic-{subnet or 'without-subnet'}"
-        body = pod(name, template, self.kubelet.image, SLEEP)
-        body["metadata"]["labels"] |= {TIER: tier} if tier else {}
-        self.cluster.apply(claim_template(template, subnet), body)
+        template = f"nic-{subnet}"
+        self.cluster.apply(claim_template(template, subnet), pod(name, template, self.kubelet.image, SLEEP))
         self.story.show(f"kubectl apply -f {name}.yaml", f"pod/{name} created")
+
+    def deployment(self, name: str, tier: str, replicas: int) -> None:
+        """Create a Deployment of such pods, and wait until they are ready."""
+        labels = {"app": "demo", TIER: tier}
+        spec = pod(name, "nic-subnet-a", self.kubelet.image, SLEEP)["spec"]
+        template = {"metadata": {"labels": labels}, "spec": spec}
+        body = {
+            "apiVersion": "apps/v1",
+            "kind": "Deployment",
+            "metadata": {"name": name, "namespace": "default", "labels": labels},
+            "spec": {"replicas": replicas, "selector": {"matchLabels": labels}, "template": template},
+        }
+        self.cluster.apply(claim_template("nic-subnet-a", "subnet-a"), body)
+        self.story.show(f"kubectl apply -f {name}.yaml", f"deployment.apps/{name} created")
+        wait = ("-n", "default", "rollout", "status", f"deployment/{name}", "--timeout=100s")
+        self.meanwhile(lambda: self.cluster.kubectl(*wait, timeout=110))
+
+    def meanwhile(self, work: Callable[[], str]) -> str:
+        """Return the output of a command, while the kubelet starts and ends the pods of controllers."""
+        with ThreadPoolExecutor(1) as pool:
+            running = pool.submit(work)
+            while not running.done():
+                self.kubelet.sync()
+                time.sleep(0.2)
+            return running.result()
+
+    def pods(self) -> list[str]:
+        found = self.cluster.request("GET", f"{PODS}?labelSelector=app=demo")["items"]
+        return [one["metadata"]["name"] for one in found]
 
     def gone(self, *names: str) -> None:
         """Delete pods as a step of the story."""
@@ -172,12 +200,20 @@ class Stage:
         self.story.show("sharing-affinity locks", command(self.cluster, "locks"))
         return held
 
-    def adopt(self, file: str) -> None:
-        """Apply a SharingAffinityDriver of the examples, and wait until it is in force."""
-        adoption = yaml.safe_load((ROOT / file).read_text())
-        adoption["metadata"]["labels"] = {"app": "demo"}
+    def adopt(self, *, preferred: bool) -> None:
+        """Apply a SharingAffinityDriver with the key `tier`, and wait until it is in force."""
+        key = {"name": "tier", "podLabel": TIER, "default": "none", "preferred": preferred}
+        spec = {"allocationPolicy": "Spread", "sharingAffinity": [key]}
+        adoption = {
+            "apiVersion": "sharingaffinity.dev/v1alpha1",
+            "kind": "SharingAffinityDriver",
+            "metadata": {"name": NIC_DRIVER, "labels": {"app": "demo"}},
+            "spec": spec,
+        }
+        if preferred:
+            self.story.show("cat tiers.yaml   # shortened", yaml.dump({"spec": spec}, sort_keys=False))
         applied = self.cluster.kubectl("apply", "-f", "-", stdin=json.dumps(adoption))
-        self.story.show(f"kubectl apply -f {file}", applied)
+        self.story.show("kubectl apply -f tiers.yaml", applied)
         self.cluster.kubectl("wait", "--for=condition=Ready", ADOPTION, "--timeout=2m", timeout=130)
 
     def viewed(self) -> dict[str, Mapping[str, str]]:
@@ -248,15 +284,15 @@ def the_problem(stage: Stage) -> None:
     story = stage.story
     story.act("Kubernetes without sharing affinity")
     story.say(
-        f"The driver offers two NICs on {stage.kubelet.node.name}. Up to 16 pods can share a NIC if they need"
+        f"The driver offers four NICs on {stage.kubelet.node.name}. Up to 16 pods can share one if they need"
         " the same subnet. kube-scheduler counts free slots only."
     )
     with story.doing("starting the driver"):
-        stage.product.driver("--no-affinity")
-    story.step("Create an online and an offline pod for subnet-a. Both tiers get eth1.")
-    for name, tier in (("shop", "online"), ("billing-1", "offline")):
-        stage.pod(name, "subnet-a", tier)
-        stage.lands_on(name, "eth1", "subnet-a")
+        stage.product.driver("--no-affinity", "--devices=4")
+    story.step("Start an online and an offline Deployment in subnet-a. All pods get eth1.")
+    stage.deployment("shop", "online", 2)
+    stage.deployment("billing", "offline", 1)
+    expect("the devices", [stage.device(name) for name in stage.pods()], ["eth1"] * 3)
     locks = ("locks", "--driver", NIC_DRIVER, "-L", TIER)
     shown = story.show(f"sharing-affinity {' '.join(locks)}", command(stage.cluster, *locks))
     expect("locks shows the mixed NIC", "offline,online" in shown, True)
@@ -267,7 +303,7 @@ def the_problem(stage: Stage) -> None:
     story.show("kubectl events --for pod/stuck-b", message)
     if "another subnet" not in message or "eth1" not in message:
         raise ClusterError(f"the rejection should name the device and the key: {message}")
-    story.bad("stuck-b cannot start, although eth2 is free")
+    story.bad("stuck-b cannot start, although three NICs are free")
     stage.gone("stuck-b")
 
 
@@ -279,29 +315,33 @@ def adoption(stage: Stage) -> None:
         f" devices over (--fence-settle, --cool-down). The leader's Lease lasts {LEASE_SECONDS} s instead of"
         " 15 s (--lease-duration), and is renewed more often."
     )
-    allocation = (stage.claim("shop") or {})["status"]["allocation"]
-    story.step("Install the operator, and adopt the driver. New pods prefer their own tier.")
+    before = set(stage.pods())
+    story.step("Install the operator, and adopt the driver. New pods take idle NICs first.")
     with story.doing("starting two replicas of the operator"):
         stage.product.operators(SETTLE, f"--cool-down={SETTLE_SECONDS}")
-    stage.adopt("examples/prefer-nic-tiers.yaml")
-    story.step("Replace the offline pod, as a rollout does. The new pod gets eth2.")
-    stage.pod("billing-2", "subnet-a", "offline")
-    stage.lands_on("billing-2", "eth2", "subnet-a")
-    stage.gone("billing-1")
-    story.step("No NIC is mixed now, so require an equal tier.")
-    stage.adopt("examples/require-nic-tiers.yaml")
-    expect("the locks", stage.locks(), {"eth1": {"tier": "online"}, "eth2": {"tier": "offline"}})
-    expect("shop keeps its claim", (stage.claim("shop") or {})["status"]["allocation"], allocation)
-    story.good("the tiers are apart, and shop has kept its NIC")
-    story.step("Delete the pods, and undo the adoption.")
-    stage.gone("shop", "billing-2")
+    stage.adopt(preferred=True)
+    story.step("Move the running pods apart. Each new pod starts before the old one stops.")
+    rebalance = ("rebalance", "--driver", NIC_DRIVER)
+    moves = stage.meanwhile(lambda: command(stage.cluster, *rebalance, timeout=300))
+    story.show(f"sharing-affinity {' '.join(rebalance)}", moves)
+    story.step("No NIC is mixed now, so remove `preferred`, and require an equal tier.")
+    stage.adopt(preferred=False)
+    expect(
+        "the locks", sorted(one["tier"] for one in stage.locks().values()), ["offline", "online", "online"]
+    )
+    expect("the pods that stayed", len(before.intersection(stage.pods())), 1)
+    story.good("two pods have moved, and each pod has a NIC of its own")
+    story.step("Delete the Deployments, and undo the adoption.")
+    names = stage.pods()
+    story.kubectl("-n", "default", "delete", "deployments", "shop", "billing")
+    stage.remove(*names)
     story.kubectl("delete", ADOPTION)
 
 
 def sharing(stage: Stage) -> None:
     story = stage.story
     story.act("A driver with sharing affinity built in")
-    story.step("Restart the driver. It now says by itself that the subnet has to be equal.")
+    story.step("Restart the driver with two NICs. It now says that the subnet has to be equal.")
     with story.doing("restarting the driver with sharing affinity"):
         stage.product.driver(SETTLE)
         wait_for("the operator has joined the pool", lambda: joined(stage))
@@ -343,13 +383,6 @@ def show_extractors(stage: Stage) -> None:
 
 def pending(stage: Stage) -> None:
     story = stage.story
-    story.step("Create a pod without a subnet. It stays pending, and its Event says why.")
-    stage.pod("no-subnet", None)
-    message = wait_for("no-subnet has an Event of the operator", lambda: operator_event(stage, "no-subnet"))
-    story.show("kubectl events --for pod/no-subnet", message)
-    if "subnet" not in message:
-        raise ClusterError(f"the Event should name the key that is missing: {message}")
-    expect("no device for no-subnet", stage.device("no-subnet"), None)
     story.step("Create a pod for subnet-c. It waits: both NICs are locked to other subnets.")
     stage.pod("c-1", "subnet-c")
     message = wait_for("c-1 has an Event of the operator", lambda: operator_event(stage, "c-1"))
@@ -414,7 +447,7 @@ def play(cluster: Cluster, *, keep: bool) -> None:
             stage.story.say(f"Not shown here: {line}")
         stage.story.good(f"every step succeeded in {stage.story.seconds():.0f} s")
         with stage.story.doing("removing the demo's pods"):
-            stage.remove("no-subnet", "b-1", "b-2", "c-1")
+            stage.remove("b-1", "b-2", "c-1")
             # The examples have templates with these names, and a template cannot be changed.
             cluster.kubectl("delete", "resourceclaimtemplates", "--selector=app=demo")
         if keep and cluster.ours and isinstance(installation, AsPods):

@@ -134,7 +134,7 @@ class AsPods:
         if self._cluster.ours:
             return
         # Pods first, while the driver can still unprepare their claims.
-        kinds = "pods,resourceclaimtemplates,sharingaffinitydrivers"
+        kinds = "deployments,pods,resourceclaimtemplates,sharingaffinitydrivers"
         self._cluster.kubectl("delete", kinds, "--selector=app=demo", timeout=180)
         self._delete(self._applied)
 

@@ -14,12 +14,12 @@ from typing import Any, Protocol
 from affinity_driver.kubeletplugin.server import call
 from affinity_driver.proto import dra_v1_pb2 as dra
 from e2e import images
+from e2e.api import STRATEGIC_PATCH
 from e2e.cluster import Cluster, NodePaths, wait_for
 from e2e.errors import ApiError, ClusterError
 
 PODS = "/api/v1/namespaces/default/pods"
 NODE = "node-a"
-MERGE = "application/merge-patch+json"
 PREPARE_SECONDS = 45.0
 """The kubelet's own deadline for a call to a driver."""
 
@@ -55,6 +55,10 @@ class Kubelet(Protocol):
 
     def delete(self, pod: str) -> None:
         """Delete the pod, and wait until it is gone."""
+        ...
+
+    def sync(self) -> None:
+        """Start the pods that are bound, and end those that are deleted, unless the node does that."""
         ...
 
 
@@ -96,6 +100,9 @@ class RealKubelet:
     def delete(self, pod: str) -> None:
         self._cluster.kubectl("delete", "pod", pod, "--wait=true", "--ignore-not-found", timeout=90)
 
+    def sync(self) -> None:
+        pass
+
 
 class PlayedKubelet:
     driver_flags = ("--publish-unregistered",)
@@ -122,8 +129,8 @@ class PlayedKubelet:
         answer = self._prepare(pod)
         if answer.error:
             raise ClusterError(f"the driver refused {pod}: {answer.error}")
-        running = {"status": {"phase": "Running"}}
-        self._cluster.request("PATCH", f"{PODS}/{pod}/status", running, content_type=MERGE)
+        running = {"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}
+        self._cluster.request("PATCH", f"{PODS}/{pod}/status", running, content_type=STRATEGIC_PATCH)
         wanted = {name for device in answer.devices for name in device.cdi_device_ids}
         return dict(edit for name, edits in self._cdi() if name in wanted for edit in edits)
 
@@ -138,6 +145,13 @@ class PlayedKubelet:
             if errors := [claim.error for claim in answer.claims.values() if claim.error]:
                 raise ClusterError(f"unprepare of {pod}: {errors}")
         wait_for(f"pod {pod} is gone", functools.partial(_missing, self._cluster, pod))
+
+    def sync(self) -> None:
+        for pod in self._cluster.request("GET", PODS)["items"]:
+            if "deletionTimestamp" in pod["metadata"]:
+                self.delete(pod["metadata"]["name"])
+            elif pod["spec"].get("nodeName") and pod["status"]["phase"] == "Pending":
+                self.environment(pod["metadata"]["name"])
 
     def _prepare(self, pod: str) -> dra.NodePrepareResourceResponse:
         wait_for(f"pod {pod} is bound", lambda: _pod(self._cluster, pod)["spec"].get("nodeName"))

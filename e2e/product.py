@@ -143,11 +143,11 @@ class Product:
         return process
 
 
-def command(cluster: Cluster, *args: str) -> str:
+def command(cluster: Cluster, *args: str, timeout: float = 60) -> str:
     """Run ``sharing-affinity ARGS`` as administrator, and return its output. Raises on failure."""
     argv = [sys.executable, "-m", "sharing_affinity", *args, f"--kubeconfig={cluster.kubeconfig}"]
     env = {**os.environ, "PYTHONPATH": PYTHON_PATH}
-    run = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=60)
+    run = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=timeout)
     if run.returncode:
         raise ClusterError(f"sharing-affinity {' '.join(args)}: exit {run.returncode}: {run.stderr.strip()}")
     return run.stdout

@@ -8,11 +8,13 @@ from pathlib import Path
 
 from e2e import backends, build, diagnosis, interrupts, progress, versions
 from e2e.cluster import Cluster
+from e2e.controlplane import FEW_CONTROLLERS
 from e2e.errors import FAILURES
 from e2e.images import archives
 from e2e.options import Options
 
 CHOICES = ("auto", *backends.NAMES, "control-plane")
+_OF_DEPLOYMENTS = ("deployment-controller", "replicaset-controller")
 
 
 def run(choice: str, name: str, play: Callable[[Cluster], None], *, keep: bool) -> int:
@@ -25,11 +27,12 @@ def run(choice: str, name: str, play: Callable[[Cluster], None], *, keep: bool) 
     code, logs = 0, None
     try:
         backend, nodes = _chosen(choice)
+        controllers = (*FEW_CONTROLLERS, *_OF_DEPLOYMENTS) if backend == "local" and not nodes else None
         start = time.monotonic()
         print(f"bringing up a cluster ({backend})...", flush=True)
         # The compiler has a bar. Docker has one too, but kind is silent for much longer.
         with progress.during("bringing up the cluster", has_own_bar=backend == "local" and _compiles(nodes)):
-            cluster = backends.up(backend, Options(name=name, nodes=nodes))
+            cluster = backends.up(backend, Options(name=name, nodes=nodes, controllers=controllers))
         print(f"up after {time.monotonic() - start:.0f} s: {_shape(cluster)}", flush=True)
         try:
             play(cluster)

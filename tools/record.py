@@ -40,9 +40,7 @@ class Picture:
     last: str = ""
 
 
-DEMO = (
-    Picture("demo-sharing", "make demo", "Create two pods for subnet-a", "Create a pod without a subnet"),
-)
+DEMO = (Picture("demo-sharing", "make demo", "Create two pods for subnet-a", "Create a pod for subnet-c"),)
 
 
 def main() -> int:
