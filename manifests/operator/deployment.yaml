@@ -36,12 +36,14 @@ spec:
               app.kubernetes.io/name: sharing-affinity-operator
       containers:
         - name: operator
-          image: localhost/sharing-affinity/operator:0.6.0
+          image: localhost/sharing-affinity/operator:0.7.0
           imagePullPolicy: IfNotPresent
           args: [run]
           ports:
             - name: http
               containerPort: 8080
+          # No postStart hook hides the probe warnings of a start. The kubelet publishes a pod's address only
+          # after the hook, and some networks pass no traffic until then.
           startupProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 2
