@@ -1,5 +1,6 @@
 # Removing sharing affinity gives waiting pods to kube-scheduler, which does not compare their settings. It has to stay
 # possible without an operator, so this policy only warns. It also warns when a change takes a key out of the lock.
+# Rejected: a finalizer, and a later repair, which kube-scheduler outruns.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

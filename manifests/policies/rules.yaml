@@ -1,5 +1,6 @@
 # The operator creates one DeviceTaintRule for each SharingAffinityDriver. A rule can taint any device of the cluster,
 # and evict pods. So the operator's account may write only these rules, in the one form that they have.
+# The override for a rule is an annotation, because administrators have every permission.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

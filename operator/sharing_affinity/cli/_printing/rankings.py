@@ -1,4 +1,9 @@
-"""Prints why a node won: a column for each of the best nodes, and a row for each score."""
+"""Prints why a node won: a column for each of the best nodes, and a row for each score.
+
+"first difference" names the criterion that decided. "total" is the sum of kube-scheduler's scores, and more
+is better. In the rows below it, less is better. "new locks" counts the clean devices that the pod would take,
+and "waste" estimates how many devices become harder to use.
+"""
 
 from __future__ import annotations
 

@@ -5,7 +5,8 @@ An allocation takes two requests:
 1. A change of the metadata adds the record with a new attempt id, and the finalizer that makes
    kube-controller-manager deallocate the claim later.
 2. A change of the status adds the allocation and the reservation for the pod, provided that the claim has not
-   changed since the first request.
+   changed since the first request. Without a consumer, kube-scheduler could release the claim when another
+   pod fails.
 
 Before each request the lease is checked. The deadline of a request is never after the end of the lease. A
 write without an answer is settled by :mod:`lost_writes`.
