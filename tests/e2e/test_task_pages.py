@@ -195,17 +195,21 @@ def test_the_service_of_the_pod_webhook_follows_the_leader(two_nodes, installed,
 
 
 def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
-    """The page's second driver is that of the added node."""
-    drivers = 0
-    text = sections((ROOT / "docs/tasks/drain.md").read_text())["Upgrade the nodes of a full cluster"]
-    for step in steps(text):
-        drivers += isinstance(step, Driver)
-        if isinstance(step, Driver) and drivers == 2:
-            everywhere = {"spec": {"template": {"spec": {"nodeSelector": None}}}}
-            two_nodes.kubectl("patch", *DRIVER, "-p", json.dumps(everywhere))
-            two_nodes.kubectl("rollout", "status", *DRIVER, timeout=130)
-        else:
-            follow(step, reader, installed)
+    follow(Driver(("fpga", "--devices=1")), reader, installed)
+    reader.check("kubectl apply -f examples/fpga-disruption-budget.yaml; kubectl rollout status deploy/video")
+    everywhere = {"spec": {"template": {"spec": {"nodeSelector": None}}}}
+    two_nodes.kubectl("patch", *DRIVER, "-p", json.dumps(everywhere))
+    two_nodes.kubectl("rollout", "status", *DRIVER, timeout=130)
+    reader.check("sharing-affinity locks", ("...", "node-b fpga0 Clean ░░░░ 0/4"))
+
+    reader.check("kubectl drain node-a --ignore-daemonsets --delete-emptydir-data --timeout=3m")
+
+    moved = (
+        "node-a fpga0 Clean bitstream=video ░░░░ 0/4",
+        "node-b fpga0 Locked bitstream=video ██░░ 2/4 ...",
+    )
+    reader.check("sharing-affinity locks", ("...", *moved))
+    reader.check("kubectl rollout status deploy/video --timeout=2m")
 
 
 @pytest.mark.long
@@ -232,10 +236,7 @@ def test_a_page_prints_what_it_says_and_undoes_it(two_nodes, installed, reader, 
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("page", ["preemption", "density"])
-def test_a_page_turns_its_feature_on_and_off_on_the_quick_start(
-    two_nodes, installed, reader, namespace, page
-):
+def test_preemption_is_turned_on_and_off_on_the_quick_start(two_nodes, installed, reader, namespace):
     """The operator has the shipped flags and the pod webhook, and the shell has no $REGISTRY."""
     reader.environment.pop("REGISTRY", None)
     operator = ("-n", NAMESPACE, f"deployment/{OPERATOR}")
@@ -251,7 +252,7 @@ def test_a_page_turns_its_feature_on_and_off_on_the_quick_start(
             reader.check(f"kubectl apply --server-side --force-conflicts -k manifests/overlays/{overlay}")
         two_nodes.kubectl("rollout", "status", *operator, timeout=240)
         before = settings()
-        reader.follow((ROOT / f"docs/tasks/{page}.md").read_text(), driver=lambda _: None)
+        reader.follow((ROOT / "docs/tasks/preemption.md").read_text(), driver=lambda _: None)
         assert settings() == before
         assert two_nodes.kubectl("-n", namespace, "get", "deployments,pods,resourceclaimtemplates") == ""
     finally:

@@ -10,7 +10,7 @@ from harness.nodes.own_nodes import own_nodes
 
 from e2e.cluster import wait_for
 from e2e.installation import AsPods
-from e2e.product import DRIVER_NAMESPACES, FPGA_DRIVER, NAMESPACE, ROOT
+from e2e.product import NAMESPACE, ROOT
 
 pytestmark = [pytest.mark.e2e, pytest.mark.local_nodes]
 
@@ -74,14 +74,9 @@ def prometheus_kind(kind):
     }
 
 
-@pytest.mark.parametrize("name", ["drain", "capacity", "monitoring"])
-def test_a_page_prints_what_it_says_and_undoes_it(cluster, reader, driver, name):
-    # As docs/tasks/uninstall.md says: the FPGAs of an earlier page have last settings.
-    cluster.kubectl("-n", DRIVER_NAMESPACES["fpga"], "delete", "daemonsets", "--all", "--cascade=foreground")
-    cluster.kubectl("delete", "resourceslices,sas", "--field-selector", f"spec.driver={FPGA_DRIVER}")
+def test_the_page_on_monitoring_prints_what_it_says_and_undoes_it(cluster, reader, driver):
     cluster.apply(*map(prometheus_kind, ("ServiceMonitor", "PrometheusRule")))
-    # tests/e2e/test_task_pages.py drains the nodes.
-    reader.follow(page(name).partition("\n## Upgrade the nodes")[0], driver)
+    reader.follow(page("monitoring"), driver)
     kinds = "deployments,poddisruptionbudgets,resourceclaimtemplates,devicetaintrules"
     assert cluster.kubectl("get", kinds, "-o", "name") == ""
 

@@ -1,4 +1,4 @@
-"""The page "Start on your cluster", with NVIDIA's driver and the unchanged manifests of the operator."""
+"""The pages for administrators of GPUs, with NVIDIA's driver and the unchanged manifests of the operator."""
 
 import re
 
@@ -6,6 +6,7 @@ import pytest
 import yaml
 from harness.builders import recipes
 from harness.control_plane.history import History
+from harness.manual import gpu_pages
 from harness.manual.reader import Reader
 from harness.nodes.own_nodes import own_nodes
 from harness.real_controllers.progress import fewest_replicas
@@ -24,15 +25,16 @@ VALUES = yaml.safe_load(re.search(r"```yaml\n(.*?)```", PAGE, re.DOTALL)[1])
 
 
 @pytest.fixture
-def node():
+def node(request):
     with own_nodes("local", "start") as cluster:
         cluster.load(archives.application_archive(archives.OPERATOR, architecture=cluster.architecture()))
-        node = Node(Nvidia(cluster, VALUES, gpus=4))
+        node = Node(Nvidia(cluster, VALUES, gpus=request.param))
         node.driver.start()
         yield node
         node.driver.kill()
 
 
+@pytest.mark.parametrize("node", [4], indirect=True)
 def test_tiers_are_separated_and_everything_is_removed_without_losing_a_replica(node, tmp_path):
     cluster, reader = node.cluster, Reader(node.cluster, "default", tmp_path)
     workloads = recipes.objects("gpu-tiers", "ResourceClaimTemplate", "Deployment")[:3]
@@ -53,7 +55,7 @@ def test_tiers_are_separated_and_everything_is_removed_without_losing_a_replica(
         History(cluster.kubeconfig, "default", pods=True) as history,
         History(cluster.kubeconfig, "default", path=f"{ENDPOINTS}?labelSelector={SERVICE}") as endpoints,
     ):
-        reader.follow(PAGE)
+        reader.follow(re.sub(r"make release .*", "true", PAGE))  # tests/e2e/test_release.py runs it
 
     addresses = [
         [one["targetRef"]["name"] for one in listed["endpoints"] or () if one["conditions"]["ready"]]
@@ -69,3 +71,18 @@ def test_tiers_are_separated_and_everything_is_removed_without_losing_a_replica(
     assert sorted(neighbours.values()) == [["chat"], ["chat", "chat"], ["reports"]]
     assert cluster.kubectl("get", kinds, "-o", "name") == before
     reader.check("kubectl rollout restart deployments; kubectl rollout status deployments --timeout=2m")
+
+
+@pytest.mark.parametrize("node", [2], indirect=True)
+def test_gpus_are_drained_and_repacked(node, tmp_path):
+    reader = Reader(node.cluster, "default", tmp_path)
+    install = "kubectl apply --server-side -k manifests/overlays/{}; sharing-affinity doctor --wait"
+    reader.check(install.format("default"))
+    node.cluster.apply(*recipes.objects("gpu-tiers", "SharingAffinityDriver"))
+    reader.check("kubectl wait --for=condition=Ready sad --all --timeout=2m")
+
+    for page in (gpu_pages.DRAIN_DEVICE, gpu_pages.CAPACITY):
+        reader.follow(page)
+        gpu_pages.assert_nothing_is_left(reader)
+    gpu_pages.repack(reader, lambda: reader.check(install.format("repack")))
+    gpu_pages.assert_nothing_is_left(reader)

@@ -46,7 +46,7 @@ def test_the_steps_separate_the_tiers(tmp_path):
             eventually("the metric", lambda: operator.metric("devices_with_mixed_pods") == 1)
             assert operator.metric("mixed_devices") == 0
             assert "1 of 4 devices are mixed" in reader.execute(["sharing-affinity", "doctor"]).stdout
-            reader.follow(PAGE["Separate running pods"] + PAGE["Watch"])
+            reader.follow(PAGE["Separate running pods"] + PAGE["Require the key"] + PAGE["Watch"])
             eventually("the metric", lambda: operator.metric("devices_with_mixed_pods") == 0)
 
 
@@ -59,7 +59,6 @@ def test_a_crowded_cluster_keeps_all_replicas(tmp_path):
         reader.check("kubectl scale deploy/reports --replicas=4; kubectl rollout status deploy/reports")
         others = pods_of(reader, "reports") - {on_mixed}
         reader.take(next(one for one in steps(PAGE["Try the object"]) if isinstance(one, File)), None)
-        _, _, require = steps(PAGE["Separate running pods"])
 
         with (
             running(kubeconfig, "--fence-settle=1", "--cool-down=2"),
@@ -70,7 +69,7 @@ def test_a_crowded_cluster_keeps_all_replicas(tmp_path):
             replaced = pods_of(reader, "reports")
             assert others < replaced
             assert on_mixed not in replaced
-            reader.take(require, None)
+            reader.follow(PAGE["Require the key"])
 
         assert not history.problem
         assert [fewest_replicas(history, name, 7) for name in TIERS] == [3, 4]
