@@ -2,16 +2,20 @@
 
 import functools
 import json
+import subprocess
+import sys
 
 import pytest
 import yaml
 from compatibility import manual
+from harness.control_plane.history import History
 from harness.nodes.own_nodes import own_nodes
 from harness.nodes.pods import Pods
+from harness.real_controllers.progress import fewest_replicas
 
-from e2e import backends, helm, product, revisions
+from e2e import backends, demo, helm, product, revisions
 from e2e.cluster import wait_for
-from e2e.images import archives
+from e2e.images import TEST, archives
 
 pytestmark = pytest.mark.e2e
 
@@ -21,6 +25,8 @@ helm install sharing-affinity charts/sharing-affinity --namespace sharing-affini
   --set image.repository=$REGISTRY/operator --set-string image.tag=$TAG --set webhook.replicas=1 --wait
 """
 IS_SERVED = "sharing-affinity doctor --wait | grep '^ok  *pod webhook'"
+IS_ADOPTED = "kubectl wait --for=condition=Ready sad --all --timeout=2m"
+GATE = "example.com/warm"
 
 
 @pytest.fixture
@@ -135,10 +141,7 @@ def test_upgrade_and_roll_back_with_a_label_spread_and_the_pod_webhook(cluster, 
         (turn_on,) = manual.steps("Turn the webhook on", product.ROOT / "docs/tasks/pod-webhook.md")
         install = upgrade = with_kubectl + turn_on
         roll_back = f"cd {old}\nTAG={release}\n{install}kubectl delete {level}"
-    daemonset = old / "manifests/driver-nic/daemonset.yaml"
-    driver = yaml.safe_load(daemonset.read_text())
-    driver["spec"]["template"]["spec"]["containers"][0]["args"] += ["--no-affinity", "--devices=5"]
-    daemonset.write_text(yaml.safe_dump(driver))
+    make_driver_ordinary(old)
     run(install, manual.steps("Upgrade a driver")[0], checkout=old, TAG=release)
     pods = Pods(cluster, "default")
 
@@ -154,7 +157,7 @@ def test_upgrade_and_roll_back_with_a_label_spread_and_the_pod_webhook(cluster, 
     def start(name, tier, operator):
         """All pods have one subnet, so only the label keeps them apart."""
         until_versions_are(cluster, operator, release)
-        run("kubectl wait --for=condition=Ready sad --all --timeout=2m")
+        run(IS_ADOPTED)
         run(IS_SERVED, PYTHONPATH=str((old if operator == release else product.ROOT) / "operator"))
         pods.start(name, "a", {label: tier})
         pods.running(name)
@@ -181,6 +184,83 @@ def test_upgrade_and_roll_back_with_a_label_spread_and_the_pod_webhook(cluster, 
     pods.undisturbed(*pods.names())
     assert allocations(pods) == before
     pods.end(*pods.names())
+
+
+@pytest.mark.parametrize("tool", ["kubectl", "helm"])
+def test_upgrade_and_roll_back_with_a_killed_rebalance(cluster, tool, tmp_path):
+    release, tiers = "2948ed99", {"shop": "online", "billing": "offline"}
+    old, run = prepare(cluster, release, tmp_path)
+    preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
+    install, upgrade, roll_back = INSTALL, with_helm, manual.steps("Undo")[1]
+    if tool == "kubectl":
+        install, upgrade, roll_back = with_kubectl, with_kubectl, f"cd {old}\nTAG={release}\n{with_kubectl}"
+    make_driver_ordinary(old)
+    run(install, manual.steps("Upgrade a driver")[0], checkout=old, TAG=release)
+    pods = Pods(cluster, "default")
+
+    def let_pods_get_ready():
+        gate = json.dumps({"status": {"conditions": [{"type": GATE, "status": "True"}]}})
+        run(f"kubectl get pods -o name | xargs kubectl patch --subresource=status -p '{gate}'")
+        run("kubectl wait --for=condition=Ready pods --all --timeout=2m")
+
+    cluster.apply(*(gated_deployment(name, tier) for name, tier in tiers.items()))
+    wait_for("both pods", lambda: len(pods.names()) == 2)
+    let_pods_get_ready()
+    first = pods.names()
+    assert {pods.device(name) for name in first} == {"eth1"}
+    run("kubectl apply -f examples/prefer-nic-tiers.yaml", IS_ADOPTED)
+
+    with History(cluster.kubeconfig, "default", pods=True) as history:
+        run(preflight, upgrade)
+        until_versions_are(cluster, "new", release)
+        run("sharing-affinity doctor --wait", IS_ADOPTED)
+        argv = [sys.executable, "-m", "sharing_affinity", "rebalance", f"--kubeconfig={cluster.kubeconfig}"]
+        with subprocess.Popen(argv) as rebalance:
+            try:
+                (new,) = wait_for("a replacement", lambda: {*pods.names()} - {*first})
+                pods.running(new)
+            finally:
+                rebalance.kill()
+
+        run(roll_back)
+        until_versions_are(cluster, release, release)
+        run("sharing-affinity doctor --wait", IS_ADOPTED, PYTHONPATH=str(old / "operator"))
+        pods.start("rolled-back", "a", {demo.TIER: tiers[new.partition("-")[0]]})
+        pods.running("rolled-back")
+        assert pods.device("rolled-back") == pods.device(new) != "eth1"
+        pods.undisturbed(*first, new)
+
+        if tool == "helm":  # the move is finished by either version of the operator
+            run(preflight, upgrade)
+            until_versions_are(cluster, "new", release)
+        let_pods_get_ready()
+        run("sharing-affinity rebalance")
+
+    assert not history.problem
+    assert [fewest_replicas(history, name, 2) for name in tiers] == [1, 1]
+    assert len({*pods.names()} & {*first}) == 1
+    run("kubectl wait --for=condition=PodsSeparated sad --all --timeout=2m")
+
+
+def gated_deployment(name, tier):
+    labels = {"app": name, demo.TIER: tier}
+    spec = demo.pod(name, "nic-a", TEST)["spec"] | {"readinessGates": [{"conditionType": GATE}]}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": name, "namespace": "default"},
+        "spec": {
+            "selector": {"matchLabels": labels},
+            "template": {"metadata": {"labels": labels}, "spec": spec},
+        },
+    }
+
+
+def make_driver_ordinary(tree):
+    daemonset = tree / "manifests/driver-nic/daemonset.yaml"
+    driver = yaml.safe_load(daemonset.read_text())
+    driver["spec"]["template"]["spec"]["containers"][0]["args"] += ["--no-affinity", "--devices=5"]
+    daemonset.write_text(yaml.safe_dump(driver))
 
 
 def prepare(cluster, release, folder):
