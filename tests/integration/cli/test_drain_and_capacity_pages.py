@@ -64,6 +64,7 @@ def test_the_nodes_of_a_full_cluster_are_drained(plane, reader):
     add_node(plane[0], "node-a", 1)
     reader.follow(before)
     add_node(plane[0], "node-b", 1)
+    reader.check("sharing-affinity locks", ("...", "node-b gpu-0 Clean ░░░░ 0/4"))
     reader.follow(after)
 
     other_tier = "sed 's/chat/reports/; s/online/offline/' examples/gpu-disruption-budget.yaml"

@@ -304,6 +304,8 @@ async def serve(settings: Settings, *, stop: asyncio.Event | None = None) -> Non
 def main(settings: Settings) -> None:
     """Run the operator until SIGTERM or SIGINT."""
     with contextlib.suppress(asyncio.CancelledError):
+        # uvloop and the image's Python 3.13 each save about a tenth of the CPU time for a pod. Rejected:
+        # orjson, which changes large integers in parameters, and reusing a parsed spec, which saves < 5 %.
         uvloop.run(serve(settings))
 
 
