@@ -46,6 +46,9 @@ def test_the_steps_separate_the_tiers(tmp_path):
             eventually("the metric", lambda: operator.metric("devices_with_mixed_pods") == 1)
             assert operator.metric("mixed_devices") == 0
             assert "1 of 4 devices are mixed" in reader.execute(["sharing-affinity", "doctor"]).stdout
+            (require,) = steps(PAGE["Require the key"])
+            too_early = reader.execute(["bash", "-c", require.text.replace("2m", "1s")])
+            assert (too_early.returncode, "configured" in too_early.stdout) == (1, False)
             reader.follow(PAGE["Separate running pods"] + PAGE["Require the key"] + PAGE["Watch"])
             eventually("the metric", lambda: operator.metric("devices_with_mixed_pods") == 0)
 
@@ -61,11 +64,10 @@ def test_a_crowded_cluster_keeps_all_replicas(tmp_path):
         reader.take(next(one for one in steps(PAGE["Try the object"]) if isinstance(one, File)), None)
 
         with (
-            running(kubeconfig, "--fence-settle=1", "--cool-down=2"),
+            running(kubeconfig, "--fence-settle=8", "--cool-down=2"),
             History(cluster.kubeconfig, stage.namespace, pods=True) as history,
         ):
-            reader.follow(PAGE["Adopt the driver"])
-            reader.check("sharing-affinity rebalance")
+            reader.check("kubectl apply -f tiers.yaml; sharing-affinity rebalance")  # it waits by itself
             replaced = pods_of(reader, "reports")
             assert others < replaced
             assert on_mixed not in replaced

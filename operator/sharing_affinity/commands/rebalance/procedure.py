@@ -13,7 +13,9 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
+from sharing_affinity.api.reasons import READY, DriverReason
 from sharing_affinity.commands.rebalance.replacement import (
+    JSON,
     SCHEDULING,
     FailedError,
     OverQuotaError,
@@ -25,8 +27,9 @@ from sharing_affinity.engine.core import move_if_better, plan_rebalancing
 from sharing_affinity.engine.features.rebalancing.movers import Scope
 from sharing_affinity.engine.features.rebalancing.planner import Counts, Move, Plan
 from sharing_affinity.engine.workloads.reader import references
-from sharing_affinity.kube import workloads
+from sharing_affinity.kube import snapshot, workloads
 from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import DRIVERS
 from sharing_affinity.process.command_errors import FINDINGS, CommandError
 from sharing_affinity.simulator import foresight, offline
 from sharing_affinity.simulator.simulation import Simulation
@@ -75,6 +78,7 @@ class Run:
 
     async def until_balanced(self, most: float) -> Plan:
         """Return what was done. Raises `CommandError`, `ApiError` and `NoAnswerError`."""
+        await self._until_adopted()
         first = latest = await self._plan(most)
         self._expected = len(self._done) + len(first.moves)
         while latest.rounds:
@@ -82,6 +86,18 @@ class Run:
             await self._finish([one for move in moves if (one := await self._begin(move))])
             latest = await self._plan(min(most, len(self._done) + AT_ONCE))
         return Plan([self._done], latest.stays, self._before or first.before, latest.after)
+
+    async def _until_adopted(self) -> None:
+        """Wait while the operator takes over the devices of a driver. It would refuse each replacement."""
+        told: set[str] = set()
+        async for _ in polls(SCHEDULING):
+            drivers = (await snapshot.get(self._client, DRIVERS.path) or {}).get("items") or ()
+            names = {raw["metadata"]["name"] for raw in drivers if _is_settling(raw)}
+            if not (names := {name for name in names if self._scope.driver in ("", name)}):
+                return
+            for name in sorted(names - told):
+                self._tell(f"waiting for SharingAffinityDriver {name} to be Ready")
+            told |= names
 
     async def _plan(self, most: float) -> Plan:
         """Finish the open moves, and plan the next ones. ``most`` includes those that are done."""
@@ -150,6 +166,12 @@ class Run:
 
 def names_of(devices: Iterable[DeviceId]) -> str:
     return ",".join(f"{pool}/{name}" for _, pool, name in devices)
+
+
+def _is_settling(driver: JSON) -> bool:
+    conditions = (driver.get("status") or {}).get("conditions") or ()
+    passing = (DriverReason.SETTLING, DriverReason.RULE_MISSING)
+    return all(one.get("reason") in passing for one in conditions if one["type"] == READY)
 
 
 def _overlaps(move: Move | None) -> bool:
