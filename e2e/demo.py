@@ -290,8 +290,8 @@ def the_problem(stage: Stage) -> None:
     with story.doing("starting the driver"):
         stage.product.driver("--no-affinity", "--devices=4")
     story.step("Start an online and an offline Deployment in subnet-a. All pods get eth1.")
-    stage.deployment("shop", "online", 2)
-    stage.deployment("billing", "offline", 1)
+    stage.deployment("chat", "online", 2)
+    stage.deployment("reports", "offline", 1)
     expect("the devices", [stage.device(name) for name in stage.pods()], ["eth1"] * 3)
     locks = ("locks", "--driver", NIC_DRIVER, "-L", TIER)
     shown = story.show(f"sharing-affinity {' '.join(locks)}", command(stage.cluster, *locks))
@@ -333,7 +333,7 @@ def adoption(stage: Stage) -> None:
     story.good("two pods have moved, and each pod has a NIC of its own")
     story.step("Delete the Deployments, and undo the adoption.")
     names = stage.pods()
-    story.kubectl("-n", "default", "delete", "deployments", "shop", "billing")
+    story.kubectl("-n", "default", "delete", "deployments", "chat", "reports")
     stage.remove(*names)
     story.kubectl("delete", ADOPTION)
 
