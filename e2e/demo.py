@@ -2,7 +2,7 @@
 
 Three acts. On stock Kubernetes, tiers share a NIC, and a pod of another subnet cannot start. Then the
 operator adopts the driver, and `rebalance` moves the running pods apart. At last the driver publishes its own
-extractor. Every step says what should happen and checks the result; a wrong one ends the demo with 1.
+extractor. Every step says what should happen and checks the result. If it is wrong, the exit code is 1.
 
 Where this host can run nodes, real kubelets start real containers. Elsewhere the cluster is a control plane
 with a hand-made node, and the demo plays the kubelet: it calls the driver over its socket, and says so.
@@ -126,14 +126,9 @@ class Stage:
         """Create a Deployment of such pods, and wait until they are ready."""
         labels = {"app": "demo", TIER: tier}
         spec = pod(name, "nic-subnet-a", self.kubelet.image, SLEEP)["spec"]
-        template = {"metadata": {"labels": labels}, "spec": spec}
-        body = {
-            "apiVersion": "apps/v1",
-            "kind": "Deployment",
-            "metadata": {"name": name, "namespace": "default", "labels": labels},
-            "spec": {"replicas": replicas, "selector": {"matchLabels": labels}, "template": template},
-        }
-        self.cluster.apply(claim_template("nic-subnet-a", "subnet-a"), body)
+        self.cluster.apply(
+            claim_template("nic-subnet-a", "subnet-a"), deployment(name, labels, spec, replicas)
+        )
         self.story.show(f"kubectl apply -f {name}.yaml", f"deployment.apps/{name} created")
         wait = ("-n", "default", "rollout", "status", f"deployment/{name}", "--timeout=100s")
         self.meanwhile(lambda: self.cluster.kubectl(*wait, timeout=110))
@@ -268,6 +263,19 @@ def pod(
             ],
             "resourceClaims": [{"name": claim, "resourceClaimTemplateName": template}],
         },
+    }
+
+
+def deployment(
+    name: str, labels: Mapping[str, str], pod_spec: Mapping[str, Any], replicas: int = 1
+) -> dict[str, Any]:
+    """A Deployment that has the labels of its pods."""
+    template = {"metadata": {"labels": labels}, "spec": pod_spec}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": name, "namespace": "default", "labels": labels},
+        "spec": {"replicas": replicas, "selector": {"matchLabels": labels}, "template": template},
     }
 
 

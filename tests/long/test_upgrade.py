@@ -245,15 +245,7 @@ def test_upgrade_and_roll_back_with_a_killed_rebalance(cluster, tool, tmp_path):
 def gated_deployment(name, tier):
     labels = {"app": name, demo.TIER: tier}
     spec = demo.pod(name, "nic-a", TEST)["spec"] | {"readinessGates": [{"conditionType": GATE}]}
-    return {
-        "apiVersion": "apps/v1",
-        "kind": "Deployment",
-        "metadata": {"name": name, "namespace": "default"},
-        "spec": {
-            "selector": {"matchLabels": labels},
-            "template": {"metadata": {"labels": labels}, "spec": spec},
-        },
-    }
+    return demo.deployment(name, labels, spec)
 
 
 def make_driver_ordinary(tree):
