@@ -169,9 +169,10 @@ def names_of(devices: Iterable[DeviceId]) -> str:
 
 
 def _is_settling(driver: JSON) -> bool:
+    """Check whether a SharingAffinityDriver has no condition Ready yet, or is about to become Ready."""
     conditions = (driver.get("status") or {}).get("conditions") or ()
-    passing = (DriverReason.SETTLING, DriverReason.RULE_MISSING)
-    return all(one.get("reason") in passing for one in conditions if one["type"] == READY)
+    temporary = (DriverReason.SETTLING, DriverReason.RULE_MISSING)
+    return all(one.get("reason") in temporary for one in conditions if one["type"] == READY)
 
 
 def _overlaps(move: Move | None) -> bool:
