@@ -38,12 +38,15 @@ class Loop(World):
             if isinstance(one.decision, Placed):
                 self.placed.append(one.pod[1])
 
-    def until_placed(self, pod, turns=3000):
-        for _ in range(turns):
-            if pod in self.placed:
+    def until(self, what, is_true):
+        for _ in range(3000):
+            if is_true():
                 return
             self.turn()
-        raise AssertionError(f"{pod} is not placed")
+        raise AssertionError(f"no turn led to this: {what}")
+
+    def until_placed(self, pod):
+        self.until(f"{pod} is placed", lambda: pod in self.placed)
 
 
 @pytest.fixture
@@ -84,12 +87,20 @@ def test_a_newcomer_waits_for_one_turn_of_many_large_pods(work, policy, shape, s
     loop = Loop(policy=policy)
     for number in range(20):
         loop.arrive(*large_pod(shape, size, number))
-    while not work[step] or not loop.engine._state.debts.of("large"):
-        loop.turn()
+    loop.until("a debt", lambda: work[step] and loop.engine._state.debts.of("large"))
     work.clear()
     loop.arrive(o.node("joins", taints=[large_pods.TAINT]), large_pods.gpus("joins"), *newcomer(0))
     loop.until_placed("new-0")
     assert work[step] <= most
+
+
+def test_a_newcomer_passes_between_the_long_selectors_of_one_pod(work):
+    loop = Loop()
+    loop.arrive(*large_pod("selector_text", 60_000, 0))
+    loop.until("a selector is compiled", lambda: work["_compile_once"])
+    loop.arrive(*newcomer(0))
+    loop.until_placed("new-0")
+    assert work["_compile_once"] == 1
 
 
 def test_large_pods_get_their_share_beside_a_stream_of_small_ones():
@@ -139,8 +150,7 @@ def test_the_lock_of_a_new_holder_does_not_wait_for_the_configs_of_pending_pods(
     loop = Loop()
     for number in range(10):
         loop.arrive(*large_pod("configs", 120_000, number))
-    while not work["_run"]:
-        loop.turn()
+    loop.until("a config is read", lambda: work["_run"])
     loop.arrive(o.allocated(o.claim("holder", "b"), "gpu0", pool="n00"))
     for _ in range(20):
         loop.turn()
