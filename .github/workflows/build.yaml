@@ -41,7 +41,7 @@ jobs:
           sudo --preserve-env=CI,HOME,PATH make build ARGS=${{ inputs.long && '--tools' || '' }}
           sudo --preserve-env=CI,HOME,PATH CLUSTER=local PYTHONPATH=tests .venv/bin/python -m harness.plugins.programs \
             differential integration e2e faults ${{ inputs.long && 'long' || '' }}
-          sudo rm -rf ~/.cache/dra-sharing-affinity/go-build # gigabytes that only a further build would use
+          sudo rm -rf ~/.cache/go-build # over 10 GB, and saving the cache needs room for its archive
           sudo chown -R "$USER" ~/.cache/dra-sharing-affinity
       - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         if: steps.cache.outputs.cache-hit != 'true'
