@@ -15,6 +15,7 @@ import (
 	"io"
 	"os"
 	"runtime/debug"
+	_ "time/tzdata" // Kubernetes' images have the time zones, but a minimal machine has none.
 )
 
 // handler answers one line. A panic inside it is caught by serve and reported in the answer.
