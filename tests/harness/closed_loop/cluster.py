@@ -15,7 +15,7 @@ from harness.closed_loop.pace import Pace, Paced
 from harness.engine.worlds import START
 from sharing_affinity.api.names import POD_CLAIM_ANNOTATION
 from sharing_affinity.api.parsing.reader import format_time
-from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
+from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, PREEMPTION
 from sharing_affinity.api.sharing.placeholders import NAMESPACE
 from sharing_affinity.api.stored.marks import GUARD_ENTRY
 from sharing_affinity.engine import Placed, Reason
@@ -340,6 +340,18 @@ class Cluster(Paced, Autoscaled):
                 self._note_failure(evicting[notice.name])
         is_due = self.postponed or self.engine.next_at() <= self.now
         return orders or decided or bound or self.engine.extract(0) or is_due
+
+    def store_plans(self):
+        """Give a busy operator the turns in which it stores its new plans for evictions."""
+        for _ in range(4):
+            if all(self._is_stored(plan) for plan in self.engine.plans() if plan.evicts):
+                return
+            self.turn()
+
+    def _is_stored(self, plan):
+        conditions = self.objects["Pod", *plan.pod]["status"].get("conditions", ())
+        stored = [one["lastTransitionTime"] for one in conditions if one["type"] == PREEMPTION]
+        return stored == [format_time(plan.since)]
 
     def _report(self, decided):
         """A refused pod gets the operator's condition a moment later. A placed pod loses it at once."""

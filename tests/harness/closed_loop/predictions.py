@@ -174,6 +174,7 @@ def _played_at_once(cluster, *, decisions_first=False):
 
 def of_questions(cluster):
     """A question leaves the state as it was, and gets the same answer again."""
+    cluster.store_plans()
     engine, now = cluster.engine, cluster.now
 
     def answers():

@@ -46,6 +46,10 @@ def test_no_drain_is_suggested_whose_pod_could_take_a_named_claim_to_another_nod
     assert play(History, [398])
 
 
+def test_memory_equals_the_objects_once_a_busy_operator_has_stored_its_plan():
+    assert play(Repackings, [804])["evict"]
+
+
 def test_a_new_node_waits_until_a_busy_operator_has_tried_its_pods():
     assert play(Restarts, [468])["add"]
 
