@@ -161,8 +161,15 @@ def of_commands(cluster):
 
 
 def _played_at_once(cluster, *, decisions_first=False):
-    """Play a copy of the cluster while time stands still, as in a simulation. So no pod is evicted."""
+    """Play a copy of the cluster while time stands still, as in a simulation. So no pod is evicted.
+
+    With Spread, `simulate` shows an operator that has seen the selectors and configs before. For new ones, it
+    would only estimate what the pending pods need.
+    """
     played = cluster.fork(autoscaling=False)
+    (driver,) = cluster.named("SharingAffinityDriver").values()
+    for key in played.engine.undecided() if driver["spec"].get("allocationPolicy") == "Spread" else ():
+        offline.claim_keys(played.engine, key)
     played.obey = lambda order: None
     if decisions_first:
         played.defers_preemption = True

@@ -50,6 +50,10 @@ def test_memory_equals_the_objects_once_a_busy_operator_has_stored_its_plan():
     assert play(Repackings, [804])["evict"]
 
 
+def test_simulate_foresees_the_devices_that_a_spreading_gang_leaves_to_pending_pods():
+    assert play(History, [33, 804])
+
+
 def test_a_new_node_waits_until_a_busy_operator_has_tried_its_pods():
     assert play(Restarts, [468])["add"]
 
