@@ -8,6 +8,7 @@ predecessor was. It leaves out the claims that had no right to be in the way. Th
 2. Claims of pods with a higher priority.
 3. Claims with which another workload returns to its own share of a device. One of lower priority has to keep
    its setting.
+4. Claims that left room for the replicas of all restarts when they were allocated.
 
 CPU is not reserved, so every pod counts with its CPU.
 """
@@ -38,7 +39,7 @@ class Share(NamedTuple):
 
 class Comeback(NamedTuple):
     """A restart. ``ask`` describes the successors, and ``places`` has the claims of each predecessor.
-    ``staying`` are the claims of rule 1, and ``shares`` what the other workloads had before."""
+    ``staying`` are the claims of rules 1 and 4, and ``shares`` what the other workloads had before."""
 
     ask: Ask
     places: dict[str, tuple[Held, ...]]
@@ -81,10 +82,7 @@ class Comeback(NamedTuple):
         if not nodes <= scene.zones.keys():
             return "a node is gone"
         others = {pod: node for pod, node in scene.where.items() if scene.asks[pod].app != ask.app}
-        held = self._rightful(scene)
-        for pod, claims in self.places.items():
-            for (claim, want), old in zip(ask.claims(pod).items(), claims, strict=True):
-                held[claim] = old._replace(want=want)
+        held = self._rightful(scene) | self.returned()
         where = {pod: claims[0].node for pod, claims in self.places.items()}
         back = replace(scene, asks=scene.asks | dict.fromkeys(where, ask), where=others | where, held=held)
         if not all(back.is_sound(node) for node in nodes):
@@ -92,6 +90,14 @@ class Comeback(NamedTuple):
         if not all(back.has_room(pod, node) for pod, node in where.items()):
             return "a node is full"
         return "the lock limit is too low" if back.headroom(ask.namespace) < 0 else ""
+
+    def returned(self):
+        """The claims of the replicas, each where its predecessor was."""
+        return {
+            claim: old._replace(want=want)
+            for pod, claims in self.places.items()
+            for (claim, want), old in zip(self.ask.claims(pod).items(), claims, strict=True)
+        }
 
     def _rightful(self, scene):
         """The claims of other workloads that have the right to be where they are."""
@@ -116,3 +122,16 @@ class Comeback(NamedTuple):
                     found[claim] = held
                     free.subtract(dict.fromkeys(own, want.slots))
         return found
+
+
+def all_have_room(comebacks, scene):
+    """Whether the replicas of all restarts fit on their old devices, beside each claim of other workloads."""
+    apps = {one.ask.app for one in comebacks}
+    own = {claim for pod, ask in scene.asks.items() if ask.app in apps for claim in ask.claims(pod)}
+    held = {claim: one for claim, one in scene.held.items() if claim not in own}
+    back = replace(
+        scene, held=held | {claim: old for one in comebacks for claim, old in one.returned().items()}
+    )
+    return all(map(back.is_sound, scene.zones)) and all(
+        back.headroom(one.ask.namespace) >= 0 for one in comebacks
+    )

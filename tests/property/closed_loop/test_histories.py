@@ -67,6 +67,13 @@ def test_some_histories_with_labels():
 
 
 @pytest.mark.long
+def test_a_higher_priority_takes_a_reserved_share_after_another_pod_took_a_free_one():
+    history = Labels(93)
+    assert not history.play()
+    assert ("excuse", "w2", "a device is taken") in history.cluster.log
+
+
+@pytest.mark.long
 def test_an_older_pod_of_higher_priority_takes_no_device_that_evictions_free():
     history = Labels(445)
     history.pace, history.is_crowded, history.spreads = Pace(), False, False
