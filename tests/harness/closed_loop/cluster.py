@@ -341,7 +341,7 @@ class Cluster(Paced, Autoscaled):
         is_due = self.postponed or self.engine.next_at() <= self.now
         return orders or decided or bound or self.engine.extract(0) or is_due
 
-    def store_plans(self):
+    def until_plans_are_stored(self):
         """Give a busy operator the turns in which it stores its new plans for evictions."""
         for _ in range(4):
             if all(self._is_stored(plan) for plan in self.engine.plans() if plan.evicts):

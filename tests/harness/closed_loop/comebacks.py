@@ -124,14 +124,13 @@ class Comeback(NamedTuple):
         return found
 
 
-def all_have_room(comebacks, scene):
+def all_replicas_fit(comebacks, scene):
     """Whether the replicas of all restarts fit on their old devices, beside each claim of other workloads."""
     apps = {one.ask.app for one in comebacks}
     own = {claim for pod, ask in scene.asks.items() if ask.app in apps for claim in ask.claims(pod)}
     held = {claim: one for claim, one in scene.held.items() if claim not in own}
-    back = replace(
-        scene, held=held | {claim: old for one in comebacks for claim, old in one.returned().items()}
-    )
-    return all(map(back.is_sound, scene.zones)) and all(
-        back.headroom(one.ask.namespace) >= 0 for one in comebacks
-    )
+    for one in comebacks:
+        held |= one.returned()
+    back = replace(scene, held=held)
+    keeps_limits = all(back.headroom(one.ask.namespace) >= 0 for one in comebacks)
+    return keeps_limits and all(map(back.is_sound, scene.zones))

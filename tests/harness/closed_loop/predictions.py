@@ -167,9 +167,7 @@ def _played_at_once(cluster, *, decisions_first=False):
     would only estimate what the pending pods need.
     """
     played = cluster.fork(autoscaling=False)
-    (driver,) = cluster.named("SharingAffinityDriver").values()
-    for key in played.engine.undecided() if driver["spec"].get("allocationPolicy") == "Spread" else ():
-        offline.claim_keys(played.engine, key)
+    played.engine._read_pending_pods()
     played.obey = lambda order: None
     if decisions_first:
         played.defers_preemption = True
@@ -181,7 +179,7 @@ def _played_at_once(cluster, *, decisions_first=False):
 
 def of_questions(cluster):
     """A question leaves the state as it was, and gets the same answer again."""
-    cluster.store_plans()
+    cluster.until_plans_are_stored()
     engine, now = cluster.engine, cluster.now
 
     def answers():

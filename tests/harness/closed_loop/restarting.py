@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from harness.closed_loop import workloads
-from harness.closed_loop.comebacks import Comeback, Share, all_have_room
+from harness.closed_loop.comebacks import Comeback, Share, all_replicas_fit
 from harness.closed_loop.troubles import Troubled
 from harness.closed_loop.watched import Watched
 from sharing_affinity.api.parsing.reader import format_time
@@ -99,7 +99,7 @@ class Restarting(Watched, _Journal):
 
     def allocate(self, decision):
         super().allocate(decision)
-        if self.comebacks and all_have_room(self.comebacks.values(), scene := self.scene()):
+        if self.comebacks and all_replicas_fit(self.comebacks.values(), scene := self.scene()):
             for comeback in self.comebacks.values():
                 comeback.staying.update((write.name, scene.held[write.name]) for write in decision.writes)
         self._follow()
