@@ -109,6 +109,8 @@ class CapacityMetrics:
         self._pools: dict[PoolId, _Share] = {}
         self._sums: dict[str, Counter[Labels]] = {}
         self._locks: dict[str, _Locks] = {}
+        self._awaited: set[str] = set()
+        """Drivers with a counted wait and no noted pool. Pools are noted late while pods are being placed."""
         self._waiting: WaitingPods = Counter()
         self._missing: Counter[str] = Counter()
         self._served: Counter[str] = Counter()
@@ -116,6 +118,7 @@ class CapacityMetrics:
 
     def note_pool(self, pool: PoolId, devices: Sequence[DeviceUse] | None) -> None:
         """Replace the share of a pool. None: the pool is gone."""
+        self._awaited.discard(pool[0])
         sums = self._sums.setdefault(pool[0], Counter())
         locks = self._locks.setdefault(pool[0], _Locks())
         if (before := self._pools.pop(pool, None)) is not None:
@@ -140,11 +143,14 @@ class CapacityMetrics:
         self._missing, self._served, self._changed = plan.nodes, Counter(plan.served.values()), True
 
     def count_wait(self, drivers: Iterable[str], seconds: float) -> None:
-        for label in {self._label.of(driver) for driver in drivers}:
+        names = set(drivers)
+        self._awaited |= names.difference(self._sums)
+        for label in {self._label.of(name) for name in names}:
             self._wait_seconds.labels(label).observe(seconds)
 
     def clear(self) -> None:
         self._pools, self._sums, self._locks, self._waiting = {}, {}, {}, Counter()
+        self._awaited.clear()
         self.note_scale_up(ScaleUp())
         self.show()
 
@@ -154,7 +160,7 @@ class CapacityMetrics:
             return
         self._changed = False
         drivers = {*self._sums, *self._missing, *self._served, *(key[0] for key in self._waiting)}
-        for gone in self._label.keep(drivers):
+        for gone in self._label.keep(drivers | self._awaited):
             self._wait_seconds.remove(gone)
         values: dict[str, Counter[Labels]] = {name: Counter() for name in self._series}
         for driver in sorted(drivers):

@@ -10,6 +10,7 @@ from prometheus_client import generate_latest
 
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import Changes, Decided
+from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.kube.kinds import NODES, PODS
 from sharing_affinity.kube.reflector import Upsert
 from sharing_affinity.runtime.reporting import capacity_metrics, reporter, waits
@@ -138,6 +139,18 @@ def test_the_wait_lasts_from_creation_to_the_written_allocation(monkeypatch):
         leader.reporting.observed(PODS, [Upsert({**pod, "spec": {**pod["spec"], "nodeName": "node-a"}})])
         leader.reporting.allocated(placed, decision)
     assert (leader["pod_wait_seconds_count"], leader["pod_wait_seconds_sum"]) == ({(): 1}, {(): 90})
+
+
+def test_a_wait_is_kept_until_its_driver_has_come_and_gone():
+    """Pools are looked up later while pods are being placed."""
+    metrics = Metrics()
+    metrics.capacity.count_wait([o.DRIVER], 90)
+    metrics.capacity.note_scale_up(ScaleUp())
+    metrics.capacity.show()
+    assert samples(metrics, "pod_wait_seconds_sum") == {(o.DRIVER,): 90}
+    metrics.capacity.note_pool(POOL, None)
+    metrics.capacity.show()
+    assert samples(metrics, "pod_wait_seconds_sum") == {}
 
 
 def test_the_surplus_of_a_lock_follows_its_holders():
