@@ -19,7 +19,8 @@ again and again. Both count as up to date, so that an operator with an old Clust
 
 After an etcd restore, the server returns with an earlier state. A resumed watch does not show this; it is
 silent until the new resourceVersions pass the old ones. So whenever the server was away, everything is listed
-again. A list that contradicts earlier data is a `RestoredError`, which ends `Reflector.run`.
+again. A list that contradicts earlier data is a `RestoredError`, which ends `Reflector.run`. If the server is
+back before a request fails, it takes the Lease or a bumped revision to notice the restore at once.
 
 kopf also exits on some errors, and the typed models of the official client lose unknown fields.
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/client-go/tools/cache/reflector.go

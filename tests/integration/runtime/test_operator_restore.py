@@ -6,6 +6,7 @@ https://github.com/kubernetes/kubernetes/issues/107457 describes how clients mis
 
 from __future__ import annotations
 
+import signal
 from pathlib import Path
 
 import pytest
@@ -40,6 +41,28 @@ def free(site: Site) -> bool:
     return row["state"] == "Clean" and not row.get("holders")
 
 
+def save_and_free_the_device(etcd: Etcd, backup: Path, site: Site, leader: Process) -> None:
+    # Until a pod is bound, kube-scheduler may take its claim back for another one.
+    eventually("the first pod", lambda: site.node_of("before"), process=leader)
+    # The view from before the allocation shows a free device, too.
+    eventually("the device to be in use", lambda: not free(site), process=leader)
+    etcd.save(backup)
+    site.delete_pod("before")
+    site.delete_claim("before")
+    eventually("the device to be free", lambda: free(site), process=leader)
+
+
+def kill_components(cluster: Cluster) -> None:
+    """With what they remember of the time after the backup, they would free what is in use."""
+    for component in ("controller-manager", "scheduler", "apiserver"):
+        cluster.kill(component)
+
+
+def misses_the_server(process: Process) -> bool:
+    """Whether the watch of claims has failed to connect."""
+    return any('"kind": "ResourceClaim"' in line and "cannot connect" in line for line in process.lines)
+
+
 def ended(*processes: Process) -> None:
     """Each has ended by itself, and said why."""
     for process in processes:
@@ -61,18 +84,10 @@ def test_no_device_is_allocated_by_an_outdated_state_after_a_restore(
 ) -> None:
     kubeconfig, etcd = install(own_control_plane), Etcd(own_control_plane)
     with running(kubeconfig, *FAST, *options) as leader:
-        # Until a pod is bound, kube-scheduler may take its claim back for another one.
-        eventually("the first pod", lambda: site.node_of("before"), process=leader)
-        # The view from before the allocation shows a free device, too.
-        eventually("the device to be in use", lambda: not free(site), process=leader)
-        etcd.save(tmp_path / "backup.db")
-        site.delete_pod("before")
-        site.delete_claim("before")
-        eventually("the device to be free", lambda: free(site), process=leader)
-
-        # With what they remember of the time after the backup, they would free what is in use.
-        for component in ("controller-manager", "scheduler", "apiserver"):
-            own_control_plane.kill(component)
+        save_and_free_the_device(etcd, tmp_path / "backup.db", site, leader)
+        kill_components(own_control_plane)
+        # The next two steps can take less time than the operator waits before it connects again.
+        eventually("the outage", lambda: misses_the_server(leader), process=leader)
         etcd.restore(tmp_path / "backup.db", *flags)
         own_control_plane.start("apiserver")
         site.run("after", "b")
@@ -85,6 +100,25 @@ def test_no_device_is_allocated_by_an_outdated_state_after_a_restore(
         eventually("the reason", lambda: site.condition_of("after"), process=successor)
         assert site.allocation("before")
         assert site.allocation("after") is None
+
+
+@pytest.mark.parametrize(
+    ("options", "flags"), [((), ()), (ALONE, BUMPED)], ids=["elected-plain", "alone-bumped"]
+)
+def test_the_lease_or_the_bump_shows_a_restore_during_which_no_request_failed(
+    own_control_plane: Cluster, site: Site, tmp_path: Path, flags: tuple[str, ...], options: tuple[str, ...]
+) -> None:
+    kubeconfig, etcd = install(own_control_plane), Etcd(own_control_plane)
+    with running(kubeconfig, *FAST, *options) as leader:
+        save_and_free_the_device(etcd, tmp_path / "backup.db", site, leader)
+        leader.process.send_signal(signal.SIGSTOP)
+        try:
+            kill_components(own_control_plane)
+            etcd.restore(tmp_path / "backup.db", *flags)
+            own_control_plane.start("apiserver")
+        finally:
+            leader.process.send_signal(signal.SIGCONT)
+        ended(leader)
 
 
 def test_leader_and_standby_notice_a_restore_behind_a_running_api_server(
