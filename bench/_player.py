@@ -1,7 +1,6 @@
 """Plays the events of `bench instructions` under callgrind, with the checkout in PYTHONPATH.
 
-This program runs alone, and uses only names that version 0.2.0 has too. It takes the engine's classes from
-the controller's module, because an import from their own package would turn on the patches of `deprecated/`.
+This program runs alone, and uses only names that the checkout of `--other` has too.
 """
 
 from __future__ import annotations
@@ -19,8 +18,9 @@ from sharing_affinity.api.names import DELETE_PROTECTION_FINALIZER, RECORD_ANNOT
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.stored.marks import guard_for
 from sharing_affinity.api.stored.record import encode
-from sharing_affinity.kube import client, kinds, reflector
-from sharing_affinity.runtime.controller import Applied, Engine, Gone, Placed
+from sharing_affinity.engine import Applied, Engine, Gone, Placed
+from sharing_affinity.kube import kinds, reflector
+from sharing_affinity.kube.decoders import decoders
 
 Json = dict[str, Any]
 NOW = 1_800_000_000.0
@@ -35,8 +35,7 @@ class Player:
         self._engine, self._serial = Engine(), itertools.count(1)
         self._now = NOW - 60  # for the first step, which has the slices: a fence counts after 10 seconds
         self._known = {kind.kind: reflector.Known(kind) for kind in kinds.FEEDS}
-        choose = getattr(reflector, "decoders", None)
-        self._decoders = {kind.kind: choose(kind).event if choose else client.decode for kind in kinds.FEEDS}
+        self._decoders = {kind.kind: decoders(kind).event for kind in kinds.FEEDS}
 
     def play(self, events: list[tuple[str, Json]], figure: str) -> list[Placed]:
         """Apply the events, and decide. With a ``figure``, the instructions are counted."""
@@ -114,14 +113,13 @@ def play(player: Player, script: Json) -> Json:
                     counted += placements
                     bound |= {raw["metadata"]["name"]: raw for _, raw in echoed}
     player.play(list(endings(bound)), "its start and end")
-    starts = {kind: sum(getattr(placed, kind, 0) for placed in counted) for kind in ("warm", "cold")}
+    starts = {kind: sum(getattr(placed, kind) for placed in counted) for kind in ("warm", "cold")}
     return {"dumps": player.dumps, "nodes": [placed.node for placed in counted], **starts}
 
 
 def main(folder: Path) -> None:
     gc.disable()  # a collection would fall into any step
     played = play(Player(folder), json.loads((folder / "script.json").read_text()))
-    assert "sharing_affinity.deprecated.engine" not in sys.modules, "the engine is patched"
     print(json.dumps(played))
 
 

@@ -1,7 +1,6 @@
 """Runs a replica for `bench scale` on played lists and events, with the checkout in PYTHONPATH.
 
-This program runs alone, and uses only names that version 0.2.0 has too. It imports nothing from the engine's
-package, because that would turn on the patches of `deprecated/`.
+This program runs alone, and uses only names that the checkout of `--other` has too.
 """
 
 from __future__ import annotations
@@ -23,6 +22,7 @@ import structlog
 import uvloop
 
 import sharing_affinity.runtime.app.kopf_app  # noqa: F401 - for its memory
+from sharing_affinity.engine.types import LockPreemption, Options
 from sharing_affinity.kube import client, kinds
 from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.runtime import audit, controller, replica, settings
@@ -179,17 +179,21 @@ async def tell(**figures: float) -> None:
 
 
 async def measure(played: Played, stalls: Steps, planners: Steps) -> None:
-    mode = type(settings.Options().lock_preemption)("evict")
-    options = settings.Options(lock_preemption=mode, repack=True)
+    options = Options(lock_preemption=LockPreemption.EVICT, repack=True)
     running = replica.Replica(settings.Settings(options, leader_elect=False, http=""))
     running.failed.add_done_callback(lambda _: os._exit(1))
     await running.start()
     loop = running.controller
     # What kopf's handlers do for a driver and for a node group.
-    shared = ("blind", "revisions", "spare_time") if hasattr(loop, "revisions") else ()
-    newer = {name: getattr(loop, name) for name in shared if hasattr(loop, name)}
-    ask = getattr(loop, "ask_later", loop.ask)
-    others = OthersAffected(running.client, ask, loop.now, lambda: True, **newer)
+    others = OthersAffected(
+        running.client,
+        loop.ask_later,
+        loop.now,
+        lambda: True,
+        blind=loop.blind,
+        revisions=loop.revisions,
+        spare_time=loop.spare_time,
+    )
     tasks = [asyncio.create_task(others.run())]
     await until(running.has_node_groups)
     (group,) = (await running.client.request("GET", kinds.NODE_GROUPS.path))["items"]
@@ -231,7 +235,6 @@ async def measure(played: Played, stalls: Steps, planners: Steps) -> None:
     assert len(played.allocated) == steps + 1, "the waiting pods have found devices"
     assert played.writes["pods"], "no waiting pod got an answer"
     assert played.writes["sharingaffinitynodegroups"], "the node group has no status"
-    assert "sharing_affinity.deprecated.engine" not in sys.modules, "the engine is patched"
     await tell(busy=busy, memory=_peak())
 
     planning = await plan_in_vain(played, planners)

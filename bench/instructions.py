@@ -12,7 +12,7 @@ Any other pod has eight events, from its creation to its deletion. All pods have
 six workloads of each sort that the operator has not seen before. Last, the pods with claims start and end:
 these three events are counted apart.
 
-Targets, with `--other` at version 0.2.0: 0.7 for a pod, and 0.4 for an event. Exit code 1 when one is missed.
+The target against `--other` is 1.02, for a pod and for an event. Exit code 1 when a target is missed.
 
 With `--priorities`, the cluster has a PriorityClass. So each claim gets a guard, and has one more event.
 
@@ -56,7 +56,7 @@ from bench.engine import DEVICES, SLOTS, VALUES, claim, device_slice, node_name
 Json = dict[str, Any]
 ROOT = Path(__file__).parents[1]
 NODES, WORKLOADS = 100, 6
-TARGETS = {"pod with a claim": 0.7, "event of another pod": 0.4}
+TARGETS = {"pod with a claim": 1.02, "event of another pod": 1.02}
 DECISION, END = "its decision", "its start and end"
 WITH_BOUNDS = dict.fromkeys((*TARGETS, DECISION), 1.1)
 WITH_LAST_SETTINGS = {"pod with a claim": 1.1}
@@ -247,14 +247,7 @@ def count(code: Path, name: str, folder: Path, python: str, setup: Setup) -> Cou
     """Play the script with the code of one checkout."""
     (folder / "script.json").write_text(json.dumps(script(setup)))
     tool = ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no"]
-    player = [
-        python,
-        "-P",
-        "-B",
-        str(ROOT / "bench/_any_release.py"),
-        str(ROOT / "bench/_player.py"),
-        str(folder),
-    ]
+    player = [python, "-P", "-B", str(ROOT / "bench/_player.py"), str(folder)]
     done = subprocess.run(
         [*tool, f"--callgrind-out-file={folder / name}", *player],
         env={**os.environ, "PYTHONPATH": str(code / "operator"), "PYTHONHASHSEED": "0"},

@@ -9,7 +9,7 @@ Last, it plans for waiting pods while no holder can move, which is the longest s
 
 Stalls and the steps of planners are CPU time of their thread. A busy machine lowers all shares of a core.
 
-The targets are for 5,000 nodes, with `--other` at version 0.2.0. Exit code 1 when one is missed.
+The targets are for 5,000 nodes, with `--other` at the last release. Exit code 1 when one is missed.
 """
 
 from __future__ import annotations
@@ -45,10 +45,10 @@ class Row(NamedTuple):
 
 
 ROWS = {
-    "idle": Row("idle, % of a core", ratio=0.25),
-    "stall": Row("longest stall, ms", ratio=0.125),
-    "start": Row("CPU of the start, s", ratio=0.5),
-    "memory": Row("peak memory, MiB", ratio=1.0),
+    "idle": Row("idle, % of a core", ratio=1.1),
+    "stall": Row("longest stall, ms", ratio=1.1),
+    "start": Row("CPU of the start, s", ratio=1.1),
+    "memory": Row("peak memory, MiB", ratio=1.1),
     "garbage": Row("garbage after a replay, objects", most=3000),
     "wait": Row("a new pod's wait after the start, s", most=15),
     "busy": Row("with waiting pods, % of a core"),
@@ -87,14 +87,7 @@ def measure(code: Path, folder: str, share: float, python: str) -> dict[str, flo
     """Play the cluster to the code of one checkout."""
     figures: dict[str, float] = {}
     with subprocess.Popen(
-        [
-            python,
-            "-P",
-            "-B",
-            str(ROOT / "bench/_any_release.py"),
-            str(ROOT / "bench/_scale_player.py"),
-            folder,
-        ],
+        [python, "-P", "-B", str(ROOT / "bench/_scale_player.py"), folder],
         env={**os.environ, "PYTHONPATH": str(code / "operator"), "PYTHONHASHSEED": "0"},
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,

@@ -33,7 +33,7 @@ from bench.engine import CONTAINERS, VALUES, claim, cluster, plain
 
 JSON = dict[str, Any]
 ROOT = Path(__file__).parents[1]
-TARGET = 1 / 3
+TARGET = 1.1
 
 
 def dump(nodes: int, pods: int) -> Iterator[JSON]:

@@ -275,8 +275,8 @@ class Bench:
                     f"  {side:6}{used}, {judge(workload, run.places).allocated:.2f} % allocated", flush=True
                 )
         pairs = list(zip(runs["this"], runs["other"], strict=True))
-        yield Target("ratio of CPU", median(a.seconds / b.seconds for a, b in pairs), most=0.5)
-        yield Target("ratio of memory", median(a.mebibytes / b.mebibytes for a, b in pairs), most=1.0)
+        yield Target("ratio of CPU", median(a.seconds / b.seconds for a, b in pairs), most=1.1)
+        yield Target("ratio of memory", median(a.mebibytes / b.mebibytes for a, b in pairs), most=1.1)
 
     def _live(self, workload: Workload) -> Iterator[Target]:
         flags = self._args.flags

@@ -1,8 +1,4 @@
-"""Earlier revisions, as trees of files: what an upgrade starts from.
-
-Benchmarks compare with a release too (`--other`). The exit code of `trace cost` assumes that it is 0.2.0, and
-that of `operator --admission` assumes 0.1.0-c.
-"""
+"""Earlier revisions, as trees of files: what an upgrade starts from."""
 
 import io
 import subprocess
@@ -14,8 +10,18 @@ from e2e.product import ROOT
 
 #: The installed files, and the sources of the images.
 PARTS = ("operator", "driver", "crds", "manifests", "e2e/images", "uv.lock")
-#: The commits that count as releases, oldest first: see CONTRIBUTING.md.
-RELEASES = ("c90b21c", "5305fb6", "adbb6aa", "0569c6c", "3222afc2", "9d85951a", "2f432aa1", "2948ed99")
+#: The releases from which a running operator can be upgraded, oldest first: see CONTRIBUTING.md.
+RELEASES = (
+    "c90b21c",
+    "5305fb6",
+    "adbb6aa",
+    "0569c6c",
+    "3222afc2",
+    "9d85951a",
+    "2f432aa1",
+    "2948ed99",
+    "728fac32",
+)
 
 
 def previous() -> str:

@@ -10,7 +10,6 @@ from collections.abc import Iterator
 import hypothesis
 import pytest
 import structlog
-from harness.plugins import unpatched
 
 pytest_plugins = [
     "harness.plugins.policy",
@@ -60,18 +59,3 @@ def own_log() -> Iterator[None]:
     """Commands log to the stream of their test, which is closed when it ends."""
     yield
     _log_apart()
-
-
-@pytest.fixture(scope="module")
-def old_program() -> Iterator[None]:
-    """The classes have the members and arguments of earlier releases."""
-    with unpatched.patched():
-        yield
-
-
-@pytest.fixture(autouse=True)
-def classes_of_production() -> Iterator[None]:
-    """An old name would patch the classes for all later tests."""
-    before = unpatched.is_patched()
-    yield
-    assert before or not unpatched.is_patched(), "this test uses an old name; use the fixture old_program"

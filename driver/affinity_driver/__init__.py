@@ -7,5 +7,3 @@ A driver implements ``profiles.base.Profile``: see docs/tasks/python-driver.md.
 claims, and `publish/` writes the slices. `claims/` reads claims and writes their status, `kubeletplugin/`
 serves the kubelet, and `state/checkpoint.py` and `cdi.py` write the files on disk.
 """
-
-from . import deprecated  # noqa: F401 - keeps old module paths importable

@@ -3,8 +3,8 @@
 Exit codes: 0 good, 1 something is wrong (``doctor``), 2 bad input, 3 no access to the
 API server or to the node's folders.
 
-``run``, ``doctor`` and the deprecated commands import gRPC only when they start. So the other commands work
-without the extra ``driver``.
+``run`` and ``doctor`` import gRPC only when they start. So the other commands work without the extra
+``driver``.
 """
 
 import argparse
@@ -23,7 +23,6 @@ from sharing_affinity import __version__
 from sharing_affinity.process._boolean_flags import BooleanParser
 
 from . import _command, node_status
-from .deprecated import commands as deprecated
 from .hardware import MockDevices, boot_id
 from .kube import AccessError, KubeClient, Login
 from .kubeletplugin.sockets import SocketPathError
@@ -80,8 +79,7 @@ def parser() -> argparse.ArgumentParser:
     )
     levels = ["debug", "info", "warning", "error"]
     add("--log-level", choices=levels, default="info", help="minimum log level (default: %(default)s)")
-    run.set_defaults(function=_run, driver_class=None)
-    deprecated.add_flags(run)
+    run.set_defaults(function=_run)
 
     status = commands.add_parser("status", help="show devices and prepared claims on this node")
     _command.add_driver(status)
@@ -109,7 +107,7 @@ def parser() -> argparse.ArgumentParser:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    arguments = deprecated.parse(sys.argv[1:] if argv is None else argv) or parser().parse_args(argv)
+    arguments = parser().parse_args(argv)
     code: int = GOOD
     try:
         code = arguments.function(arguments)
@@ -178,7 +176,7 @@ def _run(arguments: argparse.Namespace) -> int:
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda received, _: signals.put(received))
     try:
-        driver: Driver = (a.driver_class or Driver)(options, _api(arguments))
+        driver = Driver(options, _api(arguments))
         checks = {"/healthz": driver.unhealthy, "/readyz": driver.unready}
         # Before the driver: once it has started, the kubelet knows its sockets.
         stop_http = (

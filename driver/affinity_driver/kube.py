@@ -19,7 +19,6 @@ from sharing_affinity.kubeconfig import AccessError as AccessError
 from sharing_affinity.kubeconfig.blocking import Login as Login
 from sharing_affinity.kubeconfig.blocking import Session
 
-from . import deprecated
 from .json_types import JsonObject
 
 APPLY = "application/apply-patch+yaml"
@@ -185,6 +184,3 @@ def _error(code: int, body: bytes) -> ApiError:
         return ApiError(code, str(status.get("reason", "")), str(status.get("message", "")))
     except (ValueError, AttributeError):
         return ApiError(code, "", body[:200].decode(errors="replace"))
-
-
-deprecated.restore(__name__)

@@ -33,7 +33,6 @@ Estimates for an input of 10 KiB:
 
 from __future__ import annotations
 
-from kubernetes_cel import deprecated
 from kubernetes_cel.environment import MAX_LENGTH, OBJECT_SIZE, Environment
 from kubernetes_cel.errors import (
     CelError,
@@ -67,6 +66,3 @@ __all__ = [
     "Program",
     "from_json",
 ]
-
-
-deprecated.restore(__name__)

@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Literal
 
-from kubernetes_cel import deprecated, device, types
+from kubernetes_cel import device, types
 from kubernetes_cel.ast import Source
 from kubernetes_cel.checker import check
 from kubernetes_cel.costs import Range, SizeHint
@@ -68,10 +68,9 @@ class Environment:
         max_length: int = MAX_LENGTH,
         memory: Memory | None = None,
         container: str = "",
-        cache_size: int | None = None,
     ) -> None:
         """`variables`: name to static type. `fields`: fields of object types. `size_hint`: for estimates.
-        `memory`: the budget that programs are kept in; it replaces the deprecated `cache_size`.
+        `memory`: the budget that programs are kept in.
         `container`: the namespace in which names are looked up first.
 
         The language definition's own functions, optionals and two-variable comprehensions are always there.
@@ -86,8 +85,6 @@ class Environment:
         }
         self._size_hint = size_hint
         self._max_length = max_length
-        if cache_size is not None:
-            memory = memory or deprecated.memory_for(cache_size)
         self._programs: Memo[Output, Program | _Failure] = Memo(memory or Memory())
 
     @classmethod

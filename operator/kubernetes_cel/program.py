@@ -7,7 +7,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar
 
-from kubernetes_cel import deprecated
 from kubernetes_cel.costs import Range
 from kubernetes_cel.errors import (
     CelError,
@@ -121,6 +120,3 @@ def on_fresh_stack(work: Callable[[], T]) -> T:
 
 
 _FRESH = "cel-fresh-stack"
-
-
-deprecated.restore(__name__)

@@ -1,20 +1,19 @@
-"""The running programs answer at each HTTP route of the public surface."""
+"""The running programs answer at each HTTP route that the manual and the manifests name."""
 
 import json
 import ssl
+import subprocess
+import sys
+import tempfile
 import urllib.request
 
 from harness.control_plane import operator, webhook
 from harness.control_plane.operator import eventually
 
 from e2e.local import free_ports
-from tools import surface
 
-
-def routes(program, method):
-    found = [item.split()[-1] for item in surface.listed() if item.startswith(f"route {program} {method} ")]
-    assert found
-    return found
+OF_EACH_PROGRAM = ("/healthz", "/readyz", "/metrics")
+OF_THE_WEBHOOK = ("/drivers", "/slices")
 
 
 def check_get(program, port):
@@ -25,14 +24,21 @@ def check_get(program, port):
         except OSError as error:
             return getattr(error, "code", 0) == 503  # the route exists, and says "not ready"
 
-    for route in routes(program, "GET"):
+    for route in OF_EACH_PROGRAM:
         eventually(f"{route} of the {program}", lambda route=route: answers(route))
 
 
-def test_driver(run_driver):
+def test_driver(control_plane):
     (port,) = free_ports(1)
-    run_driver(f"--metrics-port={port}")
-    check_get("driver", port)
+    # The name of the folder has to be short enough for Unix sockets.
+    with tempfile.TemporaryDirectory(prefix="drv-", dir="/tmp") as root:
+        argv = [sys.executable, "-m", "affinity_driver", "run", "--node-name=routes", "--no-publish"]
+        argv += [f"--kubelet-root-dir={root}", f"--cdi-dir={root}/cdi", f"--metrics-port={port}"]
+        with subprocess.Popen([*argv, f"--kubeconfig={control_plane.kubeconfig}"]) as driver:
+            try:
+                check_get("driver", port)
+            finally:
+                driver.kill()
 
 
 def test_operator_and_webhook(control_plane):
@@ -41,7 +47,7 @@ def test_operator_and_webhook(control_plane):
     try:
         with webhook.serving(control_plane, webhook.install(control_plane)) as process:
             check_get("webhook", process.port)
-            for route in routes("webhook", "POST"):
+            for route in OF_THE_WEBHOOK:
                 assert not review(process.admission, route)["allowed"]
     finally:
         webhook.remove(control_plane)

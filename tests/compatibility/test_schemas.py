@@ -8,13 +8,35 @@ from compatibility import schemas
 from harness.builders import objects
 from harness.cli.commands import Cli
 
-from e2e import revisions
+
+def fields(schema, document, path=""):
+    """Yield the path of each field below a part of a schema, and each value that a field allows."""
+    if "$ref" in schema:
+        _, section, name = schema["$ref"].split("/")
+        yield from fields(document[section][name], document, path)
+    for key in ("oneOf", "anyOf", "allOf"):
+        for choice in schema.get(key, ()):
+            yield from fields(choice, document, path)
+    for key in ("items", "additionalProperties"):
+        if isinstance(schema.get(key), dict):
+            yield from fields(schema[key], document, f"{path}[]")
+    yield from (f"{path}={value}" for value in schema.get("enum", ()))
+    for name, field in schema.get("properties", {}).items():
+        yield f"{path}.{name}"
+        yield from fields(field, document, f"{path}.{name}")
 
 
-@pytest.fixture(scope="module")
-def released(tmp_path_factory):
-    """The schemas of the last release, of which users have copies."""
-    return revisions.extract(revisions.RELEASES[-1], tmp_path_factory.mktemp("release")) / "docs/schemas"
+def test_no_field_of_the_last_release_is_gone(last_release):
+    def all_fields(folder):
+        found = set()
+        for file in folder.glob("*.schema.json"):
+            schema = json.loads(file.read_text())
+            found.update(fields(schema, schema, file.name.partition(".")[0]))
+        return found
+
+    released = all_fields(last_release / "docs/schemas")
+    assert "locks.pools[].devices[].state=Locked" in released
+    assert sorted(released - all_fields(schemas.FOLDER)) == []
 
 
 @pytest.mark.parametrize(
@@ -28,7 +50,7 @@ def released(tmp_path_factory):
         "eval -e string(1)",
     ],
 )
-def test_output_may_grow(command, released, tmp_path, capsys):
+def test_output_may_grow(command, last_release, tmp_path, capsys):
     cli = Cli(tmp_path, capsys)
     file = cli.file(
         *objects.equipped("node-a"), objects.device_class(), objects.claim("web", "a"), objects.pod("web")
@@ -36,7 +58,8 @@ def test_output_may_grow(command, released, tmp_path, capsys):
     words = [file if word == "FILE" else word for word in command.split()]
     output = json.loads(cli.run(*words, "-o", "json")[1])
     jsonschema.validate(output, schemas.closed(words[0]))
-    jsonschema.validate(output, json.loads((released / f"{words[0]}.schema.json").read_text()))
+    released = last_release / f"docs/schemas/{words[0]}.schema.json"
+    jsonschema.validate(output, json.loads(released.read_text()))
     later = {**output, "later": 1}
     jsonschema.validate(later, json.loads((schemas.FOLDER / f"{words[0]}.schema.json").read_text()))
     with pytest.raises(jsonschema.ValidationError):

@@ -110,7 +110,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import ClassVar
 
-from affinity_driver import deprecated
 from affinity_driver.hardware import MockDevices
 from affinity_driver.json_types import Json, JsonObject
 from affinity_driver.state.prepared import Share
@@ -270,6 +269,3 @@ class ShareProfile(Profile):
         Return normally if the share or its device is gone. After an exception the claim keeps its devices,
         and the kubelet calls again.
         """
-
-
-deprecated.restore(__name__)

@@ -15,6 +15,3 @@ from sharing_affinity.allocator.node_pools import NodePool as NodePool
 from sharing_affinity.allocator.node_pools import pools_on_node as pools_on_node
 from sharing_affinity.allocator.search import Search as Search
 from sharing_affinity.allocator.selectors import Selectors as Selectors
-from sharing_affinity.deprecated.names import restore as _restore
-
-_restore(__name__)

@@ -44,6 +44,3 @@ from sharing_affinity.api.sharing.custom_objects import parse_affinity_driver as
 from sharing_affinity.api.sharing.custom_objects import parse_metadata_slice as parse_metadata_slice
 from sharing_affinity.api.stored.record import Record as Record
 from sharing_affinity.api.stored.record import RecordedResult as RecordedResult
-from sharing_affinity.deprecated.names import restore as _restore
-
-_restore(__name__)

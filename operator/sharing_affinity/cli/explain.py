@@ -13,7 +13,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sharing_affinity.cli._flags import _explain_target
-from sharing_affinity.deprecated.names import NAMES as _OLD_NAMES
 from sharing_affinity.process.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
 
 if TYPE_CHECKING:
@@ -331,6 +330,3 @@ def _complete(prefix: str, parsed_args: argparse.Namespace, **_: Any) -> list[st
         return _access.ask(parsed_args, names)
     except CommandError:
         return []
-
-
-_OLD_NAMES.serve(__name__)

@@ -24,7 +24,6 @@ Where to add something, with paths below `operator/sharing_affinity`:
 
 from __future__ import annotations
 
-from sharing_affinity.deprecated.names import restore as _restore
 from sharing_affinity.engine.core import Engine as Engine
 from sharing_affinity.engine.types import EXTRACTING as EXTRACTING
 from sharing_affinity.engine.types import Applied as Applied
@@ -49,5 +48,3 @@ from sharing_affinity.engine.types import Reason as Reason
 from sharing_affinity.engine.types import Release as Release
 from sharing_affinity.engine.types import SliceStatus as SliceStatus
 from sharing_affinity.engine.types import Unplaced as Unplaced
-
-_restore(__name__)

@@ -3,7 +3,6 @@
 Follows https://github.com/kubernetes/kubernetes/tree/v1.37.2/pkg/scheduler/framework/plugins
 """
 
-from sharing_affinity.deprecated.names import restore as _restore
 from sharing_affinity.nodes.fit import Demand as Demand
 from sharing_affinity.nodes.fit import is_repelled as is_repelled
 from sharing_affinity.nodes.fit import static_reason as static_reason
@@ -12,5 +11,3 @@ from sharing_affinity.nodes.topology import namespaces_around as namespaces_arou
 from sharing_affinity.nodes.usage import Load as Load
 from sharing_affinity.nodes.usage import Usage as Usage
 from sharing_affinity.nodes.usage import label_names as label_names
-
-_restore(__name__)

@@ -9,7 +9,6 @@ from typing import Any
 
 from sharing_affinity.api import names
 from sharing_affinity.api.sharing.placeholders import Placeholders
-from sharing_affinity.deprecated.names import NAMES as _OLD_NAMES
 from sharing_affinity.engine import Options
 from sharing_affinity.runtime.leader.lease import Timing
 
@@ -53,6 +52,3 @@ class Settings:
     self_tainting_drivers: frozenset[str] = frozenset(names.EXAMPLE_DRIVERS)
     #: The flags --as, --as-group and --as-uid, as the fields of a kubeconfig's user.
     impersonation: Mapping[str, Any] = field(default_factory=dict, hash=False)
-
-
-_OLD_NAMES.serve(__name__)

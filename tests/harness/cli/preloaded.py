@@ -8,8 +8,7 @@ import sharing_affinity
 from kubernetes_cel.grammar import kubernetes_parser
 
 for module in pkgutil.walk_packages(sharing_affinity.__path__, "sharing_affinity."):
-    # Old names change the modules that they belong to.
-    if module.name.split(".")[1] not in ("__main__", "deprecated"):
+    if module.name != "sharing_affinity.__main__":
         importlib.import_module(module.name)
 kubernetes_parser()
 gc.freeze()  # a collection in a fork would copy every page

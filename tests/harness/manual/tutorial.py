@@ -11,8 +11,9 @@ from pathlib import Path
 from e2e.product import ROOT
 from harness.manual.transcripts import Command, Script, difference, steps
 
-PROJECT = ROOT / "examples/crypto-driver"
-TEXT = (ROOT / "docs/tasks/python-driver.md").read_text()
+_PROJECT, _PAGE = "examples/crypto-driver", "docs/tasks/python-driver.md"
+PROJECT = ROOT / _PROJECT
+TEXT = (ROOT / _PAGE).read_text()
 #: pip uses no network, and builds with the locked hatchling. It reads "0" as "no isolation".
 OFFLINE = {
     "PIP_CONFIG_FILE": os.devnull,
@@ -22,13 +23,14 @@ OFFLINE = {
 }
 
 
-def copy(folder: Path) -> Path:
-    return shutil.copytree(PROJECT, folder / PROJECT.name, ignore=shutil.ignore_patterns(".*", "wheels"))
+def copy(folder: Path, checkout: Path = ROOT) -> Path:
+    ignored = shutil.ignore_patterns(".*", "wheels")
+    return shutil.copytree(checkout / _PROJECT, folder / PROJECT.name, ignore=ignored)
 
 
-def commands(start: str, end: str) -> Iterator[tuple[str, tuple[str, ...]]]:
+def commands(start: str, end: str, checkout: Path = ROOT) -> Iterator[tuple[str, tuple[str, ...]]]:
     """Yield the scripts from one heading up to another, each with the output that the page shows."""
-    _, part, _ = re.split(rf"(?m)^## (?:{start}|{end})$", TEXT)
+    _, part, _ = re.split(rf"(?m)^## (?:{start}|{end})$", (checkout / _PAGE).read_text())
     for step in steps(part):
         match step:
             case Script(text):

@@ -99,7 +99,7 @@ def test_help_imports_only_the_standard_library() -> None:
     )
     found = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout
     ours = {name for name in found.split() if name.startswith("sharing_affinity.")}
-    assert {name.split(".")[1] for name in ours} == {"cli", "deprecated", "process"}
+    assert {name.split(".")[1] for name in ours} == {"cli", "process"}
     assert {name.split(".", 2)[2] for name in ours if ".process." in name} == {
         "_boolean_flags",
         "command_errors",

@@ -1,1 +1,0 @@
-"""Metadata for drivers that publish none: another process's ResourceSlices mirrored, and fenced by a rule."""

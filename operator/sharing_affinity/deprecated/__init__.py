@@ -1,1 +1,0 @@
-"""What earlier releases offered, forwarded to its successors. See docs/tasks/upgrade.md."""
