@@ -1,7 +1,6 @@
 # The driver's image, for the NIC and the FPGA profile: docker build -f driver/Dockerfile
 # -t localhost/sharing-affinity/driver:0.7.0 .   Root, since it binds sockets in the kubelet's folders.
 # Without Docker: make images (e2e/images/archives.py makes the same from Debian's packages).
-# e2e/images/Dockerfile.driver is a copy for older build commands: BuildKit does not follow a link to a Dockerfile.
 ARG BASE=python:3.13-slim-trixie
 
 FROM ${BASE} AS dependencies

@@ -1,6 +1,5 @@
 # The operator's image: docker build -f operator/Dockerfile -t localhost/sharing-affinity/operator:0.7.0 .
 # Without Docker: make images (e2e/images/archives.py makes the same from Debian's packages).
-# e2e/images/Dockerfile.operator is a copy for older build commands: BuildKit does not follow a link to a Dockerfile.
 ARG BASE=python:3.13-slim-trixie
 
 FROM ${BASE} AS dependencies

@@ -47,16 +47,6 @@ def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
     return SOURCE.sub(lambda link: f"]({top}{PAGES[link[1]]}{f'#{link[2]}' if link[2] else ''})", markdown)
 
 
-def on_page_content(html: str, page: Any, **_: Any) -> str:
-    """Called by MkDocs for each page. Adds the anchors that old links name, also after a redirect."""
-    for line in (ROOT / "tools/old_anchors.txt").read_text().splitlines()[1:]:
-        name, heading, *old = line.split()
-        if name == page.file.src_uri:
-            anchors = "".join(f'<a id="{anchor}"></a>' for anchor in old)
-            html = html.replace(f' id="{heading}">', f' id="{heading}">{anchors}', 1)
-    return html
-
-
 def section(name: str, anchor: str = "") -> str:
     """A file without its title, or one section of it, with links as seen from `docs`."""
     title, text = (ROOT / name).read_text().split("\n", 1)

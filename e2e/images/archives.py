@@ -27,8 +27,6 @@ from e2e.oci import ImageConfig, Layer, write_archive, write_layout
 from tools import uv
 
 ROOT = Path(__file__).parents[2]
-#: Where earlier revisions have their locks, entry points and Dockerfiles.
-IMAGES = Path("e2e/images")
 #: Archives of one application that stay in the cache: revisions that are compared, and other clones.
 KEPT = 4
 # Change this if the way of building changes the result.
@@ -149,7 +147,7 @@ def application_archive(
     folder = paths.cache_dir() / "images"
     name = image or application.image
     architecture = architecture or docker.default_architecture()
-    dockerfile = _file(application, root, "Dockerfile", f"Dockerfile.{application.name}")
+    dockerfile = root / application.name / "Dockerfile"
     with_docker = docker.is_used()
     way = ("docker", dockerfile.read_bytes()) if with_docker else ("apt", debian.release())
     lock = _requirements(application, root)
@@ -249,15 +247,8 @@ def _place(name: str) -> str | None:
     return None if name.startswith(UNWANTED) else name
 
 
-def _file(application: Application, root: Path, name: str, earlier: str) -> Path:
-    path = root / application.name / name
-    return path if path.exists() else root / IMAGES / earlier
-
-
 def _requirements(application: Application, root: Path) -> str:
     """The pins of a revision. A tree that was extracted without its lock file gets the present ones."""
-    if (earlier := root / IMAGES / f"{application.name}.lock").exists():
-        return earlier.read_text()
     return uv.export(f"--extra={application.name}", project=root if (root / "uv.lock").exists() else ROOT)
 
 
@@ -283,13 +274,13 @@ def _code_layer(application: Application, root: Path, python: str) -> bytes:
         layer.tree(root / source, f"{APPLICATION}/{target}")
     bytecode.add(layer, python)
     layer.symlink("usr/local/bin/python3", "/usr/bin/python3")  # where the Dockerfiles' base has it
-    script = _file(application, root, "entrypoint", application.command)
+    script = root / application.name / "entrypoint"
     layer.file(f"usr/local/bin/{application.command}", script.read_bytes().replace(b"\r\n", b"\n"), 0o755)
     return layer.content()
 
 
 def _source_bytes(application: Application, root: Path) -> list[bytes]:
-    found = [_file(application, root, "entrypoint", application.command).read_bytes()]
+    found = [(root / application.name / "entrypoint").read_bytes()]
     for source, target in application.sources:
         for path in sorted((root / source).rglob("*")):
             if path.is_file() and "__pycache__" not in path.parts:

@@ -415,13 +415,6 @@ def test_unknown_backend_names_the_known() -> None:
         backends.attach("docker", "x")
 
 
-@pytest.mark.parametrize("name", ["operator", "driver"])
-def test_the_dockerfiles_of_released_build_commands_are_copies(name):
-    copy = TOOL / "images" / f"Dockerfile.{name}"
-    assert not copy.is_symlink()
-    assert copy.read_text() == (ROOT / name / "Dockerfile").read_text(), f"cp {name}/Dockerfile {copy}"
-
-
 def test_each_image_gets_only_its_own_packages():
     def packages(application):
         found = re.findall(r"^(\S+)==", archives._requirements(application, ROOT), re.MULTILINE)

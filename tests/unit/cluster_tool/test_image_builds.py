@@ -37,7 +37,7 @@ class Host:
 @pytest.fixture
 def host(tmp_path, monkeypatch):
     """An amd64 Python beside an arm64 engine, as under Rosetta on an Apple laptop."""
-    for name in ("driver/Dockerfile", "driver/entrypoint", "e2e/images/driver.lock"):
+    for name in ("driver/Dockerfile", "driver/entrypoint"):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).touch()
     (tmp_path / "docker").write_text(DOCKER)

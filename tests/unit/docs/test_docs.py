@@ -152,17 +152,6 @@ def test_warnings_are_boxes_on_the_site_and_on_github(site: Path) -> None:
     assert marks == {"> [!WARNING]"}
 
 
-def test_old_addresses_of_the_site_lead_somewhere(site: Path) -> None:
-    lost = []
-    for line in (ROOT / "tests/compatibility/addresses.txt").read_text().splitlines()[1:]:
-        name, *anchors = line.split()
-        html = (site / name).read_text(errors="replace")
-        if redirect := re.search(r'http-equiv="refresh" content="0; url=([^"]+)"', html):
-            html = ((site / name).parent / redirect[1] / "index.html").read_text()
-        lost += [f"{name}#{anchor}" for anchor in anchors if f' id="{anchor}"' not in html]
-    assert not lost, f"keep the heading, or add it to tools/old_anchors.txt: {' '.join(lost)}"
-
-
 def leads_somewhere(folder: Path, link: str) -> bool:
     """Whether the file and the anchor exist in the repository, where no page includes another."""
     name, _, anchor = link.partition("#")
@@ -191,33 +180,6 @@ def test_pages_that_code_and_alerts_name_exist() -> None:
     links = set(subprocess.check_output(search, cwd=ROOT, text=True).split())
     assert "docs/troubleshooting.md#sharingaffinitynoleader" in links
     assert [link for link in links if not leads_somewhere(ROOT, link)] == []
-
-
-@pytest.mark.parametrize(
-    "link",
-    [
-        "autoscaling.md",
-        "cel.md",
-        "drivers.md",
-        "extended-resources.md",
-        "install.md",
-        "kueue.md",
-        "limitations.md#other-schedulers",
-        "reference/cel.md",
-        "reference/drivers.md",
-        "reference/neighbours.md",
-        "troubleshooting.md#a-holder-does-not-end",
-        "tasks/native.md",
-        "tasks/upgrade-from-0-1.md#finish-the-upgrade",
-        "tasks/upgrade.md#finish-the-upgrade",
-        "uninstall.md",
-        "upgrade.md#finish-the-upgrade",
-    ],
-)
-def test_pages_that_released_messages_name_exist(link: str) -> None:
-    name, mark, anchor = link.partition("#")
-    redirects = SITE["plugins"][1]["redirects"]["redirect_maps"]
-    assert leads_somewhere(ROOT / "docs", redirects.get(name, name) + mark + anchor)
 
 
 @pytest.mark.parametrize("page", TASKS, ids=lambda path: path.name)

@@ -11,7 +11,7 @@ from e2e.product import ROOT
 from sharing_affinity import __version__
 from tools import chart, release
 
-WITH_IMAGES = ("manifests/**/*.yaml", "*/Dockerfile", "e2e/images/Dockerfile.*", str(chart.PREFLIGHT))
+WITH_IMAGES = ("manifests/**/*.yaml", "*/Dockerfile", str(chart.PREFLIGHT))
 
 
 @pytest.mark.parametrize("pattern", WITH_IMAGES)
