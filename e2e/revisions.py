@@ -11,17 +11,7 @@ from e2e.product import ROOT
 #: The installed files, and the sources of the images.
 PARTS = ("operator", "driver", "crds", "manifests", "e2e/images", "uv.lock")
 #: The releases from which a running operator can be upgraded, oldest first: see CONTRIBUTING.md.
-RELEASES = (
-    "c90b21c",
-    "5305fb6",
-    "adbb6aa",
-    "0569c6c",
-    "3222afc2",
-    "9d85951a",
-    "2f432aa1",
-    "2948ed99",
-    "728fac32",
-)
+RELEASES = ("2948ed99", "728fac32")
 
 
 def previous() -> str:

@@ -52,17 +52,6 @@ COMPONENTS = {
 PLACEMENT = ("nodeSelector", "tolerations", "affinity")
 OPENING = '{{ "{{" }}'
 HEADER = "{{- /* Made by tools/chart.py from %s: change it there. */ -}}\n"
-#: `kubectl apply` leaves the policy of earlier versions in place, and Helm has to do the same.
-#: docs/reference/old-versions.md says why, and when to delete it.
-EARLIER_POLICY = """\
-{{- $name := "sharing-affinity-fence-classes" }}
-{{- range $kind := list "ValidatingAdmissionPolicy" "ValidatingAdmissionPolicyBinding" }}
-{{- with and $.Release.IsUpgrade (lookup "admissionregistration.k8s.io/v1" $kind "" $name) }}
----
-{{ set (pick . "apiVersion" "kind" "spec") "metadata" (pick .metadata "name" "labels") | toYaml }}
-{{- end }}
-{{- end }}
-"""
 
 Json = dict[str, Any]
 Kustomize = Callable[[Path], str]
@@ -132,8 +121,6 @@ def files(kustomize: Kustomize) -> dict[Path, str]:
         # The operator's folder contains the definitions as well.
         own = [one for one in documents if (one["kind"] == "CustomResourceDefinition") == (folder == "crds")]
         body = "---\n".join(_template(one) for one in own if one["metadata"]["name"] != NAMESPACE)
-        if folder == "manifests/policies":
-            body += EARLIER_POLICY
         if enabled:
             body = f"{{{{- if {enabled} }}}}\n{body}{{{{- end }}}}\n"
         made[Path("templates") / f"{Path(folder).name}.yaml"] = HEADER % folder + body

@@ -63,8 +63,3 @@ subjects:
   - kind: ServiceAccount
     name: affinity-driver-fpga
     namespace: sharing-affinity-drivers-fpga
-  # A driver in the NIC driver's namespace keeps working until it is deleted:
-  # see docs/reference/old-versions.md.
-  - kind: ServiceAccount
-    name: affinity-driver-fpga
-    namespace: sharing-affinity-drivers

@@ -1,4 +1,4 @@
-"""The steps of docs/tasks/upgrade.md and docs/reference/old-versions.md."""
+"""Runs the steps of docs/tasks/upgrade.md."""
 
 import os
 import re
@@ -8,13 +8,12 @@ from pathlib import Path
 
 from e2e.product import ROOT
 
-PAGES = (ROOT / "docs/tasks/upgrade.md", ROOT / "docs/reference/old-versions.md")
+PAGE = ROOT / "docs/tasks/upgrade.md"
 
 
-def steps(heading, *pages):
+def steps(heading, page=PAGE):
     """The shell blocks of the first section with this heading."""
-    text = "".join(page.read_text() for page in pages or PAGES)
-    section = text.split(f"## {heading}\n")[1].split("\n##")[0]
+    section = page.read_text().split(f"## {heading}\n")[1].split("\n##")[0]
     blocks = re.findall(r"^```sh\n(.*?)^```$", section, re.DOTALL | re.MULTILINE)
     assert blocks, f'"{heading}" has no commands'
     return blocks

@@ -1,5 +1,5 @@
-"""Upgrade from each release under load, by the steps of docs/tasks/upgrade.md without Helm. Then uninstall
-in both orders. Running pods never notice."""
+"""Upgrade under load, by the steps of docs/tasks/upgrade.md without Helm. Then uninstall in both orders.
+Running pods never notice."""
 
 from __future__ import annotations
 
@@ -10,15 +10,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from compatibility import manual
 from harness.cli.health import doctor
 from harness.control_plane.background import Background
 from harness.control_plane.history import History, subnet_of
 from harness.control_plane.operator import SUBNET, answer
-from harness.nodes.own_nodes import own_nodes
 from harness.nodes.pods import Pods
 
-from e2e import backends, product, revisions
+from e2e import product, revisions
 from e2e.cluster import Cluster, wait_for
 from e2e.fixtures import CRDS
 from e2e.installation import OPERATOR, AsPods
@@ -73,35 +71,15 @@ def emptied(two_nodes: Cluster) -> Iterator[Cluster]:
     two_nodes.apply(*sorted(CRDS.glob("sharingaffinity.dev_*.yaml")))
 
 
-@pytest.fixture
-def own_cluster() -> Iterator[Cluster]:
-    """Before Kubernetes 1.38, an API server can finish the upgrade only once.
-
-    See docs/tasks/upgrade.md.
-    """
-    with own_nodes(backends.of_tests(), "life") as made:
-        yield made
-
-
-def test_upgrade_from_the_last_release_then_uninstall(
-    emptied: Cluster, namespace: str, tmp_path: Path
-) -> None:
-    upgrade_then_uninstall(emptied, namespace, revisions.RELEASES[-1], tmp_path)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("release", revisions.RELEASES[:-1])
-def test_upgrade_from_an_older_release_then_uninstall(
-    own_cluster: Cluster, release: str, tmp_path: Path
-) -> None:
-    upgrade_then_uninstall(own_cluster, "default", release, tmp_path)
-
-
-def upgrade_then_uninstall(cluster: Cluster, namespace: str, release: str, folder: Path) -> None:
+@pytest.mark.parametrize(
+    "release", [revisions.RELEASES[-1], pytest.param(revisions.RELEASES[0], marks=pytest.mark.long)]
+)
+def test_upgrade_then_uninstall(emptied: Cluster, namespace: str, release: str, tmp_path: Path) -> None:
+    cluster = emptied
     node = cluster.nodes()[0]
     pods = Pods(cluster, namespace)
     # Several releases have the same version, so the commit is the tag of their images.
-    old = AsPods(cluster, node, revisions.extract(release, folder), release, with_kubectl=True)
+    old = AsPods(cluster, node, revisions.extract(release, tmp_path), release, with_kubectl=True)
     try:
         old.driver(SETTLE)
         old.operators(*FLAGS)
@@ -112,7 +90,7 @@ def upgrade_then_uninstall(cluster: Cluster, namespace: str, release: str, folde
         assert running_images(cluster) == {release}
 
         upgrade(cluster, pods)
-        finish_the_upgrade(cluster, pods)
+        check_the_upgrade(cluster, pods)
         operator_first(cluster, pods)
         driver_first(cluster, pods)
     finally:
@@ -146,8 +124,8 @@ def upgrade(cluster: Cluster, pods: Pods) -> None:
     pods.undisturbed("keep-a", "keep-b")
 
 
-def finish_the_upgrade(cluster: Cluster, pods: Pods) -> None:
-    """`doctor` finds nothing wrong, the old policy goes, and a new pod joins one of the old version."""
+def check_the_upgrade(cluster: Cluster, pods: Pods) -> None:
+    """`doctor` finds nothing wrong, and a new pod joins one of the old version."""
 
     def passed() -> dict[str, str] | None:
         found = doctor(cluster.kubeconfig)
@@ -155,7 +133,6 @@ def finish_the_upgrade(cluster: Cluster, pods: Pods) -> None:
         return None if found["wrong"] else found["ok"]
 
     assert __version__ in wait_for("doctor finds nothing wrong", passed, pause=1)["version"]
-    manual.run(cluster, *manual.steps("Finish the upgrade"))
     pods.start("joins", "b")
     pods.running("joins")
     assert pods.device("joins") == pods.device("keep-b")

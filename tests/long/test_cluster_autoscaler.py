@@ -11,7 +11,6 @@ from harness.scaling.cluster_autoscaler import NODE_GROUP, STATUS, AutoscaledFle
 from harness.scaling.fleet import allow_placeholders
 from harness.scaling.machines import Machine, Machines
 
-from e2e import revisions
 from e2e.demo import POOLS
 from sharing_affinity.api.sharing.placeholders import BLOCK
 
@@ -24,9 +23,9 @@ def restart(control_plane_with_apps):
     control_plane_with_apps.apply(STATUS)
     with ExitStack() as operator:
 
-        def replace(**options):
+        def replace():
             operator.close()
-            operator.enter_context(running(kubeconfig, "--fence-settle=1", "--log-level=info", **options))
+            operator.enter_context(running(kubeconfig, "--fence-settle=1", "--log-level=info"))
 
         replace()
         yield replace
@@ -187,21 +186,3 @@ def test_with_spread_empty_nodes_are_used_and_none_goes_and_comes(fleet):
     fleet.until_served()
     stays_at(fleet, 1)
     assert (fleet.created, fleet.asked) == (4, 0)
-
-
-def test_a_rollback_to_a_release_without_the_field_keeps_the_spare_node_again(fleet, restart, tmp_path):
-    fleet.adopt()
-    fleet.declare(consolidate=True)
-    five_settings_on_two_nodes(fleet)
-    fleet.end("a")
-    fleet.until(
-        "a spare node", lambda: len(fleet.pods()) == 4 and fleet.pods(BLOCK) and len(fleet.kept()) == 1
-    )
-    try:
-        restart(wrapper=("env", f"PYTHONPATH={revisions.extract('2f432aa1', tmp_path) / 'operator'}"))
-        fleet.until("0.5.0", lambda: fleet.condition("Ready") == ("False", "Unsupported"))
-        fleet.until("keep pods only", lambda: len(fleet.kept()) == 2 and not fleet.pods(BLOCK))
-        fleet.declare()
-        fleet.until("a ready group", lambda: fleet.condition("Ready") == ("True", "Active"))
-    finally:
-        restart()

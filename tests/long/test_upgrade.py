@@ -1,4 +1,4 @@
-"""Upgrade each release and roll it back by the steps of docs/tasks/upgrade.md, while pods use the devices."""
+"""Upgrade a release and roll it back by the steps of docs/tasks/upgrade.md, while pods use the devices."""
 
 import functools
 import json
@@ -48,7 +48,7 @@ def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
     old, run = prepare(cluster, release, tmp_path)
     preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
     upgrade_operator = [preflight, with_kubectl if tool == "kubectl" else with_helm]
-    upgrade_driver = manual.steps("Upgrade a driver") + manual.steps("Move the example FPGA driver")
+    upgrade_driver = manual.steps("Upgrade a driver")
     undo_driver, undo_operator = manual.steps("Undo")
     if tool == "kubectl":
         undo_operator = f"cd {old}\nTAG={release}\n{with_kubectl}"
@@ -81,66 +81,21 @@ def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
         run("helm uninstall sharing-affinity --namespace sharing-affinity-system --wait", INSTALL)
         pods.start("installed-again", "b")
         assert_joins(pods, "installed-again", before)
-    if release == "c90b21c":  # the wrong order delays new pods, and harms none
-        run(undo_operator)
-        until_versions_are(cluster, release, "new")
-        pods.start("waiter", "b")
-        wait_for("the operator refuses the pod", lambda: is_refused(cluster, "waiter"))
-        assert pods.device("waiter") is None
-        run(undo_driver)
-        assert_joins(pods, "waiter", before)
-    pods.end(*pods.names())
-
-
-@pytest.mark.parametrize("tool", ["kubectl", "helm"])
-def test_upgrade_and_roll_back_with_the_pod_webhook(cluster, tool, tmp_path):
-    """0.4.0 does not serve the webhook. Helm's rollback removes it, and with kubectl it fails open."""
-    release, page = "9d85951a", product.ROOT / "docs/tasks/pod-webhook.md"
-    old, run = prepare(cluster, release, tmp_path)
-    _, with_kubectl, with_helm = manual.steps("Upgrade the operator")
-    if tool == "helm":
-        install, upgrade = INSTALL, with_helm
-        turn_on, turn_off = with_helm.rstrip() + " --set podWebhook.enabled=true", "true"
-        roll_back = manual.steps("Undo")[1].rstrip() + " 1"
-    else:
-        install = upgrade = with_kubectl
-        (turn_on,), (turn_off,) = manual.steps("Turn the webhook on", page), manual.steps("Undo", page)
-        roll_back = f"cd {old}\nTAG={release}\n{with_kubectl}"
-    run(install, manual.steps("Upgrade a driver")[0], checkout=old, TAG=release)
-    pods = Pods(cluster, "default")
-    for subnet in "ab":
-        pods.start(f"keep-{subnet}", subnet)
-        pods.running(f"keep-{subnet}")
-    before = allocations(pods)
-
-    kinds = "validatingwebhookconfigurations,flowschemas,prioritylevelconfigurations,services"
-    is_gone = f"! kubectl get {kinds} -A | grep pod-webhook"
-    for name, scripts, operator in (
-        ("with-webhook", [upgrade, turn_on, IS_SERVED], "new"),
-        ("rolled-back", [roll_back], release),
-        ("without-webhook", [turn_off, is_gone], release),
-        ("with-webhook-again", [upgrade, turn_on, IS_SERVED], "new"),
-    ):
-        run(*scripts)
-        until_versions_are(cluster, operator, release)
-        pods.start(name, "b")
-        assert_joins(pods, name, before)
     pods.end(*pods.names())
 
 
 @pytest.mark.parametrize("tool", ["kubectl", "helm"])
 def test_upgrade_and_roll_back_with_a_label_spread_and_the_pod_webhook(cluster, tool, tmp_path):
-    release, label = "2f432aa1", "example.com/tier"
+    release, label = revisions.RELEASES[-1], "example.com/tier"
     old, run = prepare(cluster, release, tmp_path)
     preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
-    level = "prioritylevelconfiguration sharing-affinity-pod-webhook"
     if tool == "helm":
         install, upgrade = INSTALL.rstrip() + " --set podWebhook.enabled=true", with_helm
         roll_back = manual.steps("Undo")[1]
     else:
         (turn_on,) = manual.steps("Turn the webhook on", product.ROOT / "docs/tasks/pod-webhook.md")
         install = upgrade = with_kubectl + turn_on
-        roll_back = f"cd {old}\nTAG={release}\n{install}kubectl delete {level}"
+        roll_back = f"cd {old}\nTAG={release}\n{install}"
     make_driver_ordinary(old)
     run(install, manual.steps("Upgrade a driver")[0], checkout=old, TAG=release)
     pods = Pods(cluster, "default")
@@ -168,19 +123,19 @@ def test_upgrade_and_roll_back_with_a_label_spread_and_the_pod_webhook(cluster, 
     before = allocations(pods)
     assert online != offline
 
-    run(preflight, upgrade, f"kubectl get {level}")
+    run(preflight, upgrade)
     assert start("upgraded", "offline", "new") == offline
     adopt(allocationPolicy="Spread")
     idle = start("spread", "offline", "new")
     assert idle not in (online, offline)
 
-    run(*manual.steps("Roll back with allocationPolicy"), roll_back, f"! kubectl get {level}")
-    assert start("rolled-back", "online", release) == online
-    assert start("packed", "offline", release) == offline
+    run(roll_back)
+    second_idle = start("rolled-back", "online", release)
+    assert second_idle not in (online, offline, idle)
 
     run(preflight, upgrade)
-    adopt(allocationPolicy="Spread")
-    assert start("spread-again", "online", "new") not in (online, offline, idle)
+    adopt()
+    assert start("packed", "online", "new") in (online, second_idle)
     pods.undisturbed(*pods.names())
     assert allocations(pods) == before
     pods.end(*pods.names())
@@ -291,9 +246,3 @@ def images(cluster):
         for pod in cluster.request("GET", f"/api/v1/namespaces/{namespace}/pods")["items"]
         for container in pod["spec"]["containers"]
     }
-
-
-def is_refused(cluster, pod):
-    events = cluster.request("GET", "/apis/events.k8s.io/v1/namespaces/default/events")["items"]
-    found = {(e["regarding"]["name"], e.get("reportingController"), e["type"]) for e in events}
-    return (pod, "sharingaffinity.dev/operator", "Warning") in found

@@ -66,15 +66,6 @@ rules:
   - get
   - update
 - apiGroups:
-  - ''
-  resourceNames:
-  - sharing-affinity-fenced-classes
-  resources:
-  - configmaps
-  verbs:
-  - get
-  - patch
-- apiGroups:
   - resource.k8s.io
   resources:
   - resourceclaims

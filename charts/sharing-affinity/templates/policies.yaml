@@ -946,11 +946,4 @@ spec:
   policyName: sharing-affinity-strategy
   validationActions:
   - Deny
-{{- $name := "sharing-affinity-fence-classes" }}
-{{- range $kind := list "ValidatingAdmissionPolicy" "ValidatingAdmissionPolicyBinding" }}
-{{- with and $.Release.IsUpgrade (lookup "admissionregistration.k8s.io/v1" $kind "" $name) }}
----
-{{ set (pick . "apiVersion" "kind" "spec") "metadata" (pick .metadata "name" "labels") | toYaml }}
-{{- end }}
-{{- end }}
 {{- end }}

@@ -144,11 +144,6 @@ rules:
     resources: [leases]
     resourceNames: [sharing-affinity-operator]
     verbs: [get, update]
-  # The parameter of an earlier version's policy, as long as an upgrade has left it.
-  - apiGroups: [""]
-    resources: [configmaps]
-    resourceNames: [sharing-affinity-fenced-classes]
-    verbs: [get, patch]
   # Only ever with dryRun=All: a claim whose fields show which feature gates the API server has.
   - apiGroups: [resource.k8s.io]
     resources: [resourceclaims]

@@ -118,7 +118,7 @@ def _install(args: argparse.Namespace) -> Check:
     async def check(reader: ClusterReader) -> list[Finding]:
         served = workloads.schedulers(install) if args.scheduler_names is None else None
         served = served or (await _options(reader.client, args)).scheduler_names
-        return await cluster.check(reader, install, served)
+        return await cluster.check(reader, install, served, args.lease)
 
     return check
 

@@ -37,7 +37,6 @@ from sharing_affinity.kube.errors import ApiError, unless_forbidden
 from sharing_affinity.kube.kinds import (
     CLAIMS,
     CLASSES,
-    CONFIG_MAPS,
     DRIVERS,
     LEASES,
     METADATA,
@@ -53,12 +52,11 @@ from sharing_affinity.kube.kinds import (
 from sharing_affinity.kube.outcome import Outcome
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.leader import lease
-from sharing_affinity.runtime.writes import policy_parameter
 from sharing_affinity.runtime.writes.writer import Writer
 
 LEASE = "sharing-affinity-operator"
 PREFIX = f"{names.GROUP}/"
-_DELETED = (POOL_VIEWS, TAINT_RULES, CLASSES, CONFIG_MAPS, LEASES, PODS, TEMPLATES, MUTATING_BINDINGS)
+_DELETED = (POOL_VIEWS, TAINT_RULES, CLASSES, LEASES, PODS, TEMPLATES, MUTATING_BINDINGS)
 
 
 class Action(StrEnum):
@@ -163,7 +161,6 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
     # The policies need their parameter as long as any device is fenced.
     if not adopted and not await fenced_devices(client):
         found += await _named(client, CLASSES, "", PARAMETER)
-        found += await _named(client, CONFIG_MAPS, namespace, policy_parameter.NAME)
     return found + await _named(client, LEASES, namespace, LEASE)
 
 
@@ -206,7 +203,7 @@ async def unseen(client: Client) -> tuple[Kind, ...]:
 
 
 async def _if_allowed(client: Client, kind: Kind) -> list[dict[str, Any]]:
-    return await unless_forbidden(snapshot.read(client, [kind])) or []  # an earlier version's role lacks it
+    return await unless_forbidden(snapshot.read(client, [kind])) or []  # `unseen` names it
 
 
 async def fenced_devices(client: Client) -> dict[str, int]:

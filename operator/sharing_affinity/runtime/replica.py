@@ -302,7 +302,6 @@ class Replica:
         self._run(self.conditions.run(), "conditions")
         parameter = PolicyParameter(
             self.client,
-            namespace=self.settings.namespace,
             ask=self.controller.ask,
             blind=self.controller.blind,
             leading=lambda: self.elector.leading,

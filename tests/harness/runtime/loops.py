@@ -45,7 +45,7 @@ class Agreeing:
     async def request(self, method, path, **_):
         plural = next(part for part in path.split("/")[2:][::-1] if part.endswith("s") and part != "status")
         self.requests[method, plural] += 1
-        if (method, plural) == ("GET", "deviceclasses") or plural == "configmaps":
+        if (method, plural) == ("GET", "deviceclasses"):
             raise ApiError(404, "NotFound", path)
         return {"apiVersion": "", "kind": "", "metadata": {"name": "", "uid": ""}, "items": []}
 
@@ -135,7 +135,7 @@ class Loops:
             *(writer.run() for writer in self._writers.values()),
             workload_reads.run(client, tested, self._pacer, self.metrics),
             deletion_costs.run(client, tested, self._pacer),
-            PolicyParameter(client, namespace="system", **asking).run(),
+            PolicyParameter(client, **asking).run(),
             drivers.run(),
             *([self.others.run()] if self.lead.leading else []),  # kopf's handlers start it
             self.groups.run(),

@@ -5,9 +5,8 @@ import subprocess
 from contextlib import contextmanager
 
 import pytest
-import yaml
 from harness.control_plane.adopted import DRIVERS, conditions, is_ready, rule
-from harness.control_plane.operator import ROOT, SUBNET, Site, eventually, install, running
+from harness.control_plane.operator import SUBNET, Site, eventually, install, running
 
 from e2e import helm
 
@@ -120,39 +119,3 @@ def test_the_taints_of_a_driver_do_not_make_it_ready_before_its_rule(own_control
         eventually("the rule to settle", lambda: rule(site) and is_ready(site))
         *before, last = ready_in_each_version(site, since)
     assert ({status for status, _ in before}, last) == ({"False"}, ("True", "PoolsReady"))
-
-
-def test_definitions_without_the_observed_generation(own_control_plane, tmp_path):
-    """The operator is upgraded before its definitions, and later they are rolled back."""
-    site = Site(own_control_plane, "default")
-    kubeconfig = install(site.cluster)
-    old = yaml.safe_load((ROOT / "crds/sharingaffinity.dev_sharingaffinitydrivers.yaml").read_text())
-    status = old["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["status"]
-    del status["default"], status["properties"]["observedGeneration"], status["properties"]["keyHistory"]
-
-    def observed():
-        return (
-            site.cluster.request("GET", f"{DRIVERS}/{site.driver}")
-            .get("status", {})
-            .get("observedGeneration")
-        )
-
-    def roll_back():
-        site.cluster.kubectl("replace", "-f", "-", stdin=json.dumps(old))
-        eventually("the old definition", lambda: observed() is None)
-
-    release = Release(site, tmp_path)
-    assert release.times_out({"sharingAffinity": [SUBNET]})
-    roll_back()
-    with running(kubeconfig, *FLAGS):
-        eventually("the driver to be ready", lambda: is_ready(site))
-    assert (observed(), conditions(site)["KeysEffective"]["status"]) == (None, "True")
-
-    install(site.cluster)
-    eventually("the stored object to get the default", lambda: observed() == 0)
-    assert release.times_out({"sharingAffinity": [VLAN]}), "Ready is true, but about the first generation"
-    with running(kubeconfig, *FLAGS):
-        eventually("the second generation", lambda: observed() == 2)
-        roll_back()
-        release.upgrade({"sharingAffinity": [SUBNET]})
-        eventually("the third generation", lambda: conditions(site)["Ready"]["observedGeneration"] == 3)

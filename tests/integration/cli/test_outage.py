@@ -12,7 +12,6 @@ from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import Kind
 from sharing_affinity.kube.login import Login
 from sharing_affinity.runtime.reporting import live_status
-from sharing_affinity.runtime.reporting.views import apply_status
 
 DOWN = "warning: no operator leads"
 
@@ -71,7 +70,7 @@ def test_commands_and_tables_show_an_outage(kubeconfig, site, tmp_path):
 
 
 @pytest.mark.parametrize("plural", ["sharingaffinitydrivers", "sharingaffinitynodegroups"])
-async def test_the_heartbeat_through_an_upgrade_and_a_rollback(plural, site):
+async def test_a_heartbeat_changes_only_its_own_field(plural, site):
     """The status of the definition is copied to another group, so that other tests keep theirs."""
     cluster, group = site.cluster, f"{site.tag}.example.com"
     definition = yaml.safe_load((ROOT / f"crds/sharingaffinity.dev_{plural}.yaml").read_text())
@@ -80,7 +79,6 @@ async def test_the_heartbeat_through_an_upgrade_and_a_rollback(plural, site):
     definition["spec"] |= {"group": group, "names": {"kind": names["kind"], "plural": "copies"}}
     status = version["schema"]["openAPIV3Schema"]["properties"]["status"]
     version["schema"]["openAPIV3Schema"] = {"type": "object", "properties": {"status": status}}
-    field = status["properties"].pop("lastHeartbeatTime")
     site.create_cluster("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
     cluster.kubectl("wait", "--for=condition=Established", f"crd/copies.{group}")
     kind = Kind(names["kind"], f"{group}/{version['name']}", "copies")
@@ -96,15 +94,10 @@ async def test_the_heartbeat_through_an_upgrade_and_a_rollback(plural, site):
         live = live_status.LiveStatus(client, kind, lambda: now, lambda: now)
         await live.write("a", uid, ready)
         old = stored()
-        assert list(old["status"]) == ["conditions", "observedGeneration"]
-        now += live_status.RECHECK - 1
+        assert list(old["status"]) == ["conditions", "lastHeartbeatTime", "observedGeneration"]
+        now += live_status.HEARTBEAT - 1
         assert live.is_shown(ready)
 
-        status["properties"]["lastHeartbeatTime"] = field
-        cluster.apply(definition)
-        probe = ("patch", f"copies.{group}/a", "--subresource=status", "--type=merge", "--dry-run=server")
-        beat = ("-p", '{"status": {"lastHeartbeatTime": "2027-01-01T00:00:00Z"}}', "-o", "json")
-        eventually("the new definition", lambda: "lastHeartbeatTime" in cluster.kubectl(*probe, *beat))
         for now, stamp in ((600.0, "1970-01-01T00:10:00Z"), (660.0, "1970-01-01T00:11:00Z")):  # noqa: B007
             assert not live.is_shown(ready)
             await live.write("a", uid, ready)
@@ -112,6 +105,3 @@ async def test_the_heartbeat_through_an_upgrade_and_a_rollback(plural, site):
             assert stored()["status"] == old["status"] | {"lastHeartbeatTime": stamp}
         assert stored()["metadata"]["generation"] == old["metadata"]["generation"]
         assert cell(cluster, f"copies.{group}", "HEARTBEAT").endswith("y")
-
-        await apply_status(client, kind, "a", old["status"], uid)  # as version 0.3.0 writes
-        assert stored()["status"] == old["status"]

@@ -15,8 +15,11 @@ from harness.control_plane.admission import changing_pods
 from e2e.cluster import Cluster, wait_for
 from e2e.manifests import load_all
 from e2e.product import MANIFESTS
+from sharing_affinity import __version__
 from sharing_affinity.cli import main
 from sharing_affinity.commands.preflight.cluster import INSTALLED
+from sharing_affinity.engine import Options
+from sharing_affinity.runtime.leader import leader_report
 
 Json = dict[str, Any]
 FENCE = {"key": "sharingaffinity.dev/managed", "operator": "Exists"}
@@ -163,3 +166,26 @@ def test_bad_manifests(tmp_path: Path, capsys: pytest.CaptureFixture[str], text:
         main(["preflight", f"--manifests={tmp_path / 'bad.yaml'}", f"--kubeconfig={tmp_path / 'none'}"]) == 2
     )
     assert problem in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("version", "named"), [("", "0.1.0"), ("0.5.0", "0.5.0"), ("0.6.0", None), (__version__, None)]
+)
+def test_an_operator_that_is_too_old_for_an_upgrade(
+    control_plane: Cluster, namespace: str, version: str, named: str | None
+) -> None:
+    report = json.loads(leader_report.encode("one", Options(), ())[leader_report.ANNOTATION])
+    annotations = {leader_report.ANNOTATION: json.dumps(report | {"version": version})} if version else {}
+    control_plane.apply(
+        {
+            "apiVersion": "coordination.k8s.io/v1",
+            "kind": "Lease",
+            "metadata": {"name": "operator", "namespace": namespace, "annotations": annotations},
+            "spec": {"holderIdentity": "one", "leaseDurationSeconds": 1},
+        }
+    )
+    refusal = (
+        f"the operator has version {named}, and an upgrade needs 0.6.0 or newer; "
+        "upgrade to 0.7.0 first, with the manual and the command line of that version"
+    )
+    assert wrong(control_plane, "version", f"--lease={namespace}/operator") == ([refusal] if named else [])

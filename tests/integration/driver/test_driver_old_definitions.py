@@ -1,22 +1,24 @@
 """A driver that sets `keepsSetting` runs while the custom resource definitions are upgraded and restored."""
 
+import yaml
 from harness.driver.nic import driver_options, pool_objects, publish_again, running
 
 from affinity_driver.publish import publisher
-from e2e import revisions
 from e2e.cluster import wait_for
 from e2e.product import DRIVER_NAMESPACES, ROOT, Product
 
 FPGA = "fpga.sharingaffinity.dev"
 NODE = "node-a"
+DEFINITION = ROOT / "crds/sharingaffinity.dev_sharingaffinityslices.yaml"
 
 
-def test_the_field_follows_the_definition_within_one_generation(
-    own_control_plane, root, tmp_path, monkeypatch
-):
-    cluster, old = own_control_plane, revisions.extract("3222afc2", tmp_path)
-    cluster.kubectl("delete", "-k", str(ROOT / "crds"))
-    cluster.apply(*sorted(old.glob("crds/sharingaffinity.dev_*.yaml")))
+def test_the_field_follows_the_definition_within_one_generation(own_control_plane, root, monkeypatch):
+    cluster, old = own_control_plane, yaml.safe_load(DEFINITION.read_text())
+    del old["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"][
+        "keepsSetting"
+    ]
+    cluster.kubectl("delete", "-f", str(DEFINITION))
+    cluster.apply(old)
     Product(cluster).install("driver-fpga")
     cluster.add_node(NODE)
     kubeconfig = cluster.service_account_kubeconfig(DRIVER_NAMESPACES["fpga"], "affinity-driver-fpga", NODE)
@@ -55,11 +57,11 @@ def test_the_field_follows_the_definition_within_one_generation(
         assert not is_quiet()
         assert pool_objects(cluster, NODE, FPGA) == before
 
-        cluster.apply(*sorted(ROOT.glob("crds/sharingaffinity.dev_*.yaml")))
+        cluster.apply(DEFINITION)
         wait_for("the field", lambda: after_a_pass() == (True, "AsWanted"))
         monkeypatch.setattr(publisher, "RESEND_SECONDS", float("inf"))
         assert is_quiet()
 
-        cluster.apply(*sorted(old.glob("crds/sharingaffinity.dev_*.yaml")))
+        cluster.apply(old)
         wait_for("the report", lambda: after_a_pass() == (None, "DroppedFields"))
         assert is_quiet()

@@ -13,7 +13,7 @@ from harness.builders import objects as o
 from harness.control_plane.admission import PARAMETER, may_tolerate
 from harness.control_plane.background import in_background
 from harness.control_plane.faults import FaultProxy
-from harness.control_plane.operator import MERGE, SYSTEM, Process, Site, eventually, running
+from harness.control_plane.operator import MERGE, Process, Site, eventually, running
 from harness.runtime.controllers import until
 
 from e2e.cluster import PATIENCE, Cluster
@@ -107,9 +107,7 @@ async def test_a_changed_or_deleted_list_of_classes_is_restored(
                     await asyncio.sleep(0.02)
 
         async with Client(Login(str(proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig")))) as client:
-            parameter = PolicyParameter(
-                client, namespace=SYSTEM, ask=ask, blind=list, leading=leads, now=time.monotonic
-            )
+            parameter = PolicyParameter(client, ask=ask, blind=list, leading=leads, now=time.monotonic)
             async with in_background(parameter.run()):
                 await becomes({"nic", "all"})
                 await has_read(1)  # the proxy logs a write after the server has stored it

@@ -14,7 +14,6 @@ pytestmark = [pytest.mark.integration, pytest.mark.faults, pytest.mark.usefixtur
 
 FLAGS = ("--fence-settle=0",)
 DEVICES = ("eth1", "eth2", "eth3")
-CRD = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{POOL_VIEWS.resource}"
 
 
 class Pool:
@@ -195,26 +194,3 @@ def test_a_pool_that_is_incomplete_at_the_restart_gets_its_last_settings(pool, s
         pool.publish(skipped=1)
         site.until_bound("c")
         assert site.allocation("c")[1] == "eth3"
-
-
-@pytest.mark.long
-def test_views_are_written_under_a_definition_without_last_settings(pool, site, kubeconfig):
-    def define(versions):
-        site.cluster.request("PATCH", CRD, {"spec": {"versions": versions}}, content_type=MERGE)
-
-    current, old = (site.cluster.request("GET", CRD)["spec"]["versions"] for _ in range(2))
-    fields = old[0]["schema"]["openAPIV3Schema"]["properties"]["status"]["properties"]
-    of_device = fields["devices"]["items"]["properties"]
-    del fields["extractorsHash"], of_device["lastSetting"], of_device["retention"]
-    define(old)
-    try:
-        with running(kubeconfig, *FLAGS, "--audit-interval=2", "--watch-silence=3") as operator:
-            assert [pool.start(subnet, subnet) for subnet in "ab"] == ["eth1", "eth2"]
-            pool.end("b")
-            eventually("the view", lambda: pool.shown("lock") == {"eth1": "a"} and site.table())
-            assert operator.said("last settings are not stored")
-            assert pool.shown() == {}
-            define(current)
-            eventually("the last setting", lambda: pool.shown() == {"eth2": "b"})
-    finally:
-        define(current)

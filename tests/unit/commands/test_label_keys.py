@@ -172,7 +172,7 @@ def test_expand_and_eval_say_that_a_label_has_no_expression(cli):
     file = cli.file(o.affinity_driver([TIER, {"name": "subnet", "field": "subnetID"}]), o.claim("claim", "A"))
     code, out, err = cli.run("extractors", "expand", "-f", file)
     assert (code, next(yaml.safe_load_all(out))["spec"]["sharingAffinity"][0]) == (0, TIER)
-    assert "remove the key before a rollback" in " ".join(err.split())
+    assert "key tier keeps its podLabel, which no expression can replace" in " ".join(err.split())
     code, out, err = cli.run("eval", "-f", file, "--object", file)
     assert (code, out.split()[-1]) == (0, "subnet=A")
     assert f"it is the pod label {LABEL}" in err

@@ -10,7 +10,7 @@ evicted pods for this one, and no evictions are under way. A condition without d
 A plan that repacks also has ``"replicas":{"UID":3}``: the controllers of its victims, each with the number of
 its pods. A version without repacking takes it for a plan that evicts, and ends it unless it would evict too.
 ``"together":["UID"]`` are the controllers whose pods were all on one node, and need not end up on two.
-With ``evicted``, such a plan has failed, and keeps its devices for a replacement. Version 0.2.0 ends it.
+With ``evicted``, such a plan has failed, and keeps its devices for a replacement.
 
 A condition is deleted with its pod, tenants cannot usually write it, and the resourceVersion orders the
 writes of two leaders. kube-scheduler would clear a `nominatedNodeName`, and a separate object could outlive

@@ -30,8 +30,7 @@ def _expanded(raw: Mapping[str, Any]) -> Mapping[str, Any]:
     spec = raw.get("spec") or {}
     documents.warn(
         [
-            f"key {key} keeps its {POD_LABEL}, which no expression can replace; remove the key before a "
-            "rollback to 0.4.0 or earlier"
+            f"key {key} keeps its {POD_LABEL}, which no expression can replace"
             for key in label_keys(extractors)
         ]
     )

@@ -39,11 +39,17 @@ async def is_installed(client: Client) -> bool:
     return await unless_forbidden(snapshot.get(client, _BINDING)) is not None
 
 
-async def options(client: Client, lease: str | None = None) -> Options:
-    """Get the settings of the last leader without waiting, or the defaults. The version is the server's."""
+async def last_leader(client: Client, lease: str | None) -> Leader | None:
+    """As `find`, but without waiting. So the result does not say whether this operator still leads."""
     place = await unless_forbidden(locate(client, lease)) if lease != "" else None
     raw = await unless_forbidden(snapshot.get(client, LEASES.item(*place))) if place else None
-    return await for_server(client, (leader_report.decode(raw).options if raw else None) or Options())
+    return leader_report.decode(raw) if raw else None
+
+
+async def options(client: Client, lease: str | None = None) -> Options:
+    """Get the settings of the last leader without waiting, or the defaults. The version is the server's."""
+    leader = await last_leader(client, lease)
+    return await for_server(client, (leader.options if leader else None) or Options())
 
 
 async def for_server(client: Client, settings: Options) -> Options:

@@ -33,7 +33,6 @@ _PUBLISHED: Final = (kinds.CLASSES, kinds.SLICES, kinds.METADATA, kinds.DRIVERS,
 _NAMESPACES: Final = ("default", "kube-public", "kube-node-lease", "kube-system")
 """Every cluster has them. The dry runs use the first that is not exempt."""
 _PARAMETER: Final = (kinds.CLASSES.kind, policy_parameter.NAME)
-_EARLIER: Final = "sharing-affinity-fence-classes"
 _PROBE: Final = f"{names.GROUP}/probe"
 _APPLY_AGAIN: Final = "apply the operator's manifests again (Helm: policies.enabled)"
 _CHECK_LEADER: Final = (
@@ -76,8 +75,11 @@ async def check(reader: ClusterReader, options: Options) -> AsyncIterator[Findin
     if all(finding.verdict != WRONG for finding in findings):
         tried = "" if findings else f", and stop {len(attempts)} wrong requests in a dry run"
         yield Finding("policies", OK, f"all admission policies exist and are bound{tried}")
-    for finding in (*findings, *_advice(stored, sorted(tainted - drivers))):
+    for finding in findings:
         yield finding
+    if unnamed := sorted(tainted - drivers):
+        found = f"only the taint keeps other schedulers from driver {some(unnamed)}"
+        yield Finding("policies", WARNING, found, "add the driver to the operator's --self-tainting-drivers")
 
 
 def _fenced(objects: Sequence[dict[str, Any]], options: Options) -> tuple[frozenset[str], set[str], set[str]]:
@@ -106,15 +108,6 @@ def _absent(stored: Sequence[Json]) -> set[str]:
         if (found := actions.get((shipped["kind"], shipped["metadata"]["name"]))) is None
         or not found.issuperset(shipped["spec"].get("validationActions", ()))
     }
-
-
-def _advice(stored: Sequence[Json], unnamed: Sequence[str]) -> Iterator[Finding]:
-    if unnamed:
-        found = f"only the taint keeps other schedulers from driver {some(unnamed)}"
-        yield Finding("policies", WARNING, found, "add the driver to the operator's --self-tainting-drivers")
-    if any(raw["metadata"]["name"] == _EARLIER for raw in stored):
-        found = f"{_EARLIER} is the policy of an earlier version, and only a rollback needs it"
-        yield Finding("policies", WARNING, found, "see docs/reference/old-versions.md#finish-the-upgrade")
 
 
 def _is_own(rule: Json) -> bool:

@@ -6,7 +6,6 @@ import time
 from collections.abc import AsyncIterator, Collection, Sequence
 from typing import Final
 
-from sharing_affinity.api.names import SERVED_SCHEDULERS
 from sharing_affinity.api.sharing import policy_parameter
 from sharing_affinity.checks.findings import OK, WRONG, Finding
 from sharing_affinity.checks.snapshot import load
@@ -14,7 +13,7 @@ from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.cluster.rights import seen
 from sharing_affinity.commands.components import extended_resources
 from sharing_affinity.commands.doctor.cluster import runtimes, version
-from sharing_affinity.commands.preflight import pods, running_pods
+from sharing_affinity.commands.preflight import pods, upgrade
 from sharing_affinity.commands.preflight.workloads import Workload
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
@@ -41,7 +40,7 @@ _GENERATED: Final = "resource.kubernetes.io/pod-claim-name"
 
 
 async def check(
-    reader: ClusterReader, workloads: Sequence[Workload] = (), schedulers: Collection[str] = SERVED_SCHEDULERS
+    reader: ClusterReader, workloads: Sequence[Workload], schedulers: Collection[str], lease: str | None
 ) -> list[Finding]:
     """All findings, good and bad. ``schedulers``: those whose pods the operator will serve."""
     findings = [await version(client := reader.client)]
@@ -56,7 +55,8 @@ async def check(
         ("network", pods.network(client, workloads)),
         ("runtime", runtimes(reader)),
         ("claims", _claims(reader)),
-        ("locks", running_pods.upgrade(reader)),
+        ("version", upgrade.operator_version(client, lease)),
+        ("locks", upgrade.size_limits(reader)),
         (extended_resources.CHECK, extended_resources.check(reader, installed=False)),
     ):
         findings += await seen(name, found)

@@ -2,27 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterator
 
 from sharing_affinity.affinity.locks import several
-from sharing_affinity.api import AffinityDriver, KeyMap
+from sharing_affinity.api import AffinityDriver
 from sharing_affinity.api.extractors import label_keys
-from sharing_affinity.api.keys import render, some
-from sharing_affinity.checks import sizes
+from sharing_affinity.api.keys import some
 from sharing_affinity.checks.devices import MIXED
 from sharing_affinity.checks.findings import OK, WARNING, WRONG, Finding
-from sharing_affinity.checks.snapshot import Snapshot, load
-from sharing_affinity.commands.cluster import holder_pods
-from sharing_affinity.commands.cluster.reader import ClusterReader
-from sharing_affinity.engine import DeviceState, Engine, Options, PoolLocks
+from sharing_affinity.checks.snapshot import Snapshot
+from sharing_affinity.engine import DeviceState
 from sharing_affinity.engine.adoption import replacements
-from sharing_affinity.engine.adoption.effects import way_apart
 from sharing_affinity.engine.core import plan_rebalancing
 from sharing_affinity.engine.features.rebalancing.movers import Scope
 from sharing_affinity.engine.reports.capacity import Availability
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
-from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS, TEMPLATES
 
 
 def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Iterator[Finding]:
@@ -74,35 +68,3 @@ def moves(after: Snapshot, controllers: Answers, name: str) -> Iterator[Finding]
         found += f", {down} of them only with --allow-downtime" * bool(down)
         found += f"; {plan.after.mixed_devices} device(s) would stay mixed" * bool(plan.after.mixed_devices)
         yield Finding("placement", OK, found)
-
-
-async def upgrade(reader: ClusterReader) -> AsyncIterator[Finding]:
-    """Say what changes for the running pods of an earlier version."""
-    objects = await reader.read(replace(kind, optional=True) for kind in (*FOR_LOCKS, CLASSES, TEMPLATES))
-    engine, _ = load(objects, Options())
-    if not (before := engine.lock_table()):
-        return
-    for pod in await holder_pods.read_all(reader):
-        engine.take("Pod", pod)
-    for finding in _changed_locks(before, engine):
-        yield finding
-    for finding in sizes.exceeded(Snapshot(engine, objects)):
-        yield replace(finding, code=sizes.CODE)
-
-
-def _changed_locks(before: Sequence[PoolLocks], engine: Engine) -> Iterator[Finding]:
-    """Name the locks that version 0.5.0 derives otherwise, because it never takes a label from a pod."""
-    changes: dict[tuple[str, KeyMap, KeyMap], list[str]] = {}
-    for old_pool, pool in zip(before, engine.lock_table(), strict=True):
-        for old, new in zip(old_pool.devices, pool.devices, strict=True):
-            if old.keys != new.keys:
-                changes.setdefault((pool.driver, old.keys, new.keys), []).append(f"{pool.pool}/{new.device}")
-    for (driver, old_lock, lock), devices in changes.items():
-        found = (
-            f"driver {driver}: an upgrade from 0.5.0 changes the lock of {some(devices, 10)} from "
-            f"{render(old_lock) or 'unknown'} to {render(lock)}"
-        )
-        if keys := several(lock):
-            yield Finding("locks", WARNING, f"{found}, which no new pod can join", way_apart(keys))
-        else:
-            yield Finding("locks", OK, found)

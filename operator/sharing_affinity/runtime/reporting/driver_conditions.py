@@ -198,4 +198,4 @@ class DriverConditions:
         if live.is_shown(view) or not self._leading():
             return
         await self._pacer.wait()
-        await live.write(status.name, status.uid, view, defaulted=("observedGeneration",))
+        await live.write(status.name, status.uid, view)

@@ -1,10 +1,6 @@
 """Writes the status of a driver or a node group with a heartbeat, so that a stale `Ready` is recognisable.
 
-The heartbeat is part of the status, and has its field manager. So it vouches for the whole status, and an
-earlier version removes it after a rollback instead of letting it age.
-
-The operator may be upgraded before its custom resource definitions. It then writes the status without the
-field, only after a change, and tries the field again from time to time.
+The heartbeat is part of the status, and has its field manager. So it vouches for the whole status.
 
 The leader renews a heartbeat about once a minute, with one read and one write. Pools and slices have none,
 because they exist for each node. Their column UPDATED shows the time in `managedFields`, which costs no
@@ -14,21 +10,18 @@ write.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.kube import heartbeats
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import Kind
 from sharing_affinity.runtime.reporting.statuses import keep_times
 from sharing_affinity.runtime.reporting.views import apply_status
 
 HEARTBEAT: Final = 50.0
 """Seconds until a heartbeat is due. Writers look once a minute anyway, so it needs no timer of its own."""
-RECHECK: Final = 600.0
-"""Seconds until the field is tried again with a definition that lacks it."""
 
 
 class LiveStatus:
@@ -39,33 +32,18 @@ class LiveStatus:
     ) -> None:
         self._client, self._kind, self._now, self._wall = client, kind, now, wall
         self._written: Mapping[str, Any] | None = None
-        self._due = self._unknown_until = -math.inf
+        self._due = -math.inf
 
     def is_shown(self, status: Mapping[str, Any]) -> bool:
         """Whether this status, which has no times, is stored with a recent heartbeat."""
         return status == self._written and self._now() < self._due
 
-    async def write(
-        self, name: str, uid: str, status: Mapping[str, Any], *, defaulted: Collection[str] = ()
-    ) -> None:
-        """Add the times, and write the status. Raises `ApiError`, `NoAnswerError`.
-
-        The ``defaulted`` fields have a default in each definition that knows them. So they are left out if
-        the stored object lacks them."""
+    async def write(self, name: str, uid: str, status: Mapping[str, Any]) -> None:
+        """Add the times, and write the status. Raises `ApiError`, `NoAnswerError`."""
         stored: Mapping[str, Any] = await self._client.request("GET", self._kind.item("", name))
         known, stamp = (stored.get("status") or {}).get("conditions") or (), format_time(self._wall())
-        timed = {**status, "conditions": keep_times(status["conditions"], known, stamp)}
-        for field in set(defaulted).difference(stored.get("status") or ()):
-            del timed[field]
+        conditions = keep_times(status["conditions"], known, stamp)
+        timed = {**status, "conditions": conditions, heartbeats.FIELD: stamp}
         now = self._now()
-        if now >= self._unknown_until:
-            try:
-                await apply_status(self._client, self._kind, name, {**timed, heartbeats.FIELD: stamp}, uid)
-            except (ApiError, NoAnswerError) as error:
-                # Server-side apply does not prune an unknown field. It answers with 500, and names it.
-                if heartbeats.FIELD not in str(error):
-                    raise
-                self._unknown_until = now + RECHECK
-        if now < self._unknown_until:
-            await apply_status(self._client, self._kind, name, timed, uid)
-        self._written, self._due = status, max(now + HEARTBEAT, self._unknown_until)
+        await apply_status(self._client, self._kind, name, timed, uid)
+        self._written, self._due = status, now + HEARTBEAT

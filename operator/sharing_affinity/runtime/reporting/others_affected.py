@@ -224,11 +224,4 @@ class OthersAffected:
         if not (is_news or read != before) or not self._leading():
             return
         status = {"conditions": timed, history.KEY_HISTORY: [one.as_json() for one in read]}
-        try:
-            await apply_status(self._client, DRIVERS, name, status, uid, FIELD_MANAGER)
-        except (ApiError, NoAnswerError) as error:
-            # The operator may be upgraded before its definitions, and the fence must not wait for them.
-            if history.KEY_HISTORY not in str(error):
-                raise
-            if is_news:
-                await apply_status(self._client, DRIVERS, name, {"conditions": timed}, uid, FIELD_MANAGER)
+        await apply_status(self._client, DRIVERS, name, status, uid, FIELD_MANAGER)

@@ -45,7 +45,6 @@ def pool_status(locks: PoolLocks) -> dict[str, Any]:
     }
     if locks.node:
         status["nodeName"] = locks.node
-    # Only if there are any: an older definition refuses the whole status because of the field.
     if closed := sum(device.closed_for is not None for device in devices):
         status["counts"]["closed"] = closed
     if locks.extractors_hash:

@@ -22,11 +22,6 @@ def is_same(stored: Mapping[str, Any], status: Mapping[str, Any]) -> bool:
     return _without_of_devices(stored, "retention") == _without_of_devices(status, "retention")
 
 
-def without(status: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the status as the custom resource definition of version 0.3.0 accepts it."""
-    return _without(_without_of_devices(status, *_OF_DEVICE), HASH)
-
-
 def with_unpublished(status: dict[str, Any], stored: Mapping[str, Any]) -> dict[str, Any]:
     """Keep the stored last settings of the devices that an incomplete pool lacks, for the next leader."""
     if HASH not in status or stored.get(HASH) != status[HASH]:

@@ -30,8 +30,6 @@ from sharing_affinity.runtime.reporting import view_settings
 from sharing_affinity.runtime.reporting.statuses import keep_times, pool_status, slice_conditions, untimed
 
 FIELD_MANAGER: Final = "sharing-affinity"
-_UNDECLARED: Final = "field not declared in schema"
-"""How server-side apply refuses a field that the custom resource definition lacks."""
 
 log = structlog.get_logger("views")
 
@@ -98,8 +96,6 @@ class Views:
         self._unread: frozenset[PoolId] | None = None
         """The pools that existed when this replica became the leader, until it has read the stored views."""
         self._restorer: Restorer | None = None
-        self._old_definition = False
-        """Whether the server has refused the fields for last settings since the views were read."""
         self._work = asyncio.Event()
 
     def show_pools(self, wanted: Iterable[PoolId], table: Iterable[PoolLocks]) -> None:
@@ -189,7 +185,7 @@ class Views:
             return False
         if restorer is not None:
             restorer.end()
-        self._restorer, self._old_definition = None, False
+        self._restorer = None
         self._written.clear()
         self._conditions.clear()
         for pool, status in stored.items():
@@ -208,9 +204,7 @@ class Views:
             return
         status = pool_status(locks)
         before = self._written.get(pool)
-        if self._old_definition:
-            status = view_settings.without(status)
-        elif before is not None and locks.reason == reasons.PoolState.INCOMPLETE:
+        if before is not None and locks.reason == reasons.PoolState.INCOMPLETE:
             status = view_settings.with_unpublished(status, before)
         if before is not None and view_settings.is_same(_timeless(before), status):
             return
@@ -237,13 +231,6 @@ class Views:
         except ApiError:
             # The view may have been deleted, and is created again then.
             self._written.pop(pool, None)
-            raise
-        except NoAnswerError as error:
-            if _UNDECLARED in str(error) and view_settings.HASH in status:
-                log.warning(
-                    "last settings are not stored: apply the CRDs of this version", problem=str(error)
-                )
-                self._old_definition = True
             raise
         self._written[pool] = status
 

@@ -2,10 +2,6 @@
 
 Only the leader writes, and only if the stored object differs. It reads the object after each change, also of
 the object itself, and once a minute. So it repairs one that was edited or deleted.
-
-Earlier versions had the classes in a ConfigMap. An upgrade leaves it and its policy in place, because the new
-policies refuse nothing before a new operator leads, and because a rollback needs both. So a ConfigMap that
-exists is kept up to date as well.
 """
 
 from __future__ import annotations
@@ -26,15 +22,13 @@ from sharing_affinity.engine.reports.fenced_drivers import Declarations
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import APPLY, MERGE_PATCH, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.kube.kinds import CLASSES, CONFIG_MAPS, DRIVERS, METADATA, SLICES, TAINT_RULES
+from sharing_affinity.kube.kinds import CLASSES, DRIVERS, METADATA, SLICES, TAINT_RULES
 from sharing_affinity.process.revisions import UNSEEN, Revisions
 
-NAME: Final = "sharing-affinity-fenced-classes"
-"""The ConfigMap of earlier versions."""
 INTERVAL: Final = 1.0
 """Minimum seconds between two searches."""
 CHECK: Final = 60.0
-"""Seconds after which the stored objects are read again."""
+"""Seconds after which the stored object is read again."""
 _PARAMETER: Final = CLASSES.item("", policy_parameter.NAME)
 _DEFINITION: Final = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{METADATA.resource}"
 _TOPICS: Final = tuple(kind.kind for kind in (CLASSES, SLICES, METADATA, DRIVERS, TAINT_RULES))
@@ -57,7 +51,6 @@ class PolicyParameter:
         self,
         client: Client,
         *,
-        namespace: str,
         ask: Callable[[Callable[[Engine], Any]], Awaitable[Any]],
         blind: Callable[[], list[str]],
         leading: Callable[[], bool],
@@ -65,7 +58,7 @@ class PolicyParameter:
         self_tainting: Collection[str] = (),
         revisions: Revisions | None = None,
     ) -> None:
-        self._client, self._config_map = client, CONFIG_MAPS.item(namespace, NAME)
+        self._client = client
         self._ask, self._blind, self._leading, self._now = ask, blind, leading, now
         self._self_tainting, self._classes = self_tainting, FencedClasses()
         self._revisions = revisions
@@ -94,10 +87,7 @@ class PolicyParameter:
             if wanted == stored and self._now() - read_at < CHECK:
                 continue
             try:
-                try:
-                    await self._store(wanted)
-                finally:  # also with the role of an earlier version
-                    await self._update_config_map(wanted.classes)
+                await self._store(wanted)
             except (ApiError, NoAnswerError) as error:
                 if str(error) != problem:
                     problem = str(error)
@@ -134,14 +124,6 @@ class PolicyParameter:
         params = {"fieldManager": "sharing-affinity-operator"}
         await self._client.request("PATCH", _PARAMETER, params=params, content_type=content_type, body=body)
         log.info("DeviceClasses with fenced devices", classes=len(classes), drivers=[d.name for d in drivers])
-
-    async def _update_config_map(self, classes: frozenset[str]) -> None:
-        if (stored := await snapshot.get(self._client, self._config_map)) is None:
-            return
-        found = frozenset(stored.get("data") or {})
-        if change := dict.fromkeys(sorted(classes - found), "") | dict.fromkeys(sorted(found - classes)):
-            body = {"data": change}
-            await self._client.request("PATCH", self._config_map, content_type=MERGE_PATCH, body=body)
 
 
 def _look(engine: Engine) -> tuple[bool, tuple[DeviceClass, ...], tuple[Pool, ...], Declarations]:

@@ -1,0 +1,43 @@
+"""The checks of ``sharing-affinity preflight`` for a cluster in which the operator already runs."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from typing import Final
+
+from sharing_affinity.checks import sizes
+from sharing_affinity.checks.findings import WRONG, Finding
+from sharing_affinity.checks.snapshot import Snapshot, load
+from sharing_affinity.commands.cluster import holder_pods, leadership
+from sharing_affinity.commands.cluster.reader import ClusterReader
+from sharing_affinity.engine import Options
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS, TEMPLATES
+
+_TOO_OLD: Final = frozenset({"", "0.1.0.dev0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"})
+"""The first releases reported no version."""
+
+
+async def operator_version(client: Client, lease: str | None) -> AsyncIterator[Finding]:
+    """Refuse to upgrade an operator that needs the steps and checks of a release in between."""
+    leader = await leadership.last_leader(client, lease)
+    if leader is not None and leader.identity and leader.version in _TOO_OLD:
+        yield Finding(
+            "version",
+            WRONG,
+            f"the operator has version {leader.version or '0.1.0'}, and an upgrade needs 0.6.0 or newer",
+            "upgrade to 0.7.0 first, with the manual and the command line of that version",
+        )
+
+
+async def size_limits(reader: ClusterReader) -> AsyncIterator[Finding]:
+    """Name the pods and claims that are too large for this version."""
+    objects = await reader.read(replace(kind, optional=True) for kind in (*FOR_LOCKS, CLASSES, TEMPLATES))
+    engine, _ = load(objects, Options())
+    if not engine.affinity_pools():
+        return
+    for pod in await holder_pods.read_all(reader):
+        engine.take("Pod", pod)
+    for finding in sizes.exceeded(Snapshot(engine, objects)):
+        yield replace(finding, code=sizes.CODE)
