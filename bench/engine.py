@@ -31,6 +31,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from harness.builders import objects
+from harness.engine import memory
 from harness.upstream import oracle
 
 from e2e import recipe
@@ -172,7 +173,7 @@ def measure(nodes: int, claims: int, decisions: int, with_go: bool) -> dict[str,
         holders += 1
     extract(engine)
     held_at = time.perf_counter()
-    engine.rebuild()
+    memory.rebuild(engine)
     extract(engine)
     rebuilt = time.perf_counter()
     gc.collect()

@@ -1,4 +1,4 @@
-"""The flags and the error output that the current and the deprecated commands share."""
+"""The flags and the error output that the commands of ``affinity-driver`` share."""
 
 import argparse
 import contextlib

@@ -8,7 +8,6 @@ import json
 import socket
 import time
 from collections.abc import Iterator, Mapping
-from typing import Self
 from urllib.parse import urlencode
 
 import urllib3
@@ -50,18 +49,6 @@ class ApiError(Exception):
     def gone(self) -> bool:
         """Whether the object does not exist. A 404 without this reason can come from a proxy."""
         return self.code == 404 and self.reason == "NotFound"
-
-
-class WatchEvent(str):
-    """The type of an event (``ADDED``, ...), which also carries the event's object."""
-
-    type: str
-    object: JsonObject
-
-    def __new__(cls, type: str, object: JsonObject) -> Self:  # noqa: A002 - the names in the API
-        event = super().__new__(cls, type)
-        event.type, event.object = type, object
-        return event
 
 
 class KubeClient:
@@ -107,8 +94,8 @@ class KubeClient:
             if error.code != 404:
                 raise
 
-    def watch(self, path: str, query: Mapping[str, str], seconds: int) -> Iterator[WatchEvent]:
-        """The events until the server ends the watch, after about ``seconds``."""
+    def watch(self, path: str, query: Mapping[str, str], seconds: int) -> Iterator[str]:
+        """Yield the type of each event until the server ends the watch, after about ``seconds``."""
         query = {**query, "watch": "true", "timeoutSeconds": str(seconds)}
         try:
             with self._request("GET", f"{path}?{urlencode(query)}", seconds + 15.0, stream=True) as response:
@@ -122,7 +109,7 @@ class KubeClient:
                             event["object"].get("reason", ""),
                             str(event["object"].get("message")),
                         )
-                    yield WatchEvent(event["type"], event["object"])
+                    yield event["type"]
         except (HTTPError, OSError, ValueError) as error:
             raise ApiError(0, "", f"watch of {path} ended: {error}") from error
 

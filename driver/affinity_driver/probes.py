@@ -20,6 +20,7 @@ Check = Callable[[], str]
 """Returns what is wrong, "" for nothing."""
 PATIENCE = 30.0
 """Seconds until a silent client is disconnected, since each has a thread."""
+_CALL_TIMEOUT = 5.0
 
 
 def serve(
@@ -65,7 +66,7 @@ def serve(
     return stop
 
 
-def call_driver(instance: LiveInstance, timeout: float = 5.0) -> None:
+def call_driver(instance: LiveInstance) -> None:
     """Call GetInfo, and NodePrepareResources without claims. Raises grpc.RpcError."""
-    call(instance.registrar, pluginregistration_v1_pb2, "Registration", "GetInfo", timeout)
-    call(instance.endpoint, dra_v1_pb2, "DRAPlugin", "NodePrepareResources", timeout)
+    call(instance.registrar, pluginregistration_v1_pb2, "Registration", "GetInfo", _CALL_TIMEOUT)
+    call(instance.endpoint, dra_v1_pb2, "DRAPlugin", "NodePrepareResources", _CALL_TIMEOUT)

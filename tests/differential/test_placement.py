@@ -19,6 +19,7 @@ from harness.engine.worlds import World
 from e2e import local, versions
 from sharing_affinity.api import parse_kubernetes_version
 from sharing_affinity.engine import Placed, Unplaced
+from sharing_affinity.engine.types import ScoringStrategy
 
 pytestmark = pytest.mark.differential
 
@@ -38,7 +39,10 @@ PREEMPTIONS = {"victims for cpu", "victims for port", "victims for anti-affinity
 
 
 def engine_of(objects, profile):
-    options = {"scheduler_names": frozenset(PROFILES), "most_allocated": profile == "most-allocated"}
+    strategy = (
+        ScoringStrategy.MOST_ALLOCATED if profile == "most-allocated" else ScoringStrategy.LEAST_STRANDED
+    )
+    options = {"scheduler_names": frozenset(PROFILES), "scoring_strategy": strategy}
     options["kubernetes_version"] = parse_kubernetes_version(versions.DEFAULT_MINOR)
     declared = (o.affinity_driver(), o.fence_rule())
     return World(*objects, *declared, scoring=True, packing=False, ranked=True, **options)

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 from harness.builders import objects as o
+from harness.engine import memory
 from harness.engine.worlds import World, devices, nics
 
 from sharing_affinity.engine import DeviceState, NotServed, Placed, Reason
@@ -149,7 +150,7 @@ def test_forgetting_rolls_the_lock_back() -> None:
     w = nics()
     w.engine.forget(w.assume("one", "A").writes[0].uid)
     assert w.locks() == {}
-    assert w.engine.fingerprint() == w.restarted().engine.fingerprint()
+    assert memory.fingerprint(w.engine) == memory.fingerprint(w.restarted().engine)
     assert w.turns() == {"one"}
 
 

@@ -112,11 +112,10 @@ class Instance:
         return []
 
 
-def live_instances(directory: Path, name: str | None = None) -> list[LiveInstance]:
-    """The running processes of the driver in ``directory``, or only the one called ``name``."""
+def live_instances(directory: Path) -> list[LiveInstance]:
+    """The running processes of the driver in ``directory``."""
     found = []
-    notes = sorted(directory.glob("instance-*.json")) if name is None else [_note_path(directory, name)]
-    for path in notes:
+    for path in sorted(directory.glob("instance-*.json")):
         with suppress(FileNotFoundError), path.open("rb+") as note:
             try:
                 fcntl.flock(note, fcntl.LOCK_SH | fcntl.LOCK_NB)

@@ -51,7 +51,6 @@ class Publisher:
     events: DriverEvents
     resync: float = 30.0
     settle: float = 30.0
-    slices_of: Callable[[Pool], Sequence[Member]] = members
 
     def __post_init__(self) -> None:
         self._selector = f"spec.driver={self.driver},spec.nodeName={self.node}"
@@ -81,7 +80,7 @@ class Publisher:
         if settling > 0:
             pool = replace(pool, extractors=())
         self._fenced_since.update(fence_ages(existing[RESOURCE_SLICES]))
-        wanted = {(member.collection, member.name): member for member in self.slices_of(pool)}
+        wanted = {(member.collection, member.name): member for member in members(pool)}
         if rollout is not None and pool.extractors:
             first = next(iter(wanted))
             wanted[first] = replace(wanted[first], body=with_rollout(wanted[first].body, rollout))

@@ -6,15 +6,14 @@
         kind: NICConfig
         expression: parameters.subnetID
 
-The rules are those of SharingAffinitySlices. A list for a SharingAffinityDriver can also have ``field``,
-``podLabel``, ``default`` and ``preferred`` in its entries, and ``configPrecedence`` beside them. Every
-mistake is reported with its line.
+The rules are those of a SharingAffinityDriver. So an entry can also have ``field``, ``podLabel``, ``default``
+and ``preferred``, and ``configPrecedence`` can stand beside the list. Every mistake is reported with its
+line.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import yaml
@@ -44,22 +43,8 @@ class FileError(Exception):
     """The file cannot be used; one line per mistake, ``file:line: problem``."""
 
 
-def read(path: Path) -> tuple[Extractor, ...]:
-    """The extractors in ``path``, sorted by name. Raises FileError."""
-    return parse(load(path), str(path))
-
-
-def load(path: Path) -> str:
-    """The text in ``path``. Raises FileError."""
-    try:
-        return path.read_text(encoding="utf-8")
-    except (OSError, UnicodeDecodeError) as error:
-        raise FileError(f"{path}: {getattr(error, 'strerror', None) or error}") from error
-
-
-def parse(text: str, file: str = "-", *, of_driver: bool = False) -> tuple[Extractor, ...]:
-    """The extractors in ``text``; ``file`` is its name in messages. ``of_driver`` allows the fields of a
-    SharingAffinityDriver. Raises FileError."""
+def parse(text: str, file: str = "-") -> tuple[Extractor, ...]:
+    """The extractors in ``text``, sorted by name. ``file`` is its name in messages. Raises FileError."""
     try:
         root = yaml.compose(text, Loader=yaml.SafeLoader)
     except yaml.MarkedYAMLError as error:
@@ -68,32 +53,28 @@ def parse(text: str, file: str = "-", *, of_driver: bool = False) -> tuple[Extra
     except yaml.YAMLError as error:
         raise FileError(f"{file}:1: not YAML: {error}") from error
     found: dict[int, Extractor] = {}
-    problems = [*_entries(root, found, of_driver), *_extractor_problems(found)]
+    problems = [*_entries(root, found), *_extractor_problems(found)]
     if problems:
         raise FileError("\n".join(f"{file}:{line}: {problem}" for line, problem in sorted(problems)))
     return tuple(sorted(found.values(), key=lambda extractor: extractor.name))
 
 
-def _entries(root: Any, found: dict[int, Extractor], of_driver: bool) -> Iterator[tuple[int, str]]:
+def _entries(root: Any, found: dict[int, Extractor]) -> Iterator[tuple[int, str]]:
     """Collect the entries by line, and yield what is not as in the example above."""
     fields = _fields(root)
     entries = fields.get(FIELD)
-    precedence = fields.pop(PRECEDENCE, None) if of_driver else None
+    precedence = fields.pop(PRECEDENCE, None)
     if precedence is not None and precedence.value != LAST:
         yield _line(precedence), f"{PRECEDENCE}: must be {LAST}"
-    optional = ("apiGroup", "kind", DEFAULT, PREFERRED) if of_driver else ("apiGroup", "kind")
+    optional = ("apiGroup", "kind", DEFAULT, PREFERRED)
     if fields.keys() != {FIELD} or not isinstance(entries, yaml.SequenceNode) or not entries.value:
         yield _line(root), f"the file needs one field, {FIELD}: a list of name and expression"
         return
     for entry in entries.value:
         fields = _fields(entry)
-        source = next((one for one in ("field", POD_LABEL) if of_driver and one in fields), "expression")
+        source = next((one for one in ("field", POD_LABEL) if one in fields), "expression")
         if fields.keys() - set(optional) != {"name", source}:
-            needed = (
-                "a name, and one of field, expression and podLabel"
-                if of_driver
-                else "the fields name and expression"
-            )
+            needed = "a name, and one of field, expression and podLabel"
             yield _line(entry), f"an entry needs {needed}, and can have {', '.join(optional)}"
         elif (preferred := fields.pop(PREFERRED, None)) is not None and _flag(preferred) is None:
             yield _line(preferred), f"{PREFERRED}: must be true or false"

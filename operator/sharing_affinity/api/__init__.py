@@ -12,7 +12,6 @@ from sharing_affinity.api.core.pods import Pod as Pod
 from sharing_affinity.api.core.pods import parse_pod as parse_pod
 from sharing_affinity.api.core.storage import Volume as Volume
 from sharing_affinity.api.core.storage import VolumeClaim as VolumeClaim
-from sharing_affinity.api.core.storage import parse_volume as parse_volume
 from sharing_affinity.api.core.storage import parse_volume_claim as parse_volume_claim
 from sharing_affinity.api.dra.claims import Allocation as Allocation
 from sharing_affinity.api.dra.claims import AllocationResult as AllocationResult

@@ -31,12 +31,7 @@ from typing import Any, NoReturn, Protocol, cast
 from sharing_affinity import __version__
 from sharing_affinity.cli._flags import _help
 from sharing_affinity.process._boolean_flags import BooleanParser
-from sharing_affinity.process.command_errors import BAD_INPUT as BAD_INPUT
-from sharing_affinity.process.command_errors import FINDINGS as FINDINGS
-from sharing_affinity.process.command_errors import GOOD as GOOD
-from sharing_affinity.process.command_errors import NO_ACCESS as NO_ACCESS
-from sharing_affinity.process.command_errors import CommandError as CommandError
-from sharing_affinity.process.command_errors import suggestion as suggestion
+from sharing_affinity.process.command_errors import BAD_INPUT, GOOD, CommandError, suggestion
 
 _EPILOG = """\
 examples:

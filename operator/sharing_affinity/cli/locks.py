@@ -101,7 +101,6 @@ def _from_files(args: argparse.Namespace) -> None:
     from sharing_affinity.cli._printing import formats
     from sharing_affinity.commands.cluster import unstarted_holders
     from sharing_affinity.commands.lock_view import LockView
-    from sharing_affinity.engine.core import pool_users, why_idle
     from sharing_affinity.engine.types import LockPreemption, Options
 
     # The engine only reads the plans that pods have stored.
@@ -110,11 +109,11 @@ def _from_files(args: argparse.Namespace) -> None:
     engine = simulation.engine
     engine.settle()
     view = LockView(
-        pool_users(engine, args.driver, args.label_columns),
+        engine.pool_users(args.driver, args.label_columns),
         unstarted_holders.among(simulation, engine.device_uses(engine.affinity_pools())),
         engine.reservations(simulation.now),
         named_holders.stuck(engine, simulation.now, simulation.shift),
-        why_idle(engine, simulation.now) if args.output not in _DATA else {},
+        engine.why_idle(simulation.now) if args.output not in _DATA else {},
     )
     _select(view, engine, args)
     unplaced = sum(bool(pod.claims) and not simulation.settled_on(pod) for pod in simulation.pods.values())

@@ -8,7 +8,6 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 from sharing_affinity.api.findings import Actor, Cause, Variant
 from sharing_affinity.commands.cluster import unstarted_holders
 from sharing_affinity.engine import Placed, PodKey
-from sharing_affinity.engine.core import pods_short_of_room
 from sharing_affinity.engine.features.drains import Drain
 from sharing_affinity.engine.reports.capacity import (
     Availability,
@@ -20,7 +19,6 @@ from sharing_affinity.engine.reports.capacity import (
     tally,
 )
 from sharing_affinity.engine.reports.waiting import OUTAGES, Category, Waiting
-from sharing_affinity.engine.state.what_if import any_share
 from sharing_affinity.simulator.preemption import pod_fields
 from sharing_affinity.simulator.simulation import JSON, Simulation
 
@@ -31,8 +29,8 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     waiting = [*engine.waiting_pods(), *_misfits(simulation)]
     plan = engine.scale_up_at_once(now)
     served = Counter(plan.served.values())
-    search = engine.drains(now, any_share)
-    repacking = engine.drains(now, any_share, repacking=True)
+    search = engine.drains(now)
+    repacking = engine.drains(now, repacking=True)
     names = (
         {driver for driver, _ in engine.affinity_pools()}
         | {group.driver for group in waiting}
@@ -88,7 +86,7 @@ def _short_of_room(simulation: Simulation, driver: str) -> JSON:
     if not any(pool.keeps_setting for pool in engine.driver_pools(driver)):
         return {}
     options = engine.inventory().options
-    pods = pods_short_of_room(engine, driver) if options.scoring and options.packing else []
+    pods = engine.pods_short_of_room(driver) if options.scoring and options.packing else []
     return {"shortOfRoom": [*map(pod_fields, pods)]} if pods else {}
 
 

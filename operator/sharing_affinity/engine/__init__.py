@@ -36,7 +36,6 @@ from sharing_affinity.engine.types import DeviceState as DeviceState
 from sharing_affinity.engine.types import DriverStatus as DriverStatus
 from sharing_affinity.engine.types import Excluded as Excluded
 from sharing_affinity.engine.types import Gone as Gone
-from sharing_affinity.engine.types import Holder as Holder
 from sharing_affinity.engine.types import Notice as Notice
 from sharing_affinity.engine.types import NotServed as NotServed
 from sharing_affinity.engine.types import Options as Options

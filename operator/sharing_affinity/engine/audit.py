@@ -1,9 +1,9 @@
-"""Compares the holders in memory with a list of claims, and derives them again."""
+"""Compares the holders in memory with a list of claims, and finds pods that run apart from their claims."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import chain, islice
+from itertools import islice
 from typing import Any, Final
 
 from sharing_affinity.api import BadObject, Claim, Node, Pod, parse_claim
@@ -13,7 +13,7 @@ from sharing_affinity.engine import durations
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.devices.holders import recorded_devices
 from sharing_affinity.engine.state.versions import older
-from sharing_affinity.engine.types import Applied, Changes, Gone, Notice
+from sharing_affinity.engine.types import Notice
 
 STEP: Final = 200
 """Claims to look at in one step, which takes about 10 ms."""
@@ -105,15 +105,8 @@ def _held(state: ClusterState, uid: str) -> tuple[tuple[str, ...], ...]:
     return tuple(sorted(found))
 
 
-def misplaced(state: ClusterState) -> tuple[Notice, ...]:
-    """Bound pods with a claim that is allocated for another node."""
-    steps = misplaced_steps(state.nodes.values(), tuple(state.claims.values()), tuple(state.pods.values()))
-    found = chain.from_iterable(steps)
-    return tuple(sorted(found, key=lambda notice: (notice.namespace, notice.name)))
-
-
 def newly_misplaced(state: ClusterState, now: float) -> Iterator[Notice]:
-    """As `misplaced`, for the pods that were just bound, once the watch of claims has had time to follow."""
+    """As `misplaced_steps`, for newly bound pods, once the watch of claims has had time to follow."""
     for key, since in list(state.elsewhere.items()):
         if now >= since + durations.BOUND_POD_REPAIR_DELAY:
             del state.elsewhere[key]
@@ -124,7 +117,7 @@ def newly_misplaced(state: ClusterState, now: float) -> Iterator[Notice]:
 def misplaced_steps(
     all_nodes: Iterable[Node], all_claims: Sequence[Claim], all_pods: Sequence[Pod]
 ) -> Iterator[list[Notice]]:
-    """As `misplaced`, in short steps."""
+    """Find the bound pods with a claim that is allocated for another node, in short steps."""
     nodes = {node.name: node for node in all_nodes}
     claims: dict[tuple[str, str], Claim] = {}
     for start in range(0, len(all_claims), _GLANCES):
@@ -145,18 +138,3 @@ def _misplaced(pod: Pod, node: Node | None, claims: Mapping[tuple[str, str], Cla
                 "delete the pod"
             )
             yield Notice(NoticeReason.MISPLACED, "Pod", *pod.key, text, pod.meta.uid)
-
-
-def rebuild(state: ClusterState, claims: Iterable[Mapping[str, Any]] | None, now: float) -> Changes:
-    """Derive all holders again, from a list of claims or from the observed ones."""
-    changes = Changes()
-    if claims is not None:
-        listed = list(claims)
-        names = {(c.meta.namespace, c.meta.name) for c in _parse(listed).values()}
-        for key in set(state.claims) - names:
-            changes |= state.observe(Gone("ResourceClaim", *key, ""), now)
-        for raw in listed:
-            changes |= state.observe(Applied(raw), now)
-    for step in state.rederive_steps(STEP):
-        changes |= step
-    return changes

@@ -18,7 +18,7 @@ from sharing_affinity.affinity.extraction import RequestKeys
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.allocator import Selectors
-from sharing_affinity.api import Claim, DeviceClass, KubernetesVersion, Pod, Record
+from sharing_affinity.api import DeviceClass, KubernetesVersion, Pod, Record
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.names import NODE_GROUP_KIND
 from sharing_affinity.engine import audit, durations
@@ -492,11 +492,8 @@ class Engine:
         """The refused pods by driver and cause, in steps. Events may be observed between two steps."""
         return waiting_pods(self._state)
 
-    def drains(self, now: float, new_uuid: Callable[[], str], *, repacking: bool = False) -> Drains:
-        """The devices that drains would free, or repacking. For commands: this may take seconds.
-
-        ``new_uuid`` is not used.
-        """
+    def drains(self, now: float, *, repacking: bool = False) -> Drains:
+        """The devices that drains would free, or repacking. For commands: this may take seconds."""
         return DrainSearch(self._preemption.plans, now, repacking=repacking).run()
 
     def mixed_devices(self) -> tuple[MixedDevice, ...]:
@@ -527,80 +524,53 @@ class Engine:
         """The pools of a driver."""
         return self._state.pool_cache.published_by(driver)
 
-    def open_claims(self) -> tuple[Claim, ...]:
-        """The claims without an allocation."""
-        return tuple(claim for claim in self._state.claims.values() if claim.allocation is None)
-
-    def audit(self, claims: Iterable[Mapping[str, Any]], version: str = "") -> tuple[str, ...]:
-        """Compare confirmed allocations with a consistent list of claims. Returns a line for each difference.
-
-        Call this when the watch has passed ``version``, the resourceVersion of the list.
-        """
-        return tuple(line for lines in self.audit_steps(claims, version) for line in lines)
-
     def audit_steps(
         self, claims: Iterable[Mapping[str, Any]], version: str = "", step: int = STEP
     ) -> Iterator[tuple[str, ...]]:
-        """As :meth:`audit`, in steps of at most ``step`` claims. Events may be observed between two steps."""
+        """Compare confirmed allocations with a consistent list of claims. Yields a line for each difference.
+
+        Call this when the watch has passed ``version``, the resourceVersion of the list. A step looks at
+        ``step`` claims at most, and events may be observed between two steps.
+        """
         return audit.audit(self._state, claims, version, step)
 
-    def misplaced(self) -> tuple[Notice, ...]:
-        """Bound pods whose claim is allocated for another node."""
-        return audit.misplaced(self._state)
-
-    def rebuild(self, claims: Iterable[Mapping[str, Any]] | None = None, now: float = 0.0) -> Changes:
-        """Derive all holders again, from a list of claims or from the observed ones."""
-        return audit.rebuild(self._state, claims, now)
-
     def rebuild_steps(self, step: int = STEP) -> Iterator[Changes]:
-        """As :meth:`rebuild` from the observed claims, at most ``step`` claims at a time. Events may be
-        observed between two steps; decide only after the last."""
+        """Derive all holders again from the observed claims, at most ``step`` claims at a time. Events may
+        be observed between two steps; decide only after the last."""
         return self._state.rederive_steps(step)
 
-    def fingerprint(self) -> object:
-        """All derived state as one value. Engines that know the same objects have equal fingerprints."""
-        return lock_table.fingerprint(self._state)
+    def is_decided(self, key: PodKey, uid: str) -> bool:
+        """Whether a new pod has been placed, refused or left to kube-scheduler. For the pod webhook."""
+        pod = self._state.pods.get(key)
+        return pod is not None and pod.meta.uid == uid and not self._state.pending.lacks_answer(key)
 
+    def pods_go_first(self, now: float) -> bool:
+        """Whether a pod is due whose namespace has less debt than that of the next evaluation (:mod:`debts`)."""
+        debt, state = self._evaluations.least_debt() - SHORT, self._state
+        return 0 < debt < inf and state.pending.least_debt(now, state.debts.of_pods) < debt
 
-def is_decided(engine: Engine, key: PodKey, uid: str) -> bool:
-    """Whether a new pod has been placed, refused or left to kube-scheduler. For the pod webhook."""
-    pod = engine._state.pods.get(key)
-    return pod is not None and pod.meta.uid == uid and not engine._state.pending.lacks_answer(key)
+    def node_request(self, key: PodKey, autoscaler: str, now: float) -> Finding | None:
+        """Say what node groups do for a pod that has found no node. For ``explain``."""
+        return request_for(self._handle, self._node_groups, key, autoscaler, now)
 
+    def pool_users(self, driver: str, labels: Iterable[str]) -> list[device_users.PoolUsers]:
+        """List the pools of a driver, or else all affinity pools, with the users of their devices."""
+        return device_users.pools(self._state, driver, tuple(labels))
 
-def pods_go_first(engine: Engine, now: float) -> bool:
-    """Whether a pod is due whose namespace has less debt than that of the next evaluation (:mod:`debts`)."""
-    debt, state = engine._evaluations.least_debt() - SHORT, engine._state
-    return 0 < debt < inf and state.pending.least_debt(now, state.debts.of_pods) < debt
+    def why_idle(self, now: float) -> dict[DeviceId, IdleReason]:
+        """Say why `allocationPolicy: Spread` leaves devices idle while pods share. For ``locks``."""
+        self._read_pending_pods()
+        return final_answer(partial(idle_reasons, self._state, self._placer, now), self.extract)
 
+    def pods_short_of_room(self, driver: str) -> list[PodKey]:
+        """List the pods with several devices of a driver for which too few nodes are free. For ``capacity``."""
+        return sorted({key for pods in shortage(self._state, driver, 1)[2] for _, _, key in pods})
 
-def node_request(engine: Engine, key: PodKey, autoscaler: str, now: float) -> Finding | None:
-    """Say what node groups do for a pod that has found no node. For ``explain``."""
-    return request_for(engine._handle, engine._node_groups, key, autoscaler, now)
+    def plan_rebalancing(self, now: float, scope: Scope, most: float = inf) -> planner.Plan:
+        """Plan the moves of running pods. The pending pods have their decisions already."""
+        waiting = [group.pod for group in self.waiting_pods() if group.category is Category.SHORTAGE]
+        return planner.Planner(self._preemption.plans, now, scope, waiting).plan(most)
 
-
-def pool_users(engine: Engine, driver: str, labels: Iterable[str]) -> list[device_users.PoolUsers]:
-    """List the pools of a driver, or else all affinity pools, with the users of their devices."""
-    return device_users.pools(engine._state, driver, tuple(labels))
-
-
-def why_idle(engine: Engine, now: float) -> dict[DeviceId, IdleReason]:
-    """Say why `allocationPolicy: Spread` leaves devices idle while pods share. For ``locks``."""
-    engine._read_pending_pods()
-    return final_answer(partial(idle_reasons, engine._state, engine._placer, now), engine.extract)
-
-
-def pods_short_of_room(engine: Engine, driver: str) -> list[PodKey]:
-    """List the pods with several devices of a driver for which too few nodes are free. For ``capacity``."""
-    return sorted({key for pods in shortage(engine._state, driver, 1)[2] for _, _, key in pods})
-
-
-def plan_rebalancing(engine: Engine, now: float, scope: Scope, most: float = inf) -> planner.Plan:
-    """Plan the moves of running pods. The pending pods have their decisions already."""
-    waiting = [group.pod for group in engine.waiting_pods() if group.category is Category.SHORTAGE]
-    return planner.Planner(engine._preemption.plans, now, scope, waiting).plan(most)
-
-
-def move_if_better(engine: Engine, old: Pod, new: Pod, planned: planner.Move | None) -> planner.Move | None:
-    """Judge the place of a replacement, for ``rebalance``: see `planner.as_made`."""
-    return planner.as_made(engine._handle, old, new, planned)
+    def move_if_better(self, old: Pod, new: Pod, planned: planner.Move | None) -> planner.Move | None:
+        """Judge the place of a replacement, for ``rebalance``: see `planner.as_made`."""
+        return planner.as_made(self._handle, old, new, planned)

@@ -29,6 +29,18 @@ PodKey = tuple[str, str]
 """Namespace and name of a pod."""
 
 
+class ScoringStrategy(StrEnum):
+    """How the free CPU and memory of a node count."""
+
+    LEAST_STRANDED = "LeastStranded"
+    """Fill the nodes that are in use, and leave CPU and memory for their free devices. Without packing, this
+    is LeastAllocated."""
+    LEAST_ALLOCATED = "LeastAllocated"
+    """Prefer nodes with much free CPU and memory, as kube-scheduler does by default."""
+    MOST_ALLOCATED = "MostAllocated"
+    """Prefer nodes with little free CPU and memory, as kube-scheduler's strategy of this name."""
+
+
 class LockPreemption(StrEnum):
     """What the operator does for a pod that waits for a lock. Each value includes those before."""
 
@@ -70,8 +82,7 @@ class Options:
     clean_reserve: float = 0.5
     """The share of a pod's usable devices that the default spreading of replicas has to leave clean. It
     also limits the reserve of `allocationPolicy: Spread`."""
-    most_allocated: bool = False
-    """Prefer nodes with little free CPU and memory, as kube-scheduler's strategy MostAllocated."""
+    scoring_strategy: ScoringStrategy = ScoringStrategy.LEAST_STRANDED
     bind_wait: float = 10.0
     """Maximum seconds that a pod waits for the bind of a placed pod on which its own node depends."""
     ranked: bool = False
@@ -96,9 +107,6 @@ class Options:
     """Move the replicas of a device to other devices with their lock, for a pod that waits for a lock."""
     repack_moves: int = 20
     """The most pods of one namespace that are moved within an hour."""
-    least_stranded: bool = True
-    """Packing fills the nodes that are in use, and leaves CPU and memory for their free devices. Off, or with
-    `most_allocated`: kube-scheduler's scores for these resources count instead."""
 
 
 def makes_plans(options: Options) -> bool:
@@ -628,8 +636,7 @@ class DriverStatus:
     ``failures`` are the extractors that fail on claims. ``fenced``: every device is fenced, by taints of the
     driver's own or by a rule. ``settling``: the rule is too young to rely on. ``withheld`` are pools that are
     not used (name, reason, message), ``overridden`` those whose driver publishes extractors of its own.
-    ``mixed`` are devices whose holders have different keys, as pool/device. ``always_failing``: the
-    extractors fail on claims, and have worked for none."""
+    ``mixed`` are devices whose holders have different keys, as pool/device."""
 
     name: str
     uid: str
@@ -645,7 +652,6 @@ class DriverStatus:
     withheld: tuple[tuple[str, str, str], ...]
     overridden: tuple[str, ...]
     mixed: tuple[str, ...] = ()
-    always_failing: bool = False
     has_rule: bool = True
     """The operator's own DeviceTaintRule fences the driver."""
     with_mixed_pods: tuple[str, ...] = ()

@@ -27,20 +27,10 @@ from pathlib import Path
 from typing import Final
 
 from sharing_affinity.kubeconfig import files
-from sharing_affinity.kubeconfig.credentials import AccessError, Credentials, KubeconfigError, Tls
+from sharing_affinity.kubeconfig.credentials import AccessError, Credentials, KubeconfigError
 from sharing_affinity.kubeconfig.files import Entry
-from sharing_affinity.kubeconfig.plugin import PLUGIN_TIMEOUT
 
-__all__ = [
-    "PLUGIN_TIMEOUT",
-    "SERVICE_ACCOUNT",
-    "AccessError",
-    "Credentials",
-    "Entry",
-    "KubeconfigError",
-    "Tls",
-    "find",
-]
+__all__ = ["AccessError", "Credentials", "Entry", "find"]
 
 SERVICE_ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 

@@ -3,7 +3,6 @@
 Follows https://github.com/kubernetes/kubernetes/tree/v1.37.2/pkg/scheduler/framework/plugins
 """
 
-from sharing_affinity.nodes.fit import Demand as Demand
 from sharing_affinity.nodes.fit import is_repelled as is_repelled
 from sharing_affinity.nodes.fit import static_reason as static_reason
 from sharing_affinity.nodes.topology import Neighbours as Neighbours

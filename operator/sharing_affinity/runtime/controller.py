@@ -47,7 +47,6 @@ from sharing_affinity.engine import (
     Placed,
     Release,
 )
-from sharing_affinity.engine.core import is_decided, pods_go_first
 from sharing_affinity.engine.gangs import is_of_gang
 from sharing_affinity.engine.types import FollowUp, Review
 from sharing_affinity.kube.kinds import PODS, Kind
@@ -459,7 +458,7 @@ class Controller:
             before, until = engine.extractions.evaluations, began + SLICE
             result.remaining = engine.extract(0)
             while result.remaining and self._clock() < until:
-                if orders.decide and pods_go_first(engine, now):
+                if orders.decide and engine.pods_go_first(now):
                     break
                 result.remaining = engine.extract(1)
             result.evaluations = engine.extractions.evaluations - before
@@ -479,7 +478,7 @@ class Controller:
         if decides:
             result.releases += engine.urgent_releases(now)
             result.remaining = engine.extract(0)
-        result.let_go = [request for request, pod in orders.delayed.items() if is_decided(engine, *pod)]
+        result.let_go = [request for request, pod in orders.delayed.items() if engine.is_decided(*pod)]
         self._delays.follow(engine, result.decided, deciding=orders.decide)
         is_due = orders.decide and engine.next_at() <= now
         self.spare_time.behind = is_due or result.handled < len(items) or bool(result.remaining)

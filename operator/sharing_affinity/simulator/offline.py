@@ -38,7 +38,6 @@ from sharing_affinity.simulator.loading import build as build
 from sharing_affinity.simulator.loading import load as load
 from sharing_affinity.simulator.simulation import JSON, Rollout
 from sharing_affinity.simulator.simulation import Simulation as Simulation
-from sharing_affinity.simulator.simulation import device_rows as device_rows
 
 _ORDERS: Final = 4
 """The most rollouts that each go first in a play of their own."""

@@ -7,6 +7,7 @@ from itertools import combinations
 
 from harness.builders import objects as o
 from harness.closed_loop.cluster import TICK, Broken
+from harness.engine import memory
 from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 from sharing_affinity.commands import capacity
 from sharing_affinity.commands.explain import explanation
@@ -110,7 +111,7 @@ def _could_preempt(cluster, waiter):
 
 def of_drains(cluster):
     """The first drain that `capacity` suggests moves each pod to the node that it names."""
-    for drain in cluster.engine.drains(cluster.now, cluster.new_uuid).drains[:1]:
+    for drain in cluster.engine.drains(cluster.now).drains[:1]:
         played = cluster.fork(autoscaling=False)
         cordon = cordon_of(DeviceName(*drain.device.id), "resource.k8s.io/v1")
         played.show({**cordon, "metadata": o.meta(cordon["metadata"]["name"])})
@@ -187,13 +188,19 @@ def of_questions(cluster):
             [(offline.decide(engine, key, now - offline.EPOCH), engine.misfit(key)) for key in engine.pods()],
             [engine.explain(key, now) for key in engine.pods()],
             engine.scale_up_at_once(now),
-            [(one.device.id, one.moves) for one in engine.drains(now, str).drains],
-            [(one.device.id, one.moves) for one in engine.drains(now, str, repacking=True).drains],
+            [(one.device.id, one.moves) for one in engine.drains(now).drains],
+            [(one.device.id, one.moves) for one in engine.drains(now, repacking=True).drains],
             engine.releases(now),
         )
 
     def state():
-        return engine.fingerprint(), engine.lock_table(), engine.plans(), engine.waiting(), engine.assumed()
+        return (
+            memory.fingerprint(engine),
+            engine.lock_table(),
+            engine.plans(),
+            engine.waiting(),
+            engine.assumed(),
+        )
 
     cluster.extract()  # a busy operator may have evaluations left
     before = state()
@@ -204,4 +211,7 @@ def of_questions(cluster):
     require(not differing, "a question gets the same answer again", differing)
     changed = [pair for pair in zip(before, state(), strict=True) if pair[0] != pair[1]]
     require(not changed, "a question changes nothing", changed)
-    require(engine.fingerprint() == cluster.restarted().engine.fingerprint(), "memory equals the objects")
+    require(
+        memory.fingerprint(engine) == memory.fingerprint(cluster.restarted().engine),
+        "memory equals the objects",
+    )

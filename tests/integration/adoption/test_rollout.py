@@ -201,6 +201,21 @@ def test_adding_changing_and_retiring_keys_under_running_pods(
     rollout.run("apply", "--retire=pkey")  # once more: nothing to do
 
 
+def test_idle_only_skips_a_pool_in_use_and_force_changes_it(
+    rollout: Rollout, nodes: tuple[str, str], drivers: tuple[RunningDriver, RunningDriver]
+) -> None:
+    used, idle = nodes
+    before = rollout.published(used)
+    assert rollout.place("holder", subnet="a")[0] == used
+    assert before != {"subnet": BOTH}
+    rollout.run("apply", "-f", rollout.file(subnet=BOTH), "--idle-only", "--wait=120", code=1)
+    assert (rollout.published(used), rollout.published(idle)) == (before, {"subnet": BOTH})
+
+    rollout.run("apply", "-f", rollout.file(subnet=BOTH, pkey=PKEY), "--force", "--wait=120")
+    assert rollout.published(used) == {"subnet": BOTH, "pkey": PKEY}
+    rollout.becomes(used, "eth1", "Unreconstructable")
+
+
 def test_a_new_driver_version_ends_a_roll_out_and_a_hold_outlives_it(
     rollout: Rollout, nodes: tuple[str, str], drivers: tuple[RunningDriver, RunningDriver]
 ) -> None:

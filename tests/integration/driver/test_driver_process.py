@@ -21,7 +21,7 @@ from harness.driver.kubelet import KubeletClient
 from harness.driver.nic import allocate, create_claim, nic_claim, pool_objects
 
 from affinity_driver import cli
-from affinity_driver.kubeletplugin.sockets import LiveInstance, live_instances
+from affinity_driver.kubeletplugin.sockets import LiveInstance, live_instances, plugin_socket
 from affinity_driver.probes import call_driver
 from e2e import local
 from e2e.cluster import Cluster, wait_for
@@ -74,7 +74,10 @@ def process(
 
 def answering(root: Path, profile: str = "nic", uid: str | None = None) -> list[LiveInstance]:
     """The driver processes that answer at their sockets."""
-    found = live_instances(root / "plugins" / f"{profile}.sharingaffinity.dev", uid)
+    directory = root / "plugins" / f"{profile}.sharingaffinity.dev"
+    found = live_instances(directory)
+    if uid is not None:
+        found = [instance for instance in found if instance.endpoint == plugin_socket(directory, uid)]
     for instance in found:
         call_driver(instance)
     return found

@@ -6,6 +6,7 @@ import copy
 from typing import Any
 
 from harness.builders import objects as o
+from harness.engine import memory
 from harness.engine.worlds import nics
 from hypothesis import given
 from hypothesis import strategies as st
@@ -117,8 +118,8 @@ def test_an_invalid_object_is_refused_alone(data: st.DataObject) -> None:
         w.engine.decide(key, w.now, w.new_uuid)
     w.engine.releases(w.now)
     w.engine.lock_table()
-    w.engine.misplaced()
-    w.engine.rebuild()
+    memory.misplaced(w.engine)
+    memory.rebuild(w.engine)
     w.extract()
     decision = w.decide("good")
     assert isinstance(decision, Placed), decision

@@ -18,6 +18,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from harness.builders import objects as o
+from harness.engine import memory
 from harness.engine.worlds import announced, decide, written
 from hypothesis import settings
 from hypothesis import strategies as st
@@ -388,9 +389,9 @@ class ClusterLife(RuleBasedStateMachine):
             fresh.observe(Applied(raw), self.now)
         while fresh.extract(100):
             pass
-        assert self.engine.fingerprint() == fresh.fingerprint()
+        assert memory.fingerprint(self.engine) == memory.fingerprint(fresh)
         claims = [raw for (kind, _), raw in self.stored.items() if kind == "ResourceClaim"]
-        assert self.engine.audit(claims) == ()
+        assert memory.differences(self.engine, claims) == ()
 
     @invariant()
     def numbers_equal_a_recount(self) -> None:

@@ -33,8 +33,8 @@ def test_a_valid_file() -> None:
         ("[", ["f:1: not YAML"]),
         ("other: 1", ["f:1: the file needs one field"]),
         ("sharingAffinity: []", ["f:1: the file needs one field"]),
-        (GOOD + "  - name: vlan", ["f:5: an entry needs the fields name and expression"]),
-        (GOOD + "  - {name: a, name: b, expression: x}", ["f:5: an entry needs the fields"]),
+        (GOOD + "  - name: vlan", ["f:5: an entry needs a name, and one of field, expression"]),
+        (GOOD + "  - {name: a, name: b, expression: x}", ["f:5: an entry needs a name"]),
         (GOOD + "  - name: vlan\n    expression: 5", ["f:6: expression: must be a string"]),
         (GOOD + "  - {name: subnet, expression: '\"x\"'}", ["f:5: subnet: already declared in line 2"]),
         (GOOD + "  - {name: -, expression: '\"x\"'}", ["f:5: extractor name '-' is not a qualified name"]),
@@ -54,21 +54,17 @@ def test_every_mistake_is_reported_with_its_line(text: str, problems: list[str])
         assert line.startswith(start)
 
 
-def test_only_a_list_for_a_sharing_affinity_driver_has_default_and_precedence() -> None:
+def test_a_list_can_have_default_and_precedence() -> None:
     text = f"configPrecedence: Last\n{GOOD}    default: blue\n"
-    (found,) = extractors_file.parse(text, of_driver=True)
+    (found,) = extractors_file.parse(text)
     assert (found.default, found.last_only) == ("blue", True)
-    with pytest.raises(extractors_file.FileError, match="f:2: an entry needs"):
-        extractors_file.parse(f"{GOOD}    default: blue\n", "f")
     with pytest.raises(extractors_file.FileError, match="f:1: configPrecedence: must be Last"):
-        extractors_file.parse(text.replace("Last", "First"), "f", of_driver=True)
+        extractors_file.parse(text.replace("Last", "First"), "f")
 
 
-def test_only_a_list_for_a_sharing_affinity_driver_has_preferred_keys() -> None:
+def test_a_list_can_have_preferred_keys() -> None:
     for value in (True, False):
-        (found,) = extractors_file.parse(f"{GOOD}    preferred: {str(value).lower()}\n", of_driver=True)
+        (found,) = extractors_file.parse(f"{GOOD}    preferred: {str(value).lower()}\n")
         assert found.preferred is value
     with pytest.raises(extractors_file.FileError, match="f:5: preferred: must be true or false"):
-        extractors_file.parse(f'{GOOD}    preferred: "true"\n', "f", of_driver=True)
-    with pytest.raises(extractors_file.FileError, match="f:2: an entry needs"):
-        extractors_file.parse(f"{GOOD}    preferred: true\n", "f")
+        extractors_file.parse(f'{GOOD}    preferred: "true"\n', "f")

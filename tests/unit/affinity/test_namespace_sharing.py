@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from harness.builders import objects as o
 from harness.cli.commands import Cli
+from harness.engine import memory
 from harness.engine.node_groups import Scaling, node_group
 from harness.engine.preempting import Preempting, budget
 from harness.engine.worlds import announced
@@ -49,7 +50,7 @@ def shared_before(devices: int = 1, mode: str = "off") -> Preempting:
 
 def locks(w: Preempting) -> dict[str, str]:
     """The locks, which a new process must find as well."""
-    assert w.engine.fingerprint() == w.restarted().engine.fingerprint()
+    assert memory.fingerprint(w.engine) == memory.fingerprint(w.restarted().engine)
     return w.locks()
 
 

@@ -4,6 +4,7 @@ import json
 
 import pytest
 from harness.builders import objects as o
+from harness.engine import memory
 from harness.engine.preempting import Preempting
 from harness.engine.worlds import announced
 
@@ -34,7 +35,7 @@ def relabel(w, name, labels):
 
 def locks(w):
     """The locks, which a new process must find as well."""
-    assert w.engine.fingerprint() == w.restarted().engine.fingerprint()
+    assert memory.fingerprint(w.engine) == memory.fingerprint(w.restarted().engine)
     assert not w.engine.mixed_devices()
     return w.locks()
 

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 from harness.builders import objects as o
+from harness.engine import memory
 from harness.engine.worlds import World, nics
 
 from sharing_affinity.engine import (
@@ -80,7 +81,7 @@ def test_state_does_not_depend_on_the_order_of_events() -> None:
             engine.observe(Applied(raw), 0.0)
         while engine.extract(10):
             pass
-        seen.add(str(engine.fingerprint()))
+        seen.add(str(memory.fingerprint(engine)))
     assert len(seen) == 1
     assert "net" in seen.pop()
 

@@ -178,12 +178,10 @@ def test_expand_and_eval_say_that_a_label_has_no_expression(cli):
     assert f"it is the pod label {LABEL}" in err
 
 
-def test_a_list_of_extractors_can_name_a_label_only_for_a_driver_object():
+def test_a_list_of_extractors_can_name_a_label():
     listed = yaml.safe_dump({"sharingAffinity": [TIER]})
     expected = parse_affinity_driver(o.affinity_driver([TIER])).extractors
-    assert extractors_file.parse(listed, "list", of_driver=True) == expected
-    with pytest.raises(extractors_file.FileError):
-        extractors_file.parse(listed, "list")
+    assert extractors_file.parse(listed, "list") == expected
 
 
 def test_only_the_key_from_a_label_is_called_one(cli):

@@ -37,7 +37,7 @@ def reported(**change):
         (reported(settling=True), "Progressing"),
         (reported(accepted=False, accepted_reason="DoesNotCompile"), "Degraded"),
         (reported(), "Healthy"),
-        (reported(failures=(("subnet", "runtime"),), always_failing=True), "Healthy"),
+        (reported(failures=(("subnet", "runtime"),)), "Healthy"),
         (reported(pools=0, devices=0), "Healthy"),
     ],
 )

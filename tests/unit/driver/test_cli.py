@@ -10,12 +10,23 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+import pytest
+
+from affinity_driver.cli import main
+from sharing_affinity import __version__
+
 NOWHERE: dict[str, Any] = {
     "current-context": "c",
     "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
     "clusters": [{"name": "c", "cluster": {"server": "http://127.0.0.1:1"}}],
     "users": [{"name": "u", "user": {}}],
 }
+
+
+def test_version(capsys) -> None:
+    with pytest.raises(SystemExit, match="0"):
+        main(["--version"])
+    assert capsys.readouterr().out == f"affinity-driver {__version__}\n"
 
 
 def test_a_metrics_port_in_use_leaves_no_socket_for_the_kubelet() -> None:

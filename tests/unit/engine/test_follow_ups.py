@@ -2,6 +2,7 @@
 
 import pytest
 from harness.builders import objects as o
+from harness.engine import memory
 from harness.engine.worlds import nics
 
 from sharing_affinity.api.stored.marks import GUARD_ENTRY, WAKING_NODE, guard_for
@@ -73,9 +74,9 @@ def test_a_pod_is_woken_only_if_it_sleeps_and_can_preempt(message, priority, wak
 
 def test_a_mark_is_no_nomination():
     w = nics(o.claim("pod", "A"), o.pod("pod"), o.pod("second", ["pod"]))
-    before = w.engine.fingerprint()
+    before = memory.fingerprint(w.engine)
     edit(w, "Pod", nominatedNodeName=WAKING_NODE)
-    assert w.engine.fingerprint() == before
+    assert memory.fingerprint(w.engine) == before
     assert w.decide("second").node == "node-a"
     assert steps(w) == [Step.UNMARK]
 

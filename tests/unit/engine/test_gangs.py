@@ -2,6 +2,7 @@
 
 import pytest
 from harness.builders import objects as o
+from harness.engine import memory
 from harness.engine.worlds import nics
 
 from sharing_affinity.api.findings import Cause
@@ -30,7 +31,7 @@ def settle(w):
     placed = [decision for decision in decisions if isinstance(decision, Placed)]
     for decision in placed:
         w.write(decision)
-    assert w.engine.fingerprint() == w.restarted().engine.fingerprint()
+    assert memory.fingerprint(w.engine) == memory.fingerprint(w.restarted().engine)
     return [decision.pod[1] for decision in placed]
 
 

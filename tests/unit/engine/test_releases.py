@@ -7,6 +7,7 @@ from unittest import mock
 
 import pytest
 from harness.builders import objects as o
+from harness.engine import memory
 from harness.engine.worlds import START, World, nics
 
 from sharing_affinity.api import Allocation, Claim
@@ -387,7 +388,7 @@ def test_misplaced_pods_are_reported() -> None:
     w = placed()
     w.show(o.node("node-b"))
     change(w, "Pod", "pod", spec={"nodeName": "node-b"})
-    assert [(n.reason, n.name) for n in w.engine.misplaced()] == [("Misplaced", "pod")]
+    assert [(n.reason, n.name) for n in memory.misplaced(w.engine)] == [("Misplaced", "pod")]
 
 
 def test_misplaced_pods_are_searched_in_steps_that_span_events(monkeypatch) -> None:
@@ -405,12 +406,15 @@ def test_misplaced_pods_are_searched_in_steps_that_span_events(monkeypatch) -> N
 def test_audit_names_what_differs() -> None:
     w = placed()
     claims = [raw for (kind, _, _), raw in w.objects.items() if kind == "ResourceClaim"]
-    assert w.engine.audit(claims) == ()
-    assert len(w.engine.audit([])) == 1
+    assert memory.differences(w.engine, claims) == ()
+    assert len(memory.differences(w.engine, [])) == 1
     foreign = o.allocated(o.claim("unseen", "A"), "eth2")
-    assert len(w.engine.audit([*claims, foreign])) == 1
-    w.engine.rebuild([foreign], w.now)
-    assert w.engine.audit([foreign]) == ()
+    assert len(memory.differences(w.engine, [*claims, foreign])) == 1
+    for raw in claims:
+        w.gone("ResourceClaim", raw["metadata"]["name"], "default")
+    w.show(foreign)
+    memory.rebuild(w.engine)
+    assert memory.differences(w.engine, [foreign]) == ()
     assert w.locks() == {"eth2": "subnet=A"}
 
 
@@ -418,8 +422,8 @@ def test_audit_leaves_assumptions_alone_and_rebuild_keeps_them() -> None:
     w = nics()
     w.assume("pod", "A")
     claims = [raw for (kind, _, _), raw in w.objects.items() if kind == "ResourceClaim"]
-    assert w.engine.audit(claims) == ()
-    w.engine.rebuild(claims, w.now)
+    assert memory.differences(w.engine, claims) == ()
+    memory.rebuild(w.engine)
     assert w.locks() == {"eth1": "subnet=A"}
     assert len(w.engine.assumed()) == 1
 

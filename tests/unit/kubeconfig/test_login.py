@@ -29,6 +29,7 @@ from sharing_affinity.kube.client import Client, CommandClient
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.login import Login
 from sharing_affinity.kubeconfig import addresses, blocking
+from sharing_affinity.kubeconfig.credentials import Tls
 from sharing_affinity.process.command_errors import CommandError
 from sharing_affinity.runtime.app.kopf_app import Sessions
 
@@ -79,7 +80,7 @@ def test_only_a_login_imports_the_official_package() -> None:
 
 
 def test_verification_is_not_strict() -> None:
-    assert not kubeconfig.Tls().context().verify_flags & ssl.VERIFY_X509_STRICT
+    assert not Tls().context().verify_flags & ssl.VERIFY_X509_STRICT
 
 
 @pytest.mark.usefixtures("pod")

@@ -17,6 +17,7 @@ from typing import Any, cast
 import pytest
 from harness.builders import objects as o
 from harness.control_plane.background import in_background
+from harness.engine import memory
 from harness.plugins import sizes
 from harness.runtime.controllers import until
 
@@ -196,7 +197,7 @@ async def test_an_audit_in_steps_finds_what_a_whole_one_finds(controller: Contro
     differences = await audit.compare(controller, listed, "100000")
 
     assert len(differences) == 2
-    assert differences == await controller.ask(lambda engine: engine.audit(listed, "100000"))
+    assert differences == await controller.ask(lambda engine: memory.differences(engine, listed, "100000"))
 
 
 async def test_a_hostile_extractor_does_not_block_the_control_loop(controller: Controller) -> None:

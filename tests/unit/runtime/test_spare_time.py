@@ -69,7 +69,7 @@ async def test_a_question_that_can_wait_sees_earlier_changes_and_no_later_list()
     async with in_background(tested.run()):
         await tested.ask_later(lambda _: spend(10))
         await tested.deliver(CLAIMS, [Upsert(o.claim("earlier"))])
-        asked = asyncio.create_task(tested.ask_later(Engine.open_claims))
+        asked = asyncio.create_task(tested.ask_later(lambda engine: engine.inventory().claims))
         await asyncio.sleep(1)
         await tested.deliver(NODES, [Upsert(o.node())])
         await tested.ask(Engine.pending)

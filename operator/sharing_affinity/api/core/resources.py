@@ -58,11 +58,6 @@ def read_resources(
     return PodResources({name: amount for name, amount in requests.items() if amount}, pending, bound)
 
 
-def pod_requests(spec: Reader) -> dict[str, int]:
-    """Count the resources of a pod that has no status yet."""
-    return dict(read_resources(spec, _NO_STATUS).requests)
-
-
 def _requests(spec: Reader, status: Reader, unstated: Amounts, version: KubernetesVersion) -> Amounts:
     """Count containers and overhead. Pod-level requests replace those of the containers."""
     infeasible = any(

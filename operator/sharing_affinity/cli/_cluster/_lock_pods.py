@@ -24,7 +24,6 @@ from sharing_affinity.commands.cluster import (
 )
 from sharing_affinity.commands.lock_view import LockView
 from sharing_affinity.engine import Applied, Engine, Gone
-from sharing_affinity.engine.core import pool_users, why_idle
 from sharing_affinity.engine.idle_devices import IdleReason
 from sharing_affinity.engine.reports.capacity import DeviceUse, Obstacle
 from sharing_affinity.engine.reports.device_users import PoolUsers
@@ -82,7 +81,7 @@ class LockPods:
             objects.note(await workloads.read(self._client, [*objects.wanted]), float("inf"))
             reserved = engine.reservations(now)
             stuck = named_holders.stuck(engine, now, sees_all_pods=not unseen)
-            table = (pool.locks for pool in pool_users(engine, self._driver, ()))
+            table = (pool.locks for pool in engine.pool_users(self._driver, ()))
             down = {(t.driver, t.pool, d.device) for t in table for d in t.devices if d.node_down}
         self._why_idle = {} if unseen else await self._read_why_idle(options, pods, now, nodes)
         self._cordoned = {node.meta.name for node in nodes if node.unschedulable}
@@ -103,7 +102,7 @@ class LockPods:
         engine = reservations.with_pods(self._engine, options, pods, now, nodes)
         for raw in further:
             engine.observe(Applied(raw), now)
-        return why_idle(engine, now)
+        return engine.why_idle(now)
 
     def _take(self, pods: list[Pod], now: float) -> None:
         """Replace the pods of the engine, whose labels can give locks and mix devices."""
@@ -153,7 +152,7 @@ class LockPods:
             uses = {name: self._with_node(use) for name, use in pool.uses.items()}
             return replace(pool, locks=replace(pool.locks, devices=devices), uses=uses)
 
-        pools = pool_users(self._engine, self._driver, self._columns)
+        pools = self._engine.pool_users(self._driver, self._columns)
         return LockView([*map(marked, pools)], self.unstarted, self.reserved, self.stuck, self._why_idle)
 
     def _with_node(self, use: DeviceUse) -> DeviceUse:

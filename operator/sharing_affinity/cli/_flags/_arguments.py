@@ -168,12 +168,13 @@ def add_scoring(parser: argparse._ActionsContainer) -> None:
 
 def scoring_options(args: argparse.Namespace) -> dict[str, Any]:
     """The engine's options for those flags of `add_scoring` that were given."""
+    from sharing_affinity.engine.types import ScoringStrategy
+
     flags = vars(args)
     names = ("packing", "clean_reserve", "spread_devices")
     given = {name: flags[name] for name in names if flags.get(name) is not None}
     if flags.get("scoring_strategy"):
-        given["most_allocated"] = args.scoring_strategy == "MostAllocated"
-        given["least_stranded"] = args.scoring_strategy == "LeastStranded"
+        given["scoring_strategy"] = ScoringStrategy(args.scoring_strategy)
     return given
 
 

@@ -51,7 +51,7 @@ def read(args: argparse.Namespace) -> Wanted:
         return Wanted(_driver(args), lambda name, pool: _without(name, pool, args.retire))
     texts = sources.read([args.extractors])
     if len(texts) == 1 and _is_list(texts[0].text):
-        listed = extractors_file.parse(texts[0].text, texts[0].file, of_driver=True)
+        listed = extractors_file.parse(texts[0].text, texts[0].file)
         return Wanted(_driver(args), lambda name, pool: _listed(name, pool, listed))
     found = driver_manifests.accepted(documents.parse(texts), args.extractors)
     chosen = [driver for name, driver in found.items() if args.driver in (None, name)]

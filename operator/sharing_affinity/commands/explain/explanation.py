@@ -21,7 +21,6 @@ from sharing_affinity.commands.explain import (
 )
 from sharing_affinity.commands.explain.reported import OUTAGE as OUTAGE
 from sharing_affinity.engine import Placed, Reason, Unplaced
-from sharing_affinity.engine.core import node_request
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.features.advice import own_group
 from sharing_affinity.process.command_errors import CommandError, suggestion
@@ -177,7 +176,7 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
 def _node_group(simulation: Simulation, pod: Pod, decision: Unplaced) -> dict[str, Any]:
     if simulation.autoscaler is None or decision.reason is not Reason.NO_NODE or decision.outlook:
         return {}
-    found = node_request(simulation.engine, pod.key, simulation.autoscaler, simulation.now)
+    found = simulation.engine.node_request(pod.key, simulation.autoscaler, simulation.now)
     return {"nodeGroup": finding_fields(found)} if found else {}
 
 

@@ -13,7 +13,6 @@ from sharing_affinity.checks.findings import OK, WARNING, WRONG, Finding
 from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.engine import DeviceState
 from sharing_affinity.engine.adoption import replacements
-from sharing_affinity.engine.core import plan_rebalancing
 from sharing_affinity.engine.features.rebalancing.movers import Scope
 from sharing_affinity.engine.reports.capacity import Availability
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
@@ -61,7 +60,7 @@ def _without_clean_device(after: Snapshot, today: AffinityDriver) -> Iterator[Fi
 def moves(after: Snapshot, controllers: Answers, name: str) -> Iterator[Finding]:
     """Say what ``rebalance`` would do after the change. Budgets and volumes are not known here."""
     after.engine.workloads.objects.note(controllers, after.now)
-    plan = plan_rebalancing(after.engine, after.now, Scope(name, allow_downtime=True))
+    plan = after.engine.plan_rebalancing(after.now, Scope(name, allow_downtime=True))
     if plan.moves:
         down = sum(not move.overlaps for move in plan.moves)
         found = f"driver {name}: rebalance would move {len(plan.moves)} pod(s)"

@@ -23,7 +23,6 @@ from sharing_affinity.commands.rebalance.replacement import (
     open_moves,
     polls,
 )
-from sharing_affinity.engine.core import move_if_better, plan_rebalancing
 from sharing_affinity.engine.features.rebalancing.movers import Scope
 from sharing_affinity.engine.features.rebalancing.planner import Counts, Move, Plan
 from sharing_affinity.engine.workloads.reader import references
@@ -52,7 +51,7 @@ def plan(simulation: Simulation, scope: Scope, most: float = inf) -> Plan:
     """Plan after the pending pods that fit have their devices."""
     foresight.check_stored(simulation)
     offline.settle(simulation)
-    return plan_rebalancing(simulation.engine, simulation.now, scope, most)
+    return simulation.engine.plan_rebalancing(simulation.now, scope, most)
 
 
 async def read_workloads(client: Client, simulation: Simulation, scope: Scope) -> None:
@@ -141,7 +140,7 @@ class Run:
         self, simulation: Simulation, replacement: Replacement, new: list[Pod], move: Move | None
     ) -> None:
         old, overlaps = replacement.old, _overlaps(move)
-        made = ((pod, move_if_better(simulation.engine, old, pod, move)) for pod in new)
+        made = ((pod, simulation.engine.move_if_better(old, pod, move)) for pod in new)
         pod, better = next((one for one in made if one[1]), (new[0], None))
         try:
             if better or not overlaps:  # an evicted pod has no way back

@@ -198,7 +198,6 @@ def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDev
         mixed=tuple(f"{found.pool}/{found.device}" for found in mixed if found.driver == name),
         with_mixed_pods=tuple(sorted("/".join(one[1:]) for pool in pools for one in mixed_in(state, pool))),
         with_unknown_lock=tuple(sorted("/".join(one[1:]) for one in with_unknown_lock(state, pools))),
-        always_failing=declared_pool is not None and _always_fails(state, declared_pool, pools),
     )
 
 
@@ -209,14 +208,6 @@ def _failures(state: ClusterState, pool: Pool) -> tuple[Failure, ...]:
     preferred = [failure for failure in health.preferred_failures(pool) if failure[0] not in broken]
     preferred += [(name, "does not compile") for name in broken]
     return tuple(sorted([*(health.failures(pool) or ()), *preferred]))
-
-
-def _always_fails(state: ClusterState, declared: Pool, pools: Iterable[Pool]) -> bool:
-    """Whether the extractors are at fault, and not just the config of one claim."""
-    if not state.extractor_health.failures(declared) or state.extractor_health.has_worked(declared):
-        return False
-    devices = ((*pool.id, device.name) for pool in pools if pool.declared for device in pool.listed)
-    return all(hold.keys is None for device in devices for hold in state.ledger.occupancy(device).holds)
 
 
 def slice_status(state: ClusterState, name: str) -> SliceStatus | None:
@@ -235,25 +226,3 @@ def slice_status(state: ClusterState, name: str) -> SliceStatus | None:
         keys = {extractor.name for extractor in meta.extractors}
         failures = tuple(failure for failure in found if failure[0] in keys)
     return SliceStatus(accepted, reason, message, joined, pool.state.value, text, known, failures)
-
-
-def fingerprint(state: ClusterState) -> object:
-    holders = tuple(
-        (device, tuple(sorted(_hold_facts(occupancy), key=str)), occupancy.state.value, occupancy.keys)
-        for device in sorted(state.ledger.devices())
-        for occupancy in (state.ledger.occupancy(device),)
-    )
-    pools = tuple(_pool_facts(pool) for _, pool in sorted(state.pools.items()))
-    return (holders, pools, tuple(sorted(state.usage.placements().items())), state.pending.keys())
-
-
-def _hold_facts(occupancy: Occupancy) -> list[object]:
-    return [
-        (h.uid, h.request, h.share_id, h.keys, tuple(sorted((n, str(a)) for n, a in h.consumed.items())))
-        for h in occupancy.holds
-    ]
-
-
-def _pool_facts(pool: Pool) -> object:
-    keys = (pool.extractors, pool.by_namespace)
-    return (pool.id, pool.generation, pool.state.value, pool.message, *keys, len(pool.devices))

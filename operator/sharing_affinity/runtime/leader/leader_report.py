@@ -19,7 +19,7 @@ from sharing_affinity.api import BadObject, names
 from sharing_affinity.api.keys import cut
 from sharing_affinity.api.parsing.reader import Reader, parse_time
 from sharing_affinity.engine import Options
-from sharing_affinity.engine.types import LockPreemption
+from sharing_affinity.engine.types import LockPreemption, ScoringStrategy
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import LEASES
@@ -68,8 +68,8 @@ def encode(
         "graceSeconds": options.grace,
         "packing": options.packing,
         "cleanReserve": options.clean_reserve,
-        "mostAllocated": options.most_allocated,
-        "leastStranded": options.least_stranded,
+        "mostAllocated": options.scoring_strategy is ScoringStrategy.MOST_ALLOCATED,
+        "leastStranded": options.scoring_strategy is ScoringStrategy.LEAST_STRANDED,
         "lockPreemption": options.lock_preemption,
         "closeAfterSeconds": options.close_after,
         "reopenAfterSeconds": options.reopen_after,
@@ -101,10 +101,7 @@ def decode(raw: Mapping[str, Any]) -> Leader:
         )
         if report.has("packing"):
             options = replace(
-                options,
-                packing=report.flag("packing"),
-                clean_reserve=float(report.data["cleanReserve"]),
-                most_allocated=report.flag("mostAllocated"),
+                options, packing=report.flag("packing"), clean_reserve=float(report.data["cleanReserve"])
             )
         if report.has("lockPreemption"):
             options = replace(
@@ -118,7 +115,7 @@ def decode(raw: Mapping[str, Any]) -> Leader:
             options,
             spread_devices=report.integer("spreadDevices"),
             repack=report.flag("repack"),
-            least_stranded=report.flag("leastStranded"),
+            scoring_strategy=_scoring_strategy(report),
         )
         options = replace(options, repack_moves=report.integer("repackMoves", options.repack_moves))
         options = replace(
@@ -131,6 +128,14 @@ def decode(raw: Mapping[str, Any]) -> Leader:
         return Leader(holder, False, report.text("version"), options, obstacles, missing, repacked)
     except (BadObject, KeyError, TypeError, ValueError):
         return Leader(holder)
+
+
+def _scoring_strategy(report: Reader) -> ScoringStrategy:
+    if report.flag("mostAllocated"):
+        return ScoringStrategy.MOST_ALLOCATED
+    if report.flag("leastStranded"):
+        return ScoringStrategy.LEAST_STRANDED
+    return ScoringStrategy.LEAST_ALLOCATED
 
 
 async def find(client: Client, namespace: str, name: str, *, quick: bool) -> Leader:

@@ -91,7 +91,7 @@ def test_the_schema_and_the_operator_refuse_the_same(cli, entry, said):
     with pytest.raises(
         extractors_file.FileError, match=r"network\.vlan|one of field, expression and podLabel"
     ):
-        extractors_file.parse(yaml.dump(driver(entry)["spec"]), of_driver=True)
+        extractors_file.parse(yaml.dump(driver(entry)["spec"]))
 
 
 def test_a_slice_has_no_field():
@@ -105,7 +105,7 @@ def test_a_field_is_written_back_as_a_field():
     raw = driver({"kind": "NICConfig", "field": "a.b", "default": "0"})
     extractors = parse_affinity_driver(raw).extractors
     assert [extractor.as_json() for extractor in extractors] == raw["spec"]["sharingAffinity"]
-    assert extractors_file.parse(yaml.dump(raw["spec"]), of_driver=True) == extractors
+    assert extractors_file.parse(yaml.dump(raw["spec"])) == extractors
 
 
 def test_expand_changes_only_the_fields(cli):

@@ -8,6 +8,7 @@ import pytest
 from harness.builders import objects as o
 from harness.builders.apps import makers_of
 from harness.builders.outages import TOLERANT, taints
+from harness.engine import memory
 from harness.engine.worlds import World
 
 from sharing_affinity.api.apps.controllers import Ref
@@ -199,11 +200,11 @@ def test_a_misspelt_driver():
 def test_the_condition_names_workloads_but_no_values_and_the_engine_stays_as_it_was():
     claim = o.claim("web", configs=[o.config(o.nic("secret-1")), o.config(o.nic("secret-2"))])
     w = World(*CLUSTER, NIC, claim, o.pod("web"), *running("a", "A"))
-    before = w.engine.fingerprint()
+    before = memory.fingerprint(w.engine)
     found = condition(replay(w.engine.inventory(), [], {o.DRIVER}))
     assert (found["status"], found["message"].partition(":")[0]) == ("True", "pod default/web")
     assert "secret" not in found["message"]
-    assert w.engine.fingerprint() == before
+    assert memory.fingerprint(w.engine) == before
 
 
 def test_a_replay_that_runs_out_of_time_never_says_that_nothing_is_affected():

@@ -86,8 +86,7 @@ class TestInstance:
         assert live_instances(tmp_path) == [LiveInstance(path, tmp_path / "reg", "")]
         first.tell("a long refusal")
         first.tell("registered")
-        assert live_instances(tmp_path, "one") == [LiveInstance(path, tmp_path / "reg", "registered")]
-        assert live_instances(tmp_path, "three") == []
+        assert live_instances(tmp_path) == [LiveInstance(path, tmp_path / "reg", "registered")]
         second.release()
         first.release()
         assert live_instances(tmp_path) == []
@@ -118,7 +117,7 @@ class TestInstance:
 
         monkeypatch.setattr(fcntl, "flock", late)
         one.claim()
-        assert len(live_instances(tmp_path, "one")) == 1
+        assert len(live_instances(tmp_path)) == 1
 
     def test_two_processes_cannot_have_one_name(self, tmp_path: Path) -> None:
         held = Instance(tmp_path, "one", [])

@@ -2,6 +2,7 @@
 
 import pytest
 from harness.builders import objects as o
+from harness.engine import memory
 from harness.engine.capacity import holder
 from harness.engine.worlds import World
 
@@ -15,9 +16,9 @@ def cluster(*raws, nodes="abcd", devices=("eth1",), **options):
 
 def suggested(world):
     """The moves by device. The search must leave the engine as it was."""
-    before = world.engine.fingerprint(), world.engine.published()
-    found = world.engine.drains(world.now, world.new_uuid)
-    assert (world.engine.fingerprint(), world.engine.published()) == before
+    before = memory.fingerprint(world.engine), world.engine.published()
+    found = world.engine.drains(world.now)
+    assert (memory.fingerprint(world.engine), world.engine.published()) == before
     return {"/".join(d.device.id[1:]): {m.pod[1]: m.node for m in d.moves} for d in found.drains}
 
 
@@ -99,14 +100,14 @@ def test_no_drain_whose_replacement_would_lock_a_clean_device():
 @pytest.mark.parametrize("limit", ["DRAINS", "DEVICES", "DECISIONS"])
 def test_the_search_says_when_it_stops_at_a_limit(monkeypatch, limit):
     world = cluster(*(raw for n in "abcd" for raw in holder(n, "A" if n < "c" else "B", f"{n}/eth1")))
-    whole = world.engine.drains(world.now, world.new_uuid)
+    whole = world.engine.drains(world.now)
     monkeypatch.setattr(drains, limit, 1)
-    part = world.engine.drains(world.now, world.new_uuid)
+    part = world.engine.drains(world.now)
     assert (len(whole.drains), whole.complete, len(part.drains), part.complete) == (2, True, 1, False)
 
 
 def test_replacements_are_played_in_the_order_of_the_queue():
     pods = [*holder("a1", "A", "a/eth1", "4"), *holder("a2", "A", "a/eth1", "4", priority=10)]
     world = cluster(*BIG, *pods, nodes="ab")
-    (drain,) = world.engine.drains(world.now, world.new_uuid).drains
+    (drain,) = world.engine.drains(world.now).drains
     assert [move.pod[1] for move in drain.moves] == ["a2", "a1"]

@@ -14,7 +14,6 @@ from sharing_affinity.affinity.extraction import CelEvaluator
 from sharing_affinity.allocator.search import Search
 from sharing_affinity.allocator.selectors import Selectors
 from sharing_affinity.engine import Applied, Placed
-from sharing_affinity.engine.core import pods_go_first
 
 
 class Loop(World):
@@ -31,7 +30,7 @@ class Loop(World):
 
     def turn(self):
         self.now += 0.01
-        if not pods_go_first(self.engine, self.now):
+        if not self.engine.pods_go_first(self.now):
             self.engine.extract(1)
         once = iter([True])
         for one in self.engine.work(self.now, self.new_uuid, lambda: next(once, False)):

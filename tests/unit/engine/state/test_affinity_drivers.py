@@ -248,7 +248,6 @@ def test_a_typo_in_an_extractor_is_reported(typo, condition, reason):
 def test_a_typo_in_the_only_claim_does_not_end_readiness():
     w = world(o.affinity_driver([{"name": "subnet", "expression": "parameters.subnetID"}]))
     w.refuse("typo", configs=[o.config(o.nic(subnett="A"))])
-    assert w.engine.driver_statuses(w.now)[0].always_failing
     assert ready(w, "ExtractorsHealthy") == ("False", "EvaluationFailed")
     assert ready(w) == ("True", "PoolsReady")
 

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 from harness.builders import objects as o
+from harness.engine import memory
 from harness.engine.worlds import World, devices, nics
 
 from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
@@ -178,7 +179,7 @@ def test_an_invalid_claim_keeps_its_devices_after_a_change(where: str) -> None:
         held["status"]["allocation"]["devices"]["config"] = [{"opaque": "not an object"}]
     w = nics(held)
     assert w.locks() == {"eth1": "subnet=A" if where == "spec" else "Unreconstructable"}
-    assert w.engine.audit([held]) == ()
+    assert memory.differences(w.engine, [held]) == ()
     assert w.place("other", "B") == ["eth2"]
     assert w.restarted().locks() == w.locks()
 
@@ -188,9 +189,9 @@ def test_late_events_have_no_effect() -> None:
     w.add("c1", "A")
     before = w.objects[("ResourceClaim", "default", "c1")]
     w.write(w.assume_for("c1"))
-    state = w.engine.fingerprint()
+    state = memory.fingerprint(w.engine)
     assert w.engine.observe(Applied(before), w.now).pools == frozenset()
-    assert w.engine.fingerprint() == state
+    assert memory.fingerprint(w.engine) == state
     w.gone("ResourceClaim", "c1", "default")
     w.engine.observe(Applied(before), w.now)
     assert w.locks() == {}

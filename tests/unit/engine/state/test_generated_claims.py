@@ -8,7 +8,6 @@ from harness.engine.worlds import nics
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.cli._cluster._live import of_objects
-from sharing_affinity.engine.core import is_decided
 from sharing_affinity.simulator import offline
 
 
@@ -32,12 +31,12 @@ def chosen(world):
 def test_a_pod_is_placed_when_its_last_claim_exists(order):
     world, objects = nics(), [pod("nic", "other"), claim("one"), claim("two", "other")]
     for index in order:
-        assert not is_decided(world.engine, ("default", "web"), "uid-web")
+        assert not world.engine.is_decided(("default", "web"), "uid-web")
         world.show(objects[index])
         world.turns()
     assert len(world.engine.assumed()) == 2
-    assert is_decided(world.engine, ("default", "web"), "uid-web")
-    assert not is_decided(world.engine, ("default", "web"), "uid-of-its-successor")
+    assert world.engine.is_decided(("default", "web"), "uid-web")
+    assert not world.engine.is_decided(("default", "web"), "uid-of-its-successor")
 
 
 @pytest.mark.parametrize("step", [1, -1])

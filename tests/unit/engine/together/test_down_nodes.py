@@ -186,9 +186,9 @@ def test_a_plan_ends_at_once_if_the_node_of_its_victim_goes_down(spec):
 def test_no_drain_or_move_counts_on_a_down_node(repacking):
     pods = [raw for name in "ab" for raw in holder(name, "A", f"{name}/eth1", **TOLERANT)]
     world = World(o.device_class(), *o.equipped("a", "eth1"), *o.equipped("b", "eth1"), *pods, scoring=True)
-    assert world.engine.drains(world.now, str, repacking=repacking).drains
+    assert world.engine.drains(world.now, repacking=repacking).drains
     set_taints(world, "b", taints())
-    assert not world.engine.drains(world.now, str, repacking=repacking).drains
+    assert not world.engine.drains(world.now, repacking=repacking).drains
 
 
 @pytest.mark.parametrize("first", ["the node", "the pod"])

@@ -134,7 +134,7 @@ def test_no_drain_or_move_is_to_empty_the_device_of_a_stuck_holder(repacking):
     world = World(o.device_class(), *o.equipped("a", "eth1"), *o.equipped("b", "eth1"), *pods, scoring=True)
     for overdue, pool in ((0, "a"), (300, "b")):
         hang(world, "old", overdue)
-        found = world.engine.drains(world.now, str, repacking=repacking).drains
+        found = world.engine.drains(world.now, repacking=repacking).drains
         assert [drain.device.id[1] for drain in found] == [pool]
 
 

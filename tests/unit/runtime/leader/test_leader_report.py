@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 
 import pytest
 
 from sharing_affinity import __version__
 from sharing_affinity.engine import Options
+from sharing_affinity.engine.types import ScoringStrategy
 from sharing_affinity.runtime.leader.leader_report import ANNOTATION, Leader, decode, encode
 
 OPTIONS = Options(
     False, False, frozenset({"a", "b"}), True, 1.5, 2.0, withhold_failing=True, grace=7.0, reopen_after=9.0
 )
-OPTIONS = replace(OPTIONS, packing=False, clean_reserve=0.25, most_allocated=True)
+OPTIONS = replace(OPTIONS, packing=False, clean_reserve=0.25, scoring_strategy=ScoringStrategy.MOST_ALLOCATED)
 OPTIONS = replace(OPTIONS, spread_devices=2, repack=True, repack_moves=5)
 
 
@@ -25,6 +27,18 @@ def lease(holder, written):
 def test_settings_are_read_as_written_also_after_a_release(holder):
     found = decode(lease(holder, encode("one", OPTIONS, ["blind"])))
     assert found == Leader(holder, False, __version__, OPTIONS, ("blind",))
+
+
+@pytest.mark.parametrize(
+    ("strategy", "most_allocated", "least_stranded"),
+    [("LeastStranded", False, True), ("LeastAllocated", False, False), ("MostAllocated", True, False)],
+)
+def test_the_scoring_strategy_is_stored_as_in_earlier_releases(strategy, most_allocated, least_stranded):
+    options = Options(scoring_strategy=ScoringStrategy(strategy))
+    written = encode("one", options, [])
+    report = json.loads(written[ANNOTATION])
+    assert (report["mostAllocated"], report["leastStranded"]) == (most_allocated, least_stranded)
+    assert decode(lease("one", written)).options == options
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,8 @@ from harness.control_plane.background import in_background
 from harness.runtime.controllers import until
 from harness.runtime.virtual_time import now, spend
 
-from sharing_affinity.engine import DeviceLock, DeviceState, Holder, PoolId, PoolLocks, SliceStatus
+from sharing_affinity.engine import DeviceLock, DeviceState, PoolId, PoolLocks, SliceStatus
+from sharing_affinity.engine.types import Holder
 from sharing_affinity.kube import client, errors
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.reporting import statuses, views

@@ -30,6 +30,7 @@ from sharing_affinity.engine.placement.claims.pod_claims import Alternative
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking.least_used import LeastUsed
 from sharing_affinity.engine.placement.ranking.scores import Scorer
+from sharing_affinity.engine.types import ScoringStrategy
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
 from sharing_affinity.nodes.fit import untolerated
 from sharing_affinity.nodes.scores import matched_weight, pull
@@ -82,7 +83,8 @@ class Sample:
         self._tainted = [self._state.surroundings.shunned]
         self._avoided: list[Collection[str]] = [*self._tainted]
         # To fill few nodes, all pods have to look at the same ones.
-        self._start = 0 if self._state.options.most_allocated else crc32(self._pod.meta.name.encode())
+        fills_nodes = self._state.options.scoring_strategy is ScoringStrategy.MOST_ALLOCATED
+        self._start = 0 if fills_nodes else crc32(self._pod.meta.name.encode())
 
     def batches(self) -> Iterator[list[Node]]:
         """Yield the sample, and then all other nodes that fit."""

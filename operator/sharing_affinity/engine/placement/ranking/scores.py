@@ -20,7 +20,7 @@ from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking import waste
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.engine.types import PodKey
+from sharing_affinity.engine.types import PodKey, ScoringStrategy
 from sharing_affinity.nodes import scores
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE, Topology
 from sharing_affinity.nodes.scores import WEIGHTS, Attraction
@@ -75,7 +75,7 @@ class Scorer:
         pod, state = self._pod, self._attempt.state
         found: Table = {}
         loaded = [(node, state.usage.load(node.meta.name)) for node in nodes]
-        most = state.options.most_allocated
+        most = state.options.scoring_strategy is ScoringStrategy.MOST_ALLOCATED
         found["NodeResourcesFit"] = [
             scores.node_resources_fit(pod, node, load, most) for node, load in loaded
         ]

@@ -37,7 +37,7 @@ from sharing_affinity.engine.placement.claims.pod_claims import Alternative
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.state.devices.fill import Devices, NodeType
 from sharing_affinity.engine.state.devices.node_index import Place
-from sharing_affinity.engine.types import Waste
+from sharing_affinity.engine.types import ScoringStrategy, Waste
 
 _Need = tuple[str, float | None, int]
 """A resource, the mean amount for one device if pods have shown it, and the request of the pod."""
@@ -64,7 +64,9 @@ _MOST_PRESSURE: Final = 2.0
 def counts(attempt: Attempt) -> bool:
     """Whether waste replaces the scores for CPU and memory. Devices of several nodes do not fill a node."""
     options = attempt.state.options
-    if not (options.scoring and options.packing and options.least_stranded) or options.most_allocated:
+    if not (
+        options.scoring and options.packing and options.scoring_strategy is ScoringStrategy.LEAST_STRANDED
+    ):
         return False
     return any(map(is_local, attempt.pod_claims.alternatives))
 

@@ -3,9 +3,7 @@
 The result of every extraction is noted here. A failure counts as long as its claim exists. Pools with the
 same extractors have the same failures.
 
-Failures make a driver unready only while its extractors have given keys to no claim (:mod:`lock_table`). This
-shows a misspelt field, though on an unused driver one wrong claim looks the same. If every failure counted,
-any tenant could make a driver unready.
+A failure never makes a driver unready, because any tenant could cause one.
 """
 
 from __future__ import annotations
@@ -28,7 +26,6 @@ class ExtractorHealth:
         """By the claim's UID, then by extractors and request."""
         self._totals: dict[ExtractorSet, Counter[Failure]] = {}
         """The number of requests by failure. Empty: the extractors work."""
-        self._proven: set[ExtractorSet] = set()
         self._changed: set[ExtractorSet] = set()
 
     def note(self, uid: str, request: str, pool: Pool, outcome: Extraction) -> None:
@@ -40,9 +37,6 @@ class ExtractorHealth:
             self.note_failures(uid, request, extractors, ())
         if not isinstance(outcome, Extracted):
             return
-        if len(self._proven) >= _SETS:
-            self._proven.clear()
-        self._proven.add(extractors)
         if extractors not in self._totals:
             if len(self._totals) >= _SETS:
                 self._totals = {known: total for known, total in self._totals.items() if total}
@@ -72,10 +66,6 @@ class ExtractorHealth:
     def preferred_failures(self, pool: Pool) -> tuple[Failure, ...]:
         """The failures of the extractors of the pool's preferred keys."""
         return tuple(self._totals.get((pool.driver, pool.preferred), ())) if pool.preferred else ()
-
-    def has_worked(self, pool: Pool) -> bool:
-        """Whether the pool's extractors have given keys to any pending claim."""
-        return (pool.driver, pool.extractors) in self._proven
 
     def changed(self) -> frozenset[ExtractorSet]:
         """The extractor sets whose failures changed since the last call."""

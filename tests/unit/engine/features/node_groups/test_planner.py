@@ -5,6 +5,7 @@ from itertools import pairwise
 import pytest
 from harness.builders import objects as o
 from harness.builders import volumes
+from harness.engine import memory
 from harness.engine.node_groups import POOL, TYPE, ZONE, Scaling, finish, machine, node_group
 from harness.engine.preempting import budget
 
@@ -317,14 +318,14 @@ def test_a_node_that_shuts_down_does_not_spoil_its_sample():
 def test_a_device_that_was_freed_serves_one_lock_before_the_queue_gets_to_it():
     world = Scaling(node_group(), *machine("node-a"))
     first, *_ = world.want(*"ab", *"cdeff")
-    before = world.engine.fingerprint()
+    before = memory.fingerprint(world.engine)
     assert len(world.wishes()) == 2
-    assert world.engine.fingerprint() == before
+    assert memory.fingerprint(world.engine) == before
     world.want("g")
     world.release(first)
-    before, plan = world.engine.fingerprint(), world.plan()
+    before, plan = memory.fingerprint(world.engine), world.plan()
     assert (plan.nodes.total(), set(plan.expected), len(plan.served)) == (2, {"node-a"}, 5)
-    assert world.engine.fingerprint() == before
+    assert memory.fingerprint(world.engine) == before
 
 
 def test_a_device_whose_taint_is_too_young_counts():

@@ -6,6 +6,7 @@ from random import Random
 import pytest
 from harness.builders import objects as o
 from harness.builders.apps import makers_of, template
+from harness.engine import memory
 from harness.engine.node_groups import POOL, ZONE, Scaling, finish, node_group
 
 from sharing_affinity.api.sharing.placeholders import NAMESPACE
@@ -48,9 +49,9 @@ class Shrinking(Scaling):
         return name
 
     def spare(self):
-        before = self.engine.fingerprint()
+        before = memory.fingerprint(self.engine)
         self.plan()
-        assert self.engine.fingerprint() == before
+        assert memory.fingerprint(self.engine) == before
         self.steer()
         assert len(self.blocked()) <= 1
         assert not self.blocked() & self.kept()
@@ -219,9 +220,9 @@ def test_objects_may_go_between_any_two_steps_of_a_plan(gone):
             world.gone("SharingAffinityNodeGroup", "nics")
         else:
             (world.end if gone in world.apps else world.remove)(gone)
-        before = world.engine.fingerprint()
+        before = memory.fingerprint(world.engine)
         finish(steps)
-        assert world.engine.fingerprint() == before
+        assert memory.fingerprint(world.engine) == before
 
 
 TERM = {"topologyKey": ZONE, "labelSelector": {"matchLabels": {"app": "other"}}}

@@ -5,6 +5,7 @@ from random import Random
 
 import pytest
 from harness.builders.rollout_dumps import rolling
+from harness.engine import memory
 from harness.engine.rollouts import Rolling, nodes
 
 from sharing_affinity.api.apps.controllers import Ref
@@ -68,12 +69,12 @@ def test_a_rehearsal_goes_on_as_soon_as_its_share_of_the_time_allows():
 @pytest.mark.parametrize("spec", [{}, {"topologySpreadConstraints": [SPREAD | {"labelSelector": {}}]}])
 def test_pauses_change_neither_the_state_nor_the_remedies(monkeypatch, spec):
     world = full(4, **spec)
-    whole, before = world.engine.explain(WAITER, world.now).stall, world.engine.fingerprint()
+    whole, before = world.engine.explain(WAITER, world.now).stall, memory.fingerprint(world.engine)
     monkeypatch.setattr(rehearsal, "STEP", 1)
     one_step(world)
     assert world.engine.expects_plans()
     while world.engine.expects_plans():
-        assert world.engine.fingerprint() == before
+        assert memory.fingerprint(world.engine) == before
         one_step(world)
     world.run()
     assert world.answers["web-new"].stall == whole is not None
@@ -91,7 +92,7 @@ def test_objects_may_go_between_two_steps(monkeypatch, steps, gone):
     else:
         world.release("web-0")
     world.wait(30)
-    assert world.engine.fingerprint() == world.restarted().engine.fingerprint()
+    assert memory.fingerprint(world.engine) == memory.fingerprint(world.restarted().engine)
 
 
 @pytest.mark.parametrize("seed", range(12))
@@ -114,4 +115,4 @@ def test_the_objects_of_other_rollouts_may_go_between_two_steps(monkeypatch, see
             world.gone("Node", name)
     monkeypatch.undo()
     world.wait(6)
-    assert world.engine.fingerprint() == world.restarted().engine.fingerprint()
+    assert memory.fingerprint(world.engine) == memory.fingerprint(world.restarted().engine)

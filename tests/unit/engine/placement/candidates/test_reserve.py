@@ -5,6 +5,8 @@ from harness.builders import objects as o
 from harness.builders.outages import TOLERANT, taints
 from harness.engine.placements import Zones
 
+from sharing_affinity.engine.types import ScoringStrategy
+
 TAINT = {"key": "team", "value": "other", "effect": "NoSchedule"}
 OURS = {"team": "ours"}
 # What keeps the pods off the further nodes: their spec, their device, and the spec of the pods.
@@ -37,11 +39,11 @@ def nodes_of_each(w, workloads, request=None, **spec):
     ]
 
 
-@pytest.mark.parametrize("least_stranded", [True, False])
+@pytest.mark.parametrize("strategy", [ScoringStrategy.LEAST_STRANDED, ScoringStrategy.LEAST_ALLOCATED])
 @pytest.mark.parametrize("why", APART)
-def test_idle_devices_of_another_team_change_nothing(why, least_stranded):
+def test_idle_devices_of_another_team_change_nothing(why, strategy):
     node, device, spec = APART[why]
-    assert nodes_of_each(cluster(6, 6, node, device, least_stranded=least_stranded), 4, **spec) == [
+    assert nodes_of_each(cluster(6, 6, node, device, scoring_strategy=strategy), 4, **spec) == [
         3,
         1,
         1,

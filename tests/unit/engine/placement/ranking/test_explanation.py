@@ -6,10 +6,14 @@ from harness.builders import objects as o
 from harness.engine.placements import HOST, prefers_node
 from harness.engine.warm import Warm
 
+from sharing_affinity.engine.types import ScoringStrategy
+
 
 def test_the_rank_explains_each_decision_that_scored_all_nodes():
     fields = set()
-    for seed, options in enumerate([{}, {"least_stranded": False}, {"packing": False}] * 2):
+    for seed, options in enumerate(
+        [{}, {"scoring_strategy": ScoringStrategy.LEAST_ALLOCATED}, {"packing": False}] * 2
+    ):
         w, random = Warm(5, each=4, keeps=seed < 3, ranked=True, **options), Random(seed)
         for _ in range(20):
             subnet, spec = random.choice("AABC"), random.choice([{}, {}, {}, prefers_node(HOST, "n003")])

@@ -14,6 +14,7 @@ from harness.engine.worlds import devices
 from sharing_affinity.api.sharing.node_groups import parse_node_group
 from sharing_affinity.api.sharing.placeholders import Placeholders
 from sharing_affinity.engine import Placed, Unplaced
+from sharing_affinity.engine.types import ScoringStrategy
 
 PREFERRED = o.SUBNET | {"preferred": True}
 
@@ -25,7 +26,7 @@ KEYS = {
     "a label": (({"name": "app", "podLabel": "app"},), SPREAD),
     "shareWithin": ((), SPREAD | {"shareWithin": "Namespace"}),
 }
-STRATEGIES = [{}, {"least_stranded": False, "most_allocated": True}]
+STRATEGIES = [{}, {"scoring_strategy": ScoringStrategy.MOST_ALLOCATED}]
 
 
 @pytest.mark.parametrize("options", STRATEGIES)

@@ -2,6 +2,7 @@
 
 import pytest
 from harness.builders import objects as o
+from harness.engine import memory
 from harness.engine.placements import HOST
 from harness.engine.spreading import CARD, HALF, JOB, WHOLE, Cards, Gpus, asks, nodes_of
 
@@ -201,7 +202,7 @@ def test_trials_change_nothing_and_the_ranking_names_the_pod():
     w = Gpus(2, 1, ranked=True)
     w.start()
     (whole,), name = w.queue(requests=WHOLE), w.pod("job")
-    before = w.engine.fingerprint()
+    before = memory.fingerprint(w.engine)
     why = w.decide(name).ranking.why
     assert why == f"allocationPolicy Spread: pending pod default/{whole} needs the less used devices"
-    assert w.engine.fingerprint() == before
+    assert memory.fingerprint(w.engine) == before

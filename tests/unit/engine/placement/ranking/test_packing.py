@@ -7,6 +7,7 @@ from harness.builders import objects as o
 from harness.engine.placements import HOST, SHUNNED, Zones, prefers_node, prefers_pod, spreads
 
 from sharing_affinity.engine import Placed
+from sharing_affinity.engine.types import ScoringStrategy
 
 
 def locked_on_first(**options):
@@ -17,7 +18,11 @@ def locked_on_first(**options):
 
 @pytest.mark.parametrize(
     ("options", "node"),
-    [({}, "n000"), ({"packing": False}, "n001"), ({"packing": False, "most_allocated": True}, "n000")],
+    [
+        ({}, "n000"),
+        ({"packing": False}, "n001"),
+        ({"packing": False, "scoring_strategy": ScoringStrategy.MOST_ALLOCATED}, "n000"),
+    ],
 )
 def test_packing_wins_over_free_cpu(options, node):
     assert locked_on_first(**options).land("web") == [node]
@@ -28,7 +33,7 @@ def test_packing_wins_among_nodes_that_the_pod_likes_equally():
 
 
 def test_with_least_allocated_free_cpu_decides_among_nodes_with_the_lock():
-    w = locked_on_first(least_stranded=False)
+    w = locked_on_first(scoring_strategy=ScoringStrategy.LEAST_ALLOCATED)
     w.land("web", nodeSelector={HOST: "n002"})
     assert w.land("web") == ["n002"]
 
@@ -129,10 +134,14 @@ def test_spreading_leaves_the_clean_devices_that_pending_pods_need(values, repli
 
 
 @pytest.mark.parametrize(
-    ("least_stranded", "nodes"), [(False, ["n000", "n004", "n003"]), (True, ["n003", "n000", "n004"])]
+    ("strategy", "nodes"),
+    [
+        (ScoringStrategy.LEAST_ALLOCATED, ["n000", "n004", "n003"]),
+        (ScoringStrategy.LEAST_STRANDED, ["n003", "n000", "n004"]),
+    ],
 )
-def test_spreading_leaves_the_only_device_that_a_pending_pod_can_use(least_stranded, nodes):
-    w = Zones(6, least_stranded=least_stranded)
+def test_spreading_leaves_the_only_device_that_a_pending_pod_can_use(strategy, nodes):
+    w = Zones(6, scoring_strategy=strategy)
     w.land("other", subnet="B", nodeSelector={HOST: "n002"})
     pinned = w.pod("pinned", subnet="C", nodeSelector={HOST: "n002"})
     w.land("other", subnet="B", nodeSelector={HOST: "n003"}, **o.cpu("8"))

@@ -7,6 +7,7 @@ from harness.builders import objects as o
 from harness.engine.placements import SHUNNED, ZONE, Zones, prefers_node, prefers_pod, requires_pod, spreads
 
 from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.types import ScoringStrategy
 
 
 @pytest.fixture
@@ -60,7 +61,16 @@ def test_replicas_reach_every_zone(w, spec):
 
 
 def test_most_allocated_fills_one_node():
-    assert len(set(Zones(300, packing=False, most_allocated=True).land("web", 7, **o.cpu("1")))) == 1
+    assert (
+        len(
+            set(
+                Zones(300, packing=False, scoring_strategy=ScoringStrategy.MOST_ALLOCATED).land(
+                    "web", 7, **o.cpu("1")
+                )
+            )
+        )
+        == 1
+    )
 
 
 def test_another_engine_draws_the_same_sample(w):

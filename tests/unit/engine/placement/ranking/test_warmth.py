@@ -9,11 +9,16 @@ from harness.engine.placements import HOST, ZONE, prefers_node, spreads
 from harness.engine.warm import Warm
 
 from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.types import ScoringStrategy
 
 BROKEN = {"key": "example.com/broken", "effect": "NoSchedule"}
 SIZES = [4, 105]
 """All nodes are scored, or a sample."""
-STRATEGIES = [{}, {"least_stranded": False}, {"most_allocated": True}]
+STRATEGIES = [
+    {},
+    {"scoring_strategy": ScoringStrategy.LEAST_ALLOCATED},
+    {"scoring_strategy": ScoringStrategy.MOST_ALLOCATED},
+]
 
 
 def seasoned(size, each=2, **options):
@@ -214,7 +219,7 @@ def test_the_last_whole_node_is_kept_for_a_day_after_a_larger_pod():
     assert w.use("E")[:4] == "n001"
 
 
-@pytest.mark.parametrize("options", [{}, {"most_allocated": True}])
+@pytest.mark.parametrize("options", [{}, {"scoring_strategy": ScoringStrategy.MOST_ALLOCATED}])
 @pytest.mark.parametrize(
     "claim", [{"count": 4}, {"allocationMode": "All"}, None], ids=["count", "all", "claims"]
 )

@@ -9,6 +9,7 @@ from harness.builders.outages import set_taints, taints
 from harness.engine.placements import HOST, ZONE, Zones, prefers_node, prefers_pod, spreads
 
 from sharing_affinity.engine.state.devices.node_index import NodeRooms
+from sharing_affinity.engine.types import ScoringStrategy
 
 OTHER = "other.example.com"
 
@@ -56,7 +57,9 @@ def test_the_node_in_use_is_found_whatever_its_name(size):
     assert w.run(on=f"n{size - 2:03}") == w.run(subnet="B")
 
 
-@pytest.mark.parametrize("options", [{"least_stranded": False}, {"packing": False}])
+@pytest.mark.parametrize(
+    "options", [{"scoring_strategy": ScoringStrategy.LEAST_ALLOCATED}, {"packing": False}]
+)
 def test_other_settings_take_the_emptiest_node(options):
     assert Gpus(equal(4), **options).run(4) == ["n000", "n001", "n002", "n003"]
 
@@ -171,10 +174,10 @@ def test_a_node_is_whole_again_when_its_last_holder_has_gone():
 
 
 @pytest.mark.parametrize("spec", [{}, {"replica": True}, {"slots": None}])
-@pytest.mark.parametrize("least_stranded", [True, False])
-def test_small_rests_are_not_looked_at(monkeypatch, spec, least_stranded):
+@pytest.mark.parametrize("strategy", [ScoringStrategy.LEAST_STRANDED, ScoringStrategy.LEAST_ALLOCATED])
+def test_small_rests_are_not_looked_at(monkeypatch, spec, strategy):
     def looks(nodes):
-        w = Gpus(equal(nodes, devices=1), least_stranded=least_stranded)
+        w = Gpus(equal(nodes, devices=1), scoring_strategy=strategy)
         for name in list(w.zones)[:-1]:
             w.show(
                 o.allocated(o.claim(name, "A"), "gpu0", pool=name, slots="16" if "slots" in spec else "14")

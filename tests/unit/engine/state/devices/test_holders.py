@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from harness.builders import objects as o
+from harness.engine import memory
 from harness.engine.worlds import World, announced, attempt, nics
 
 from sharing_affinity.engine import NotServed, Placed, Reason
@@ -129,8 +130,8 @@ def test_audit_and_rebuild_include_lost_writes() -> None:
     w = nics()
     w.show(by_another(w))
     claims = [raw for (kind, _, _), raw in w.objects.items() if kind == "ResourceClaim"]
-    assert w.engine.audit(claims) == ()
-    before = w.engine.fingerprint()
-    w.engine.rebuild(None, w.now)
-    assert w.engine.fingerprint() == before
-    assert w.restarted().engine.fingerprint() == before
+    assert memory.differences(w.engine, claims) == ()
+    before = memory.fingerprint(w.engine)
+    memory.rebuild(w.engine)
+    assert memory.fingerprint(w.engine) == before
+    assert memory.fingerprint(w.restarted().engine) == before
