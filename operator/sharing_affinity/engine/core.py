@@ -545,7 +545,7 @@ class Engine:
         return pod is not None and pod.meta.uid == uid and not self._state.pending.lacks_answer(key)
 
     def pods_go_first(self, now: float) -> bool:
-        """Whether a pod is due whose namespace has less debt than that of the next evaluation (:mod:`debts`)."""
+        """Whether a pod is due whose namespace has less debt (:mod:`debts`) than the next evaluation's."""
         debt, state = self._evaluations.least_debt() - SHORT, self._state
         return 0 < debt < inf and state.pending.least_debt(now, state.debts.of_pods) < debt
 
@@ -563,7 +563,7 @@ class Engine:
         return final_answer(partial(idle_reasons, self._state, self._placer, now), self.extract)
 
     def pods_short_of_room(self, driver: str) -> list[PodKey]:
-        """List the pods with several devices of a driver for which too few nodes are free. For ``capacity``."""
+        """List the pods with several devices of a driver for which too few nodes are free."""
         return sorted({key for pods in shortage(self._state, driver, 1)[2] for _, _, key in pods})
 
     def plan_rebalancing(self, now: float, scope: Scope, most: float = inf) -> planner.Plan:

@@ -208,8 +208,10 @@ def test_idle_only_skips_a_pool_in_use_and_force_changes_it(
     before = rollout.published(used)
     assert rollout.place("holder", subnet="a")[0] == used
     assert before != {"subnet": BOTH}
-    rollout.run("apply", "-f", rollout.file(subnet=BOTH), "--idle-only", "--wait=120", code=1)
-    assert (rollout.published(used), rollout.published(idle)) == (before, {"subnet": BOTH})
+    rollout.run("apply", "-f", rollout.file(subnet=BOTH), "--idle-only", code=1)
+    wait_for("the idle pool carries it", lambda: rollout.published(idle) == {"subnet": BOTH})
+    assert rollout.published(used) == before
+    rollout.until_joined(idle)
 
     rollout.run("apply", "-f", rollout.file(subnet=BOTH, pkey=PKEY), "--force", "--wait=120")
     assert rollout.published(used) == {"subnet": BOTH, "pkey": PKEY}

@@ -164,12 +164,12 @@ async def test_a_relist_and_an_audit_of_many_claims(controller: Controller, coun
         await shown(controller)
     with watched("audit") as audited:
         differences = await audit.compare(controller, claims[::2], "200000")
-        controller.tell(await controller.ask(Engine.misplaced))
+        controller.tell(await controller.ask(memory.misplaced))
 
-    before = await controller.ask(Engine.fingerprint)
+    before = await controller.ask(memory.fingerprint)
     with watched("rebuild") as rebuilt:
         await controller.repair()
-    assert await controller.ask(Engine.fingerprint) == before
+    assert await controller.ask(memory.fingerprint) == before
 
     assert differences == ()
     table = await controller.ask(Engine.lock_table)
