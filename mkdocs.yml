@@ -88,7 +88,6 @@ nav:
       - design/benchmarks.md
       - security.md
       - changelog.md
-      - reference/old-versions.md
   - Contribute:
       - contributing.md
       - design/index.md

@@ -1,9 +1,12 @@
 """The tutorial's driver, as authors have copied it from the last release, works with today's library."""
 
+import importlib
 import os
+import re
 import sys
 from pathlib import Path
 
+from compatibility import manual
 from harness.manual import tutorial
 
 
@@ -18,3 +21,17 @@ def test_the_copied_project_passes_its_tests_and_is_simulated(last_release, tmp_
     assert commands[0][0] == "pytest -q"
     for command in commands:
         tutorial.run(project, environment, *command)
+
+
+def test_each_python_name_that_the_manual_calls_public_exists():
+    table = manual.PAGE.read_text().split("### Python modules")[1].split("\n#")[0]
+    public = [
+        (module, name)
+        for modules, names in re.findall(r"(?m)^\| (`.*`) \| (`.*`) \|$", table)
+        for module in re.findall(r"`(\S+)`", modules)
+        for name in re.findall(r"`(\w+)`", names)
+    ]
+    assert ("sharing_affinity.api", "expression_for") in public
+    assert [
+        (module, name) for module, name in public if not hasattr(importlib.import_module(module), name)
+    ] == []

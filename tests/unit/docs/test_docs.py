@@ -214,12 +214,7 @@ def test_only_pages_about_versions_name_old_releases() -> None:
         for page, text in texts.items()
         if versions.intersection(re.findall(r"\d+(?:\.\d+)+", text))
     }
-    assert found == {
-        "CHANGELOG.md",
-        "CONTRIBUTING.md",
-        "docs/reference/old-versions.md",
-        "docs/tasks/upgrade.md",
-    }
+    assert found == {"CHANGELOG.md", "CONTRIBUTING.md", "docs/tasks/upgrade.md"}
 
 
 def test_only_the_table_of_releases_names_commits() -> None:
