@@ -45,7 +45,9 @@ def parser() -> argparse.ArgumentParser:
     )
     commands = top.add_subparsers(dest="command", required=True, metavar="COMMAND")
 
-    run = commands.add_parser("run", help="publish this node's devices and serve the kubelet")
+    run = commands.add_parser(
+        "run", help="publish this node's devices and serve the kubelet", allow_abbrev=False
+    )
     _command.add_driver(run)
     _add_node(run)
     _add_devices(run)

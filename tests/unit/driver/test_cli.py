@@ -29,6 +29,12 @@ def test_version(capsys) -> None:
     assert capsys.readouterr().out == f"affinity-driver {__version__}\n"
 
 
+def test_an_unknown_flag_is_not_taken_for_a_longer_one(capsys) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        main(["run", "--fence=taint"])
+    assert "unrecognized arguments: --fence=taint" in capsys.readouterr().err
+
+
 def test_a_metrics_port_in_use_leaves_no_socket_for_the_kubelet() -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken, tempfile.TemporaryDirectory(dir="/tmp") as folder:
         root = Path(folder)
