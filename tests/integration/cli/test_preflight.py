@@ -56,6 +56,14 @@ def test_claims_that_the_policies_refuse(own_control_plane: Cluster) -> None:
     assert others == {"API server": "ok", "feature gates": "ok", "permissions": "ok", "pods": "ok"}
 
 
+def test_the_lease_of_an_uninstalled_old_operator_is_no_obstacle(own_control_plane: Cluster) -> None:
+    metadata, spec = {"name": "operator", "namespace": "default"}, {"holderIdentity": "one"}
+    own_control_plane.apply(
+        {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec}
+    )
+    assert wrong(own_control_plane, "version", "--lease=default/operator") == []
+
+
 def test_a_user_who_may_not_install(control_plane: Cluster) -> None:
     control_plane.kubectl("apply", "--server-side", "-k", str(MANIFESTS / "operator/access"))
     account = control_plane.service_account_kubeconfig("sharing-affinity-system", "sharing-affinity-operator")
@@ -171,9 +179,11 @@ def test_bad_manifests(tmp_path: Path, capsys: pytest.CaptureFixture[str], text:
 @pytest.mark.parametrize(
     ("version", "named"), [("", "0.1.0"), ("0.5.0", "0.5.0"), ("0.6.0", None), (__version__, None)]
 )
+@pytest.mark.parametrize("holder", ["one", ""], ids=["running", "stopped"])
 def test_an_operator_that_is_too_old_for_an_upgrade(
-    control_plane: Cluster, namespace: str, version: str, named: str | None
+    control_plane: Cluster, namespace: str, version: str, named: str | None, holder: str
 ) -> None:
+    control_plane.kubectl("apply", "--server-side", "-k", str(MANIFESTS / "operator/access"))
     report = json.loads(leader_report.encode("one", Options(), ())[leader_report.ANNOTATION])
     annotations = {leader_report.ANNOTATION: json.dumps(report | {"version": version})} if version else {}
     control_plane.apply(
@@ -181,7 +191,7 @@ def test_an_operator_that_is_too_old_for_an_upgrade(
             "apiVersion": "coordination.k8s.io/v1",
             "kind": "Lease",
             "metadata": {"name": "operator", "namespace": namespace, "annotations": annotations},
-            "spec": {"holderIdentity": "one", "leaseDurationSeconds": 1},
+            "spec": {"holderIdentity": holder, "leaseDurationSeconds": 1},
         }
     )
     refusal = (

@@ -54,7 +54,7 @@ def test_upgrade_and_rollback_open_no_gap(own_control_plane, tmp_path, install, 
         run(f"helm uninstall sharing-affinity --namespace {SYSTEM}" if install == UPGRADE else REMOVE)
         eventually("the policies to be gone", lambda: may_tolerate(first))
         change_to(ROOT, install)
-        again = adopt("installed-again")
+        again = adopt("reinstalled")
         eventually("the second fence", lambda: not may_allocate(again) and not may_allocate(first))
         assert first.allocation("holder")
         assert first.allocation("waiter") is None

@@ -12,8 +12,10 @@ from sharing_affinity.checks.snapshot import Snapshot, load
 from sharing_affinity.commands.cluster import holder_pods, leadership
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine import Options
+from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS, TEMPLATES
+from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS, LEASES, TEMPLATES
+from sharing_affinity.runtime.leader import leader_report
 
 _TOO_OLD: Final = frozenset({"", "0.1.0.dev0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"})
 """The first releases reported no version."""
@@ -21,8 +23,13 @@ _TOO_OLD: Final = frozenset({"", "0.1.0.dev0", "0.2.0", "0.3.0", "0.4.0", "0.5.0
 
 async def operator_version(client: Client, lease: str | None) -> AsyncIterator[Finding]:
     """Refuse to upgrade an operator that needs the steps and checks of a release in between."""
-    leader = await leadership.last_leader(client, lease)
-    if leader is not None and leader.identity and leader.version in _TOO_OLD:
+    if lease == "" or not (
+        raw := await snapshot.get(client, LEASES.item(*await leadership.locate(client, lease)))
+    ):
+        return
+    # A Lease outlasts its installation, and has no holder while the operator is stopped.
+    leader = leader_report.decode(raw)
+    if leader.version in _TOO_OLD and await leadership.is_installed(client):
         yield Finding(
             "version",
             WRONG,
