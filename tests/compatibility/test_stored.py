@@ -20,7 +20,7 @@ from sharing_affinity.api.core.nodes import PodToleration
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.sharing import rollout
 from sharing_affinity.api.sharing.node_groups import parse_node_group
-from sharing_affinity.api.stored import record
+from sharing_affinity.api.stored import moves, record
 
 STORED = Path(__file__).parent / "stored"
 DRIVER = "nic.sharingaffinity.dev"
@@ -214,7 +214,16 @@ def test_plans_of_waiting_pods():
     )
     devices, victims = ((DRIVER, "rack/node-a", "eth1"),), ("0b0e5a1c-6f1d-4d5e-9a51-3f2f6f0c7a11",)
     assert [parse_pod(pod).plan for pod in pods] == [
-        (1798221600.0, "node-a", devices, victims, False, (), ()),
-        (1798221600.0, "node-a", devices, (), True, (), ()),
-        (1798221600.0, "", (), (), True, (), ()),
+        (1798221600.0, "node-a", devices, victims, False, (), (), ()),
+        (1798221600.0, "node-a", devices, (), True, (), (), ()),
+        (1798221600.0, "", (), (), True, (), (), ()),
     ]
+
+
+def test_an_open_move_without_a_destination():
+    raw = load("c79c393c/released-pod.json")
+    move = parse_pod(raw).move
+    assert (move.deployment, move.template_hash, move.destination) == ("chat", "5c8d9f7b66", None)
+    assert (move.is_new(raw["metadata"]["uid"]), move.is_new("11111111-2222")) == (False, True)
+    (owner,) = moves.restoring(raw, move)["metadata"]["ownerReferences"]
+    assert (owner["name"], owner["uid"]) == ("chat-5c8d9f7b66", "7d1f0c52-3a9e-4b6b-8c44-1e5a2b9d0f63")

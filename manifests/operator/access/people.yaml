@@ -251,6 +251,17 @@ rules:
   - apiGroups: [batch]
     resources: [jobs]
     verbs: [get]
+  # Which workloads have no pod now, and keep room for their next one.
+  - apiGroups: [apps]
+    resources: [deployments, statefulsets]
+    verbs: [list]
+  - apiGroups: [batch]
+    resources: [jobs, cronjobs]
+    verbs: [list]
+  # To tell owners why their pod moves.
+  - apiGroups: [events.k8s.io]
+    resources: [events]
+    verbs: [create]
   # Whether an operator leads, and its settings.
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [clusterrolebindings]

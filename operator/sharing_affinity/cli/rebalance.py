@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
 import math
-import signal
 import sys
 from typing import TYPE_CHECKING
 
 from sharing_affinity.cli._flags import _arguments
-from sharing_affinity.process.command_errors import FINDINGS, GOOD, CommandError, suggestion
+from sharing_affinity.process.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError, suggestion
 
 if TYPE_CHECKING:
-    from sharing_affinity.engine.features.rebalancing.movers import Scope
+    from sharing_affinity.api.findings import Finding
     from sharing_affinity.engine.features.rebalancing.planner import Plan
+    from sharing_affinity.engine.features.rebalancing.scope import Scope
     from sharing_affinity.kube.client import Client
     from sharing_affinity.simulator.simulation import Simulation
 
@@ -25,7 +26,7 @@ examples:
   sharing-affinity rebalance --dry-run -f dump.yaml
 
 Exit code: 1 if a device stays mixed or a move has failed, 2 for bad input, 3
-without access to the cluster.
+without access to the cluster. Ctrl-C undoes the open moves, and ends with 130.
 """
 
 
@@ -45,9 +46,10 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     add(
         "--allow-downtime",
         action="store_true",
-        help="also evict replicas whose replacement cannot start first, such as those of StatefulSets",
+        help="to separate a mixed device, also evict replicas whose replacement cannot start first",
     )
-    add("--max-moves", type=_arguments.whole_number, metavar="NUMBER", help="stop after this many moves")
+    add("--delete-emptydir-data", action="store_true", help="also move pods whose emptyDir is then deleted")
+    add("--max-moves", type=_arguments.whole_number, metavar="NUMBER", help="begin at most this many moves")
     add(
         "--timeout",
         type=_arguments.positive_duration,
@@ -65,75 +67,102 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     from sharing_affinity.cli._printing import moves
-    from sharing_affinity.engine.features.rebalancing.movers import Scope
+    from sharing_affinity.engine.features.rebalancing.scope import Scope
 
     if args.filename and not args.dry_run:
         raise CommandError("-f needs --dry-run")
-    scope = Scope(args.driver, args.namespace, args.allow_downtime)
+    scope = Scope(args.driver, args.namespace, args.allow_downtime, args.delete_emptydir_data)
     most = math.inf if args.max_moves is None else args.max_moves
-    plan = (_of_files if args.filename else _of_cluster)(args, scope, most)
+    plan, begun = (_of_files if args.filename else _of_cluster)(args, scope, most)
     moves.show(plan, scope, args.output, dry_run=args.dry_run)
-    if len(plan.moves) >= most:
+    if begun >= most:
         print("--max-moves is reached, so further pods were not looked at", file=sys.stderr)
     return FINDINGS if plan.after.mixed_devices or scope.failed else GOOD
 
 
-def _of_files(args: argparse.Namespace, scope: Scope, most: float) -> Plan:
+def _of_files(args: argparse.Namespace, scope: Scope, most: float) -> tuple[Plan, int]:
+    """Return the plan, and the number of moves that count for ``--max-moves``."""
     from sharing_affinity.cli import simulate
-    from sharing_affinity.commands.rebalance import procedure
+    from sharing_affinity.commands.rebalance import planning
+    from sharing_affinity.simulator import missing_objects
+    from sharing_affinity.simulator.files.documents import warn
 
     simulation = simulate.load_files(
         argparse.Namespace(**vars(args) | {"namespace": ""}), simulate.options_of(args)
     )
     _check(simulation, scope)
-    return procedure.plan(simulation, scope, most)
+    warn(missing_objects.volumes_of_running_pods(simulation))
+    scope.idle_workloads = planning.idle_among((one.raw for one in simulation.objects), simulation)
+    plan = planning.planner_for(simulation, scope).plan(most)
+    return plan, len(plan.moves)
 
 
-def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> Plan:
-    from sharing_affinity.cli._cluster import _access, _live, _outage
-    from sharing_affinity.cli._printing.formats import safe
-    from sharing_affinity.commands.cluster import partial_view
+def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> tuple[Plan, int]:
+    """As `_of_files`. Unless this is a dry run, the plan has the moves that were made."""
+    import asyncio
+
+    from sharing_affinity.cli._cluster import _outage
+    from sharing_affinity.commands.cluster import leadership
     from sharing_affinity.commands.drain import rights
-    from sharing_affinity.commands.rebalance import procedure
+    from sharing_affinity.commands.rebalance import planning, procedure
     from sharing_affinity.kube.kinds import PODS
-    from sharing_affinity.process.command_errors import NO_ACCESS
+    from sharing_affinity.process.interruption import cancelled_by_signals
 
-    told: list[str] = []
-
-    def tell(line: str) -> None:
-        told.append(line)
-        print(safe(line), file=sys.stderr, flush=True)
-
-    async def work(client: Client) -> Plan:
-        async def load() -> Simulation:
-            _, simulation, _ = await _live.load(client, "", args, running=True)
-            if unseen := simulation.unseen & {
-                "Node",
-                "PodDisruptionBudget",
-                "Service",
-                partial_view.SETTINGS,
-            }:
-                role = _access.ADMIN_ROLE if args.dry_run else ROLE
-                raise CommandError(
-                    f"cannot read each {', '.join(sorted(unseen))}; bind ClusterRole {role}", NO_ACCESS
-                )
-            _check(simulation, scope)
-            return simulation
-
+    async def work(client: Client) -> tuple[Plan, int]:
+        load = _Loader(client, args, scope).load
         if args.dry_run:
-            await procedure.read_workloads(client, simulation := await load(), scope)
-            return procedure.plan(simulation, scope, most)
+            await planning.read_workloads(client, simulation := await load(), scope)
+            plan = planning.planner_for(simulation, scope).plan(most)
+            return plan, len(plan.moves)
+
+        async def outage() -> Finding | None:
+            return leadership.outage(await leadership.find(client, args.lease, quick=True))
+
         needed = (("patch", PODS, scope.namespace), ("create", rights.EVICTIONS, scope.namespace))
         await rights.require(client, needed, ROLE)
-        return await procedure.Run(client, load, scope, args.timeout, tell).until_balanced(most)
+        run = procedure.Run(client, load, outage, scope, args.timeout, _tell)
+        return await cancelled_by_signals(run.until_balanced(most)), run.begun
 
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         return _outage.ask(args, work)
-    except (KeyboardInterrupt, CommandError):
-        if told:
-            tell("run the command again to finish any open move")
-        raise
+    except asyncio.CancelledError:
+        raise KeyboardInterrupt from None
+
+
+class _Loader:
+    """Reads the cluster for each plan. Workloads without pods are listed only for the first."""
+
+    def __init__(self, client: Client, args: argparse.Namespace, scope: Scope) -> None:
+        self._client, self._args, self._scope = client, args, scope
+        self._is_first = True
+
+    async def load(self) -> Simulation:
+        from sharing_affinity.cli._cluster import _access, _live
+        from sharing_affinity.commands.cluster import partial_view
+        from sharing_affinity.commands.rebalance import planning
+
+        _, simulation, _ = await _live.load(self._client, "", self._args, running=True)
+        role = _access.ADMIN_ROLE if self._args.dry_run else ROLE
+        if unseen := simulation.unseen & {"Node", "PodDisruptionBudget", "Service", partial_view.SETTINGS}:
+            problem = f"cannot read each {', '.join(sorted(unseen))}"
+            raise CommandError(f"{problem}; bind ClusterRole {role}", NO_ACCESS)
+        if self._is_first:
+            self._is_first = False
+            _check(simulation, self._scope)
+            self._scope.idle_workloads, refused = await planning.list_idle(self._client, simulation)
+            if refused:
+                kinds = ", ".join(kind.resource for kind in refused)
+                _tell(
+                    f"warning: cannot list {kinds}, so their next pods keep no room; bind ClusterRole {role}"
+                )
+        return simulation
+
+
+def _tell(line: str) -> None:
+    from sharing_affinity.cli._printing.formats import safe
+
+    with contextlib.suppress(OSError):  # the open moves have to be undone also without a terminal
+        print(safe(line), file=sys.stderr, flush=True)
 
 
 def _check(simulation: Simulation, scope: Scope) -> None:

@@ -20,7 +20,7 @@ from enum import StrEnum
 from random import Random
 from typing import Any
 
-from sharing_affinity.api import names, reasons
+from sharing_affinity.api import names, parse_pod, reasons
 from sharing_affinity.api.dra.cordons import DeviceName, cordoned_device
 from sharing_affinity.api.dra.taints import parse_taint_rule
 from sharing_affinity.api.sharing import extended_resources, placeholders
@@ -29,7 +29,8 @@ from sharing_affinity.api.stored import marks, moves
 from sharing_affinity.api.stored.record import decode, matches
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.drain.holders import claim_names
-from sharing_affinity.commands.rebalance.replacement import Replacement
+from sharing_affinity.commands.rebalance import new_pod_first
+from sharing_affinity.commands.rebalance.owner import Owner
 from sharing_affinity.engine import Release
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import MERGE_PATCH, STRATEGIC_PATCH, Client
@@ -53,6 +54,7 @@ from sharing_affinity.kube.outcome import Outcome
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.leader import lease
 from sharing_affinity.runtime.writes.writer import Writer
+from sharing_affinity.simulator.workloads.workload import valid
 
 LEASE = "sharing-affinity-operator"
 PREFIX = f"{names.GROUP}/"
@@ -143,7 +145,7 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
         for claim in objects["ResourceClaim"]
         if names.RECORD_ANNOTATION in (claim["metadata"].get("annotations") or {})
     ]
-    found += [_leftover(pod, Action.RESTORE) for pod in objects["Pod"] if moves.read(pod)]
+    found += [_leftover(pod, Action.RESTORE) for pod in objects["Pod"] if _is_released(pod)]
     found += [_leftover(pod, Action.UNMARK) for pod in objects["Pod"] if marks.unmarking(pod)]
     found += [_leftover(pod, Action.CONDITIONS) for pod in objects["Pod"] if any(_ours_on_pod(pod))]
     found += [
@@ -269,7 +271,7 @@ class Remover:
             case Action.KEEP:
                 return leftover.obstacle
             case Action.RESTORE:
-                await Replacement.resumed(self._client, leftover.raw).undo()
+                await new_pod_first.undo(Owner.of(self._client, parse_pod(leftover.raw)))
                 return ""
             case Action.UNMARK:
                 path, patch = (
@@ -374,6 +376,11 @@ def _used_claims(pods: Iterable[Mapping[str, Any]]) -> Iterator[tuple[str, str]]
     kubelet may still use the claim."""
     for pod in pods:
         yield from ((pod["metadata"]["namespace"], name) for name in claim_names(pod))
+
+
+def _is_released(raw: dict[str, Any]) -> bool:
+    is_marked = moves.LABEL in (raw["metadata"].get("labels") or {})
+    return is_marked and any(pod.move for pod in valid(parse_pod, [raw]))
 
 
 def _is_placeholder(pod: Mapping[str, Any]) -> bool:

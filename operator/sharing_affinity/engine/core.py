@@ -27,6 +27,7 @@ from sharing_affinity.engine.cycle import SchedulingCycle, found_no_node
 from sharing_affinity.engine.evaluations import Evaluations, at_once, final_answer
 from sharing_affinity.engine.features.advice import advice
 from sharing_affinity.engine.features.drains import Drains, DrainSearch
+from sharing_affinity.engine.features.moves.unfinished import UnfinishedMoves
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.fleet import Fleet, fleet_of
 from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
@@ -34,9 +35,8 @@ from sharing_affinity.engine.features.node_groups.planning.requests import reque
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.engine.features.preemption.feature import Preemption
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
-from sharing_affinity.engine.features.preemption.outlook import describe
-from sharing_affinity.engine.features.rebalancing import planner
-from sharing_affinity.engine.features.rebalancing.movers import Scope
+from sharing_affinity.engine.features.rebalancing.planner import Planner
+from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.features.repacking.feature import Repacking
 from sharing_affinity.engine.features.rollouts.feature import Rollouts
 from sharing_affinity.engine.follow_ups import FollowUps
@@ -119,6 +119,7 @@ class Engine:
         self._state.switch(self._preemption, on=makes_plans(self.options))
         self._state.routes[NODE_GROUP_KIND] = self._node_groups.route
         self._node_planner = NodePlanner(handle, self._node_groups)
+        self.unfinished_moves = UnfinishedMoves(handle)
         self._releases = Releases(self._state)
         self._note = self._state.note
 
@@ -315,8 +316,7 @@ class Engine:
 
     def plans(self) -> tuple[Preempting, ...]:
         """The pods for which devices are closed, by namespace and name."""
-        by_pod = self._preemption.plans.by_pod
-        return tuple(describe(self._handle, by_pod[key]) for key in sorted(by_pod))
+        return tuple(self._preemption.described())
 
     def reservations(self, now: float) -> tuple[Reserved, ...]:
         """The devices that are reserved, whole or in part, and for whom."""
@@ -566,11 +566,7 @@ class Engine:
         """List the pods with several devices of a driver for which too few nodes are free."""
         return sorted({key for pods in shortage(self._state, driver, 1)[2] for _, _, key in pods})
 
-    def plan_rebalancing(self, now: float, scope: Scope, most: float = inf) -> planner.Plan:
-        """Plan the moves of running pods. The pending pods have their decisions already."""
+    def rebalancing(self, now: float, scope: Scope) -> Planner:
+        """Return a planner for the moves of running pods. The pending pods have their decisions already."""
         waiting = [group.pod for group in self.waiting_pods() if group.category is Category.SHORTAGE]
-        return planner.Planner(self._preemption.plans, now, scope, waiting).plan(most)
-
-    def move_if_better(self, old: Pod, new: Pod, planned: planner.Move | None) -> planner.Move | None:
-        """Judge the place of a replacement, for ``rebalance``: see `planner.as_made`."""
-        return planner.as_made(self._handle, old, new, planned)
+        return Planner(self._handle, now, scope, waiting)

@@ -114,6 +114,16 @@ shorter. It doubles up to 16-fold."""
 RUNNING_WORKLOAD_MEMORY: Final = 900.0
 """A workload still counts as running this long after its last pod has lost its devices."""
 
+# Moves whose new pod starts first
+MOVE_GATE_WAIT: Final = 10.0
+"""A scheduling gate that holds the new pod this long counts as a full quota."""
+MOVE_TIMEOUT: Final = 600.0
+"""A move that stores no deadline is overdue after this long."""
+UNFINISHED_MOVE_DELAY: Final = 30.0
+"""A move is reported when its next step has been due this long."""
+UNFINISHED_MOVE_REPEAT: Final = 600.0
+"""Its Event is written again after this long. The API server deletes Events after an hour."""
+
 # Repacking
 REPACK_SURVEY_REUSE: Final = 2.0
 """Pending pods share one list of the devices that can be emptied for this long, unless they may preempt."""

@@ -12,6 +12,7 @@ from typing import Protocol
 
 from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import Claim, DeviceClass, Node, Pod
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine.evaluations import Evaluations, catch_up
 from sharing_affinity.engine.placement.candidates.headroom import limit_on
@@ -129,3 +130,8 @@ class Handle:
 
     def record_event(self, pod: Pod, reason: NoticeReason, message: str) -> None:
         self._state.notices.append(Notice(reason, "Pod", *pod.key, message, pod.meta.uid))
+
+    def record_progress(self, workload: Ref, reason: NoticeReason, message: str) -> None:
+        """Record a Normal Event on a workload, if that has been read."""
+        if (view := self.workload_objects.views.get(workload)) is not None:
+            self._state.notices.append(Notice(reason, *workload, message, view.meta.uid, is_warning=False))

@@ -670,6 +670,7 @@ class Notice:
     name: str
     message: str
     uid: str = ""
+    is_warning: bool = True
 
 
 @dataclass(frozen=True, slots=True)

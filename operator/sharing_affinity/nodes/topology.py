@@ -62,6 +62,13 @@ def count_spread(census: Census, pod: Pod, spread: Spread, labels: frozenset[str
     return count(census, selection if selects else NOBODY, topology)
 
 
+def fewest_pods(census: Census, counted: Count, spread: Spread) -> int:
+    """Return the pods of the emptiest domain, from which the skew of a spread constraint is measured."""
+    used = len(counted.domains)
+    everywhere = used >= max(spread.min_domains, 1) and used == len(census.groups.by(counted.topology))
+    return min(counted.domains.values()) if everywhere else 0
+
+
 def affordable(census: Census, terms: Sequence[T]) -> Iterable[T]:
     """The terms of a pod, until counting pods for them has taken too many steps."""
     limit = census.steps + MAX_STEPS
@@ -177,12 +184,8 @@ class Neighbours:
         pod, census = self._pod, self._census
         for spread in affordable(census, pod.spread):
             counted = count_spread(census, pod, spread, frozenset(s.topology_key for s in pod.spread))
-            used = len(counted.domains)
-            everywhere = used >= max(spread.min_domains, 1) and used == len(
-                census.groups.by(counted.topology)
-            )
             own = spread.selector is not None and spread.selector.matches(pod.labels)
-            yield _Skew(counted, min(counted.domains.values()) if everywhere else 0, spread.max_skew - own)
+            yield _Skew(counted, fewest_pods(census, counted, spread), spread.max_skew - own)
 
 
 def _census_around(pod: Pod, usage: Usage, nodes: Mapping[str, Node]) -> Census:

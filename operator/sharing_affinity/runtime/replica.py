@@ -45,6 +45,7 @@ from sharing_affinity.runtime import (
     preflight,
     record_policy,
     server_version,
+    unfinished_moves,
     workload_reads,
 )
 from sharing_affinity.runtime.controller import Controller
@@ -330,6 +331,7 @@ class Replica:
         )
         self._run(templates.run(), "templates")
         self._run(mixed_keys.run(self.controller, self.elector, self.metrics), "mixed keys")
+        self._run(unfinished_moves.run(self.controller, self.elector), "unfinished moves")
         self._run(self._settle_memory(), "memory")
         self._run(
             audit.run(

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from sharing_affinity.api import names
 from sharing_affinity.api.keys import some
+from sharing_affinity.simulator.api_server.inventory import identity_of
 from sharing_affinity.simulator.files.request_keys import has_extractors
 from sharing_affinity.simulator.simulation import Simulation
 
@@ -36,4 +37,19 @@ def claims_of_running_pods(simulation: Simulation) -> Iterator[str]:
         yield (
             f"the files lack {len(missing)} ResourceClaim(s) of running pods, so their devices look unused: "
             f"{some(missing)}. Add the output of `kubectl get resourceclaims -A -o yaml`"
+        )
+
+
+def volumes_of_running_pods(simulation: Simulation) -> Iterator[str]:
+    """Yield one line if a dump lacks the volume claims of pods with devices. They say where a pod can go."""
+    kind = "PersistentVolumeClaim"
+    present = {identity_of(one.raw)[1:] for one in simulation.objects if one.raw["kind"] == kind}
+    running = (
+        pod for pod in simulation.every_pod.values() if pod.claims and pod.node_name and not pod.finished
+    )
+    named = {(pod.meta.namespace, name) for pod in running for name in pod.volumes}
+    if missing := sorted("/".join(key) for key in named - present):
+        yield (
+            f"the files lack {len(missing)} PersistentVolumeClaim(s) of running pods, so these pods stay: "
+            f"{some(missing)}. Add the output of `kubectl get pvc,pv,storageclasses -A -o yaml`"
         )

@@ -3,6 +3,7 @@
 A text has the pods of one GPU, and a letter is a workload. Those in capitals have the tier `online`.
 """
 
+import json
 from collections import Counter
 from copy import deepcopy
 
@@ -38,6 +39,31 @@ def dump(*gpus, per_node=8, policy="Pack", keys=(PREFERRED,), kinds=None, pods=N
             found += _replica(makers[one][-1], f"{name_of(one)}-{numbers[one]}", *where)
             numbers[one] += 1
     return found
+
+
+def find(objects, kind, name):
+    return next(raw for raw in objects if (raw["kind"], raw["metadata"]["name"]) == (kind, name))
+
+
+def release(objects, name, node, gpu="gpu0", **fields):
+    """Take a pod from its ReplicaSet, as `rebalance` does for a move to a GPU."""
+    metadata = find(objects, "Pod", name)["metadata"]
+    (replica_set,) = metadata["ownerReferences"]
+    siblings = (raw["metadata"] for raw in objects if raw["metadata"].get("ownerReferences") == [replica_set])
+    move = {
+        "version": 1,
+        "replicaSet": replica_set["name"],
+        "replicaSetUID": replica_set["uid"],
+        "templateHash": metadata["labels"].pop("pod-template-hash"),
+        "siblings": " ".join(one["uid"][:8] for one in siblings),
+        "node": node,
+        "devices": [[o.DRIVER, node, gpu]],
+    }
+    metadata["labels"]["sharingaffinity.dev/moving"] = "true"
+    metadata["annotations"] = {"sharingaffinity.dev/move": json.dumps(move | fields)}
+    metadata["ownerReferences"] = find(objects, "ReplicaSet", replica_set["name"])["metadata"][
+        "ownerReferences"
+    ]
 
 
 def _stored(raw, name, *owners):

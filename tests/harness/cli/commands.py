@@ -50,6 +50,13 @@ class Cli:
             code = int(ended.code or 0)
         return (code, *self._capsys.readouterr())
 
+    def json(self, *argv: str) -> JSON:
+        """The JSON output of a command, whatever it finds or warns of."""
+        code, out, err = self.run(*argv)
+        assert code in (0, 1), err
+        content: JSON = json.loads(out)
+        return content
+
     def answer(self, command: str, *argv: str, code: int = 0, warning: str = "") -> JSON:
         """The JSON answer of a command with this exit code. It may only warn once, with ``warning``."""
         found, out, err = self.run(command, *argv, "-o", "json")

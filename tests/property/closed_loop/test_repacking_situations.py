@@ -141,7 +141,10 @@ def test_moves_are_bounded_for_each_hour():
 
 
 def test_no_pod_moves_back():
-    cluster = spread(replicas=3)
+    cluster = spread(replicas=0, spread_devices=4)
+    cluster.add_node("c")  # so the workload has two zones without the replica in zone b
+    start(cluster, WEB, 4)
+    start(cluster, WEB._replace(app="full", zone="c", stays=True, wants=(Want("a", 3),)))
     start(cluster, waiter := WAITER._replace(zone="b"))
     assert outcome(cluster) == (1, [])
     cluster.retire(waiter)
@@ -170,22 +173,23 @@ def test_an_operator_without_repacking_ends_a_stored_plan_that_repacks():
     (waiter,) = start(cluster, WAITER)
     plain = Cluster(ONE_DEVICE, "evict")
     plain.show(*cluster.objects.values())
-    assert [plan.repacks for plan in plain.engine.plans()] == [True]
+    assert [plan.pod[1] for plan in plain.engine.plans()] == [waiter]
     review = plain.engine.review_plans(cluster.now)
     assert (review.endings, plain.engine.plans()) == (("unfit",), ())
     assert {order.pod[1] for order in review.orders} == {waiter}
     assert storing(review.orders[0].plan, "")["status"]["conditions"][0]["reason"] == "EvictedBefore"
 
 
-def test_the_waiter_and_the_victim_are_told():
+def test_the_waiter_the_victim_and_its_workload_are_told():
     cluster = spread(WEB._replace(grace=25))
     (waiter,) = start(cluster, WAITER)
     told = cluster.engine.explain(("default", waiter), cluster.now)
     assert told.advice is None
     assert (told.outlook.cause, dict(told.outlook.names)["victims"]) == (Cause.AWAITS_MOVES, "2")
-    assert [text.partition("; ")[2] for _, _, text in cluster.events] == [
-        "its replacement has room elsewhere"
-    ]
+    (moving, workload, why), (evicted, victim, text) = cluster.events
+    assert (moving, workload, evicted) == ("MovingPod", "web", "EvictedFromDevice")
+    assert why.startswith(f"pod {victim} is evicted to free device ")
+    assert text.endswith("; its replacement has room elsewhere")
 
 
 def test_a_new_leader_keeps_the_room_from_its_first_decision_on():

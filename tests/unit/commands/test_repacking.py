@@ -3,6 +3,7 @@
 import pytest
 from harness.builders import objects as o
 from harness.builders.apps import makers_of, template, workload
+from harness.builders.running import LABEL, TIER, dump
 from harness.cli.commands import Cli
 from harness.engine.placements import HOST, ZONE, prefers_node, spreads
 
@@ -139,3 +140,13 @@ def test_capacity_says_what_repacking_could_win(cli):
     file = cli.file(*machines(4), *running(("n0", "n1", "n2", "n3")))
     assert cli.answer("capacity", "-f", file)["drivers"][0]["repacking"] == {"devices": 2, "moves": 2}
     assert "Repacking could free 2 device(s) by moving 2 pod(s)." in cli.run("capacity", "-f", file)[1]
+
+
+@pytest.mark.parametrize("keys", [[TIER], []], ids=["equal keys", "no keys"])
+def test_small_pods_move_together_for_a_large_one_with_their_keys(cli, keys):
+    objects = dump("a", "b", per_node=1, keys=keys, policy="Spread")
+    large = o.pod("large")
+    large["metadata"]["labels"][LABEL] = "offline"
+    file = cli.file(*objects, large, o.claim("large", requests=[o.request(slots="4")]))
+    assert cli.run("simulate", "--fail-on-pending", "-f", file)[0] == 1
+    assert len(cli.answer("simulate", "--fail-on-pending", "--repack", "-f", file)["moves"]) == 1

@@ -32,7 +32,11 @@ def features_called(world, holder="holder", waiter="waiter"):
 
 @pytest.mark.parametrize(
     ("options", "features"),
-    [({}, set()), ({"mode": "evict"}, {"preemption"}), ({"repack": True}, {"preemption", "repacking"})],
+    [
+        ({}, set()),
+        ({"mode": "evict"}, {"preemption"}),
+        ({"repack": True}, {"preemption", "repacking", "moves"}),
+    ],
 )
 def test_only_the_features_of_the_flags_are_called(options, features):
     assert features_called(Rolling(**options)) == {*ALWAYS, *features}

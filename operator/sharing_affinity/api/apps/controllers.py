@@ -78,6 +78,8 @@ class Controller:
     """Of a Job. Ask it before the eviction of a pod is suggested."""
     updated: int = 0
     """The nodes on which a DaemonSet counts a pod of the present template."""
+    max_surge: int = 0
+    """The pods that a Deployment may have beyond its replicas while it rolls."""
 
     def has_made(self, pod: Pod) -> bool:
         """Check whether one of its pods is of the present template."""
@@ -187,6 +189,7 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
     rolls = kind == "Deployment" and strategy.text("type") != "Recreate" and not spec.flag("paused")
     update = spec.obj("updateStrategy")
     stateful = read_stateful_update(spec) if kind == "StatefulSet" else None
+    surge, unavailable = rolling_bounds(strategy, replicas) if rolls else (0, 0)
     return Controller(
         meta=meta,
         kind=kind,
@@ -199,7 +202,7 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
         revision=_revision(kind, root),
         observed=root.obj("status").integer("observedGeneration", generation) >= generation,
         min_ready=spec.integer("minReadySeconds"),
-        min_available=replicas - rolling_bounds(strategy, replicas)[1] if rolls else None,
+        min_available=replicas - unavailable if rolls else None,
         rolls=rolls
         or (kind in ("StatefulSet", "DaemonSet") and update.text("type") in ("", "RollingUpdate")),
         partition=stateful.ordinals.start + stateful.partition if stateful else 0,
@@ -209,6 +212,7 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
         stateful=stateful,
         retries=retries,
         updated=root.obj("status").integer("updatedNumberScheduled"),
+        max_surge=surge,
     )
 
 

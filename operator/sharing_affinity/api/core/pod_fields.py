@@ -11,10 +11,12 @@ from __future__ import annotations
 from typing import Final
 
 from sharing_affinity.api import names
+from sharing_affinity.api.core.local_data import SAFE_VOLUMES
 from sharing_affinity.api.core.pods import MAY_MOVE
 from sharing_affinity.api.core.replicas import DELETION_COST, INDEX_FAILURES
 from sharing_affinity.api.core.storage import SOURCES
 from sharing_affinity.api.parsing.reader import Fields
+from sharing_affinity.api.stored import evictions, moves
 
 
 def _whole(*fields: str) -> dict[str, Fields | None]:
@@ -35,7 +37,10 @@ POD_FIELDS: Final[Fields] = {
     "metadata": {
         **_whole("name", "namespace", "uid", "resourceVersion", "generation"),
         **_whole("creationTimestamp", "deletionTimestamp", "labels"),
-        "annotations": _whole(*MAY_MOVE, names.DELETE_BY_DEVICE_ANNOTATION, DELETION_COST, INDEX_FAILURES),
+        "annotations": {
+            **_whole(*MAY_MOVE, SAFE_VOLUMES, moves.ANNOTATION, evictions.ANNOTATION),
+            **_whole(names.DELETE_BY_DEVICE_ANNOTATION, DELETION_COST, INDEX_FAILURES),
+        },
         "ownerReferences": _whole("apiVersion", "kind", "name", "uid", "controller"),
     },
     "spec": {
@@ -48,7 +53,7 @@ POD_FIELDS: Final[Fields] = {
         "securityContext": _SECURITY,
         "tolerations": _whole("key", "operator", "value", "effect"),
         "volumes": {
-            **_whole("name", "persistentVolumeClaim", *sorted(SOURCES)),
+            **_whole("name", "persistentVolumeClaim", "emptyDir", "hostPath", *sorted(SOURCES)),
             "projected": {"sources": {"podCertificate": _whole("keyType")}},
         },
     },

@@ -28,6 +28,7 @@ from sharing_affinity.api.core.affinity import (
     read_required_terms,
     read_spread,
 )
+from sharing_affinity.api.core.local_data import SAFE_TO_EVICT
 from sharing_affinity.api.core.node_features import read_needed, with_volumes
 from sharing_affinity.api.core.nodes import PodToleration, read_tolerations
 from sharing_affinity.api.core.refusals import Refusal, read_refusal
@@ -40,6 +41,7 @@ from sharing_affinity.api.parsing.meta import ObjectMeta, read_labels, read_meta
 from sharing_affinity.api.parsing.reader import Fields, Reader, once, parse_time, shared
 from sharing_affinity.api.parsing.selectors import NodeSelector, read_node_selector
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, PREEMPTION
+from sharing_affinity.api.stored import moves
 from sharing_affinity.api.stored.marks import GAVE_WAY
 from sharing_affinity.api.stored.plans import StoredPlan, read_plan
 
@@ -48,7 +50,7 @@ _BUILT_IN: Final = ("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Rep
 MAY_MOVE: Final = {
     names.DO_NOT_MOVE_ANNOTATION: "false",
     "karpenter.sh/do-not-disrupt": "false",
-    "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
+    SAFE_TO_EVICT: "true",
 }
 """The annotations by which a pod opts out of being moved, each with the one value that does not."""
 _EXTENDED: Final = "extendedResourceClaimStatus"
@@ -146,6 +148,8 @@ class Pod:
     """When a pod finished, if its conditions show that."""
     top: str = ""
     """Kind and name of the topmost controller, if the engine knows more than `controller` says."""
+    move: moves.OpenMove | None = None
+    """The move for which the pod was released from its ReplicaSet."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -224,6 +228,7 @@ def parse_pod(raw: object) -> Pod:
         starting_since=_starting_since(status) if node and phase == "Pending" else None,
         finished_at=_finished_at(status) if phase in ("Succeeded", "Failed") else None,
         top=common.top,
+        move=moves.read(metadata) if moves.LABEL in labels else None,
     )
 
 

@@ -5,9 +5,11 @@ from __future__ import annotations
 import re
 from typing import Final, NamedTuple
 
+from sharing_affinity.api.core.local_data import LocalData, read_local_data
 from sharing_affinity.api.core.resources import Amounts, stated_requests
 from sharing_affinity.api.names import DELETE_BY_DEVICE_ANNOTATION
 from sharing_affinity.api.parsing.reader import Fields, Reader, once, shared
+from sharing_affinity.api.stored import evictions
 
 
 class Container(NamedTuple):
@@ -26,6 +28,8 @@ class Replica(NamedTuple):
     cost: int | None = None
     index_failures: int = 0
     """How many pods of the same index of a Job have failed before."""
+    local_data: LocalData = LocalData.NONE
+    eviction: evictions.PlannedEviction | None = None
 
 
 NO_REPLICA: Final = Replica()
@@ -46,6 +50,8 @@ def read_replica(pod: Reader, containers: tuple[Container, ...] | None = None) -
         annotations.get(DELETE_BY_DEVICE_ANNOTATION) == "true",
         annotated_number(annotations[DELETION_COST]) if DELETION_COST in annotations else None,
         annotated_number(annotations[INDEX_FAILURES]) if INDEX_FAILURES in annotations else 0,
+        read_local_data(pod.obj("spec"), annotations),
+        evictions.read(annotations[evictions.ANNOTATION]) if evictions.ANNOTATION in annotations else None,
     )
 
 

@@ -10,6 +10,7 @@ evicted pods for this one, and no evictions are under way. A condition without d
 A plan that repacks also has ``"replicas":{"UID":3}``: the controllers of its victims, each with the number of
 its pods. A version without repacking takes it for a plan that evicts, and ends it unless it would evict too.
 ``"together":["UID"]`` are the controllers whose pods were all on one node, and need not end up on two.
+``"oneZone":["UID"]`` says the same of zones.
 With ``evicted``, such a plan has failed, and keeps its devices for a replacement.
 
 A condition is deleted with its pod, tenants cannot usually write it, and the resourceVersion orders the
@@ -40,6 +41,15 @@ class StoredPlan(NamedTuple):
     evicted: bool = False
     replicas: tuple[tuple[str, int], ...] = ()
     together: tuple[str, ...] = ()
+    one_zone: tuple[str, ...] = ()
+
+    @property
+    def reason(self) -> PlanReason:
+        if self.has_failed or not self.devices:
+            return PlanReason.EVICTED
+        if self.replicas:
+            return PlanReason.REPACKING
+        return PlanReason.EVICTING if self.victims else PlanReason.CLOSING
 
     @property
     def has_failed(self) -> bool:
@@ -62,24 +72,27 @@ def _decode(since: float, content: Reader) -> StoredPlan:
     victims, counts = content.texts("victims"), content.obj("replicas")
     replicas = tuple(sorted((uid, counts.integer(uid)) for uid in counts.data)) if victims else ()
     node, evicted = content.text("node"), content.flag("evicted")
-    return StoredPlan(since, node, devices, victims, evicted, replicas, content.texts("together"))
+    together, one_zone = content.texts("together"), content.texts("oneZone")
+    return StoredPlan(since, node, devices, victims, evicted, replicas, together, one_zone)
 
 
 def storing(plan: StoredPlan | None, resource_version: str) -> dict[str, Any]:
     """The strategic merge patch of a pod's status that stores a plan, or removes it."""
     condition: dict[str, Any] = {"type": PREEMPTION, "$patch": "delete"}
     if plan is not None:
-        content = {"version": _VERSION, **plan._asdict()}
-        del content["since"], content["replicas"]
-        if not plan.together:
-            del content["together"]
-        reason = PlanReason.EVICTING if plan.victims else PlanReason.CLOSING
-        if plan.replicas:
-            content["replicas"], reason = dict(plan.replicas), PlanReason.REPACKING
+        content: dict[str, Any] = {
+            "version": _VERSION,
+            "node": plan.node,
+            "devices": plan.devices,
+            "victims": plan.victims,
+            "evicted": plan.evicted,
+        }
+        optional = {"together": plan.together, "oneZone": plan.one_zone, "replicas": dict(plan.replicas)}
+        content |= {name: value for name, value in optional.items() if value}
         condition = {
             "type": PREEMPTION,
             "status": "True" if plan.devices else "False",
-            "reason": reason if plan.devices and not plan.has_failed else PlanReason.EVICTED,
+            "reason": plan.reason,
             "message": json.dumps(content, separators=(",", ":")),
             "lastTransitionTime": format_time(plan.since),
         }

@@ -10,8 +10,8 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api.keys import some
 from sharing_affinity.cli._printing import formats
 from sharing_affinity.commands.rebalance.procedure import names_of
-from sharing_affinity.engine.features.rebalancing.movers import Scope
 from sharing_affinity.engine.features.rebalancing.planner import Move, Plan
+from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.simulator.preemption import pod_fields
 
 
@@ -20,7 +20,10 @@ def show(plan: Plan, scope: Scope, form: str, *, dry_run: bool) -> None:
         formats.write(_as_json(plan, scope, dry_run=dry_run), form)
         return
     if dry_run and plan.moves:  # a real run has told each move
-        rows = (("/".join(m.pod.key), names_of(m.source), names_of(m.target), _why(m)) for m in plan.moves)
+        rows = (
+            ("/".join(m.pod.key), names_of(m.source), names_of(m.destination.devices), _why(m))
+            for m in plan.moves
+        )
         formats.table("", ("POD", "FROM", "TO", "WHY"), rows)
     stays: dict[str, list[str]] = defaultdict(list)
     for key, reason in plan.stays.items():
@@ -30,7 +33,10 @@ def show(plan: Plan, scope: Scope, form: str, *, dry_run: bool) -> None:
         print(formats.wrap(f"{subject} stays: {reason}.", "  ", ""))
     count, (mixed, sharing) = len(plan.moves), zip(plan.before, plan.after, strict=True)
     figures = "Mixed devices: {}, then {}. Pods that share: {}, then {}.".format(*mixed, *sharing)
-    print(formats.wrap(f"{count} move{'s' * (count != 1)}. {figures}"))
+    summary = "1 move" if count == 1 else f"{count} moves"
+    if scope.failed:
+        summary += f", and failed ones of {some(sorted(map(str, scope.failed)))}"
+    print(formats.wrap(f"{summary}. {figures}"))
 
 
 def _why(move: Move) -> str:
@@ -47,7 +53,7 @@ def _as_json(plan: Plan, scope: Scope, *, dry_run: bool) -> dict[str, Any]:
             {
                 **pod_fields(move.pod.key),
                 "from": devices(move.source),
-                "to": devices(move.target),
+                "to": devices(move.destination.devices),
                 "reason": "Mixed" if move.separates else "Crowded",
                 "downtime": not move.overlaps,
             }

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks.findings import WARNING, Finding
-from sharing_affinity.commands.rebalance.replacement import open_moves
+from sharing_affinity.commands.rebalance.owner import released_pods
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import unless_forbidden
 from sharing_affinity.kube.kinds import PODS
@@ -28,8 +28,8 @@ async def check(client: Client) -> list[Finding]:
 
 async def moving(client: Client) -> list[Finding]:
     """Name the pods that ``rebalance`` has released. Nothing shows whether that command still runs."""
-    released = await unless_forbidden(open_moves(client)) or ()
-    if not (names := sorted("{namespace}/{name}".format_map(raw["metadata"]) for raw in released)):
+    released = await unless_forbidden(released_pods(client)) or ()
+    if not (names := sorted("/".join(pod.key) for pod in released)):
         return []
     found = f"the move of pod {some(names)} is not finished, and no controller updates or scales such a pod"
     return [Finding("moves", WARNING, found, "unless `sharing-affinity rebalance` is running, run it again")]

@@ -20,7 +20,8 @@ from sharing_affinity.api.sharing.extended_resources import is_own
 from sharing_affinity.checks.devices import without_lock
 from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding, driver_ref
 from sharing_affinity.checks.snapshot import WORKLOADS, Snapshot
-from sharing_affinity.commands.preflight import idle_workloads, running_pods
+from sharing_affinity.commands import idle_workloads
+from sharing_affinity.commands.preflight import running_pods
 from sharing_affinity.engine.adoption import class_changes, lock_limits, replacements
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle, unconverted
 from sharing_affinity.engine.adoption.replay import Outlook, known_objects, replay
@@ -68,7 +69,7 @@ def findings(
         known = known_objects(parse_templates(templates), controllers)
         for old, new in zip(today, proposed, strict=True):
             yield from (*_lost_keys(old, new), _policy(new), *running_pods.apart(after, known, old))
-            yield from running_pods.moves(after, controllers, new.meta.name)
+            yield from running_pods.moves(after, controllers, inventory.idle, new.meta.name)
         unreplaced, lesser = replacements.unreplaceable(inventory, known, today)
         outlook = _both(outlook, Outlook(tuple(unreplaced)))
     for note in outlook.unconverted:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from sharing_affinity.affinity.locks import several
-from sharing_affinity.api import AffinityDriver
+from sharing_affinity.api import AffinityDriver, Pod
 from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks.devices import MIXED
@@ -13,7 +13,7 @@ from sharing_affinity.checks.findings import OK, WARNING, WRONG, Finding
 from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.engine import DeviceState
 from sharing_affinity.engine.adoption import replacements
-from sharing_affinity.engine.features.rebalancing.movers import Scope
+from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.reports.capacity import Availability
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 
@@ -57,10 +57,12 @@ def _without_clean_device(after: Snapshot, today: AffinityDriver) -> Iterator[Fi
         )
 
 
-def moves(after: Snapshot, controllers: Answers, name: str) -> Iterator[Finding]:
+def moves(
+    after: Snapshot, controllers: Answers, idle: Sequence[tuple[str, Pod]], name: str
+) -> Iterator[Finding]:
     """Say what ``rebalance`` would do after the change. Budgets and volumes are not known here."""
     after.engine.workloads.objects.note(controllers, after.now)
-    plan = after.engine.plan_rebalancing(after.now, Scope(name, allow_downtime=True))
+    plan = after.engine.rebalancing(after.now, Scope(name, allow_downtime=True, idle_workloads=idle)).plan()
     if plan.moves:
         down = sum(not move.overlaps for move in plan.moves)
         found = f"driver {name}: rebalance would move {len(plan.moves)} pod(s)"

@@ -1,1 +1,5 @@
-"""Moves running pods to better devices. :mod:`procedure` has the rounds, and :mod:`replacement` one move."""
+"""Moves running pods to better devices, by the rules and steps of `engine/features/moves`.
+
+:mod:`planning` reads what a plan needs, and :mod:`procedure` carries plans out. A move is either
+:mod:`new_pod_first` or :mod:`old_pod_first`. :mod:`owner` has the requests of both.
+"""

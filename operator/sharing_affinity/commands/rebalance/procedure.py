@@ -1,90 +1,120 @@
-"""Carries out one round of a plan, and plans again, until no move helps.
+"""Begins the first moves of a plan, and plans again, until no move helps.
 
-Replacements get their nodes one after the other, as the plan has foreseen them. They then start side by side.
-A workload of which a move fails is left alone for the rest of the run.
+1. Replacements get their nodes one after the other, and then start side by side.
+2. The open moves of other runs are finished too. A move that takes long holds up only its own devices.
+3. An eviction runs alone, and only while an operator leads. If its workload does not recover, the run ends.
+4. A workload of which a move fails is left alone for the rest of the run.
+5. However the run ends, it undoes the moves that are still open.
 """
 
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field
 from math import inf
-from typing import Final, NamedTuple
+from typing import Final, TypeVar
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
-from sharing_affinity.api.reasons import READY, DriverReason
-from sharing_affinity.commands.rebalance.replacement import (
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.findings import Finding
+from sharing_affinity.api.reasons import READY, DriverReason, NoticeReason
+from sharing_affinity.commands.rebalance import new_pod_first, old_pod_first, planning
+from sharing_affinity.commands.rebalance.new_pod_first import OverQuotaError
+from sharing_affinity.commands.rebalance.owner import (
     JSON,
     SCHEDULING,
+    ChangedError,
     FailedError,
-    OverQuotaError,
-    Replacement,
-    open_moves,
+    Owner,
     polls,
+    refusal,
+    released_pods,
 )
-from sharing_affinity.engine.features.rebalancing.movers import Scope
-from sharing_affinity.engine.features.rebalancing.planner import Counts, Move, Plan
-from sharing_affinity.engine.workloads.reader import references
-from sharing_affinity.kube import snapshot, workloads
-from sharing_affinity.kube.client import Client
+from sharing_affinity.engine.features.rebalancing.devices import Counts
+from sharing_affinity.engine.features.rebalancing.planner import Move, Plan
+from sharing_affinity.engine.features.rebalancing.scope import Scope
+from sharing_affinity.kube import snapshot
+from sharing_affinity.kube.client import AccessError, Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import DRIVERS
 from sharing_affinity.process.command_errors import FINDINGS, CommandError
-from sharing_affinity.simulator import foresight, offline
 from sharing_affinity.simulator.simulation import Simulation
+
+T = TypeVar("T")
 
 AT_ONCE: Final = 25
 """The most pods that start side by side."""
-
-Load = Callable[[], Awaitable[Simulation]]
-
-
-class _Begun(NamedTuple):
-    """``move`` is None if an earlier run has begun it."""
-
-    replacement: Replacement
-    new: list[Pod]
-    move: Move | None
+_PATIENCE: Final = 30.0
+"""Seconds after which further moves are planned beside those that are still open."""
+_CHANGES: Final = 3
+"""A workload is left alone after it has changed this often between a plan and its move."""
 
 
-def plan(simulation: Simulation, scope: Scope, most: float = inf) -> Plan:
-    """Plan after the pending pods that fit have their devices."""
-    foresight.check_stored(simulation)
-    offline.settle(simulation)
-    return simulation.engine.plan_rebalancing(simulation.now, scope, most)
+@dataclass(slots=True)
+class _Open:
+    """The open moves of one ReplicaSet. The pod of each is released. ``new`` has their replacements."""
 
-
-async def read_workloads(client: Client, simulation: Simulation, scope: Scope) -> None:
-    """Read the controllers and templates of the pods that share a device."""
-    engine, objects = simulation.engine, simulation.engine.workloads.objects
-    uses = engine.device_uses(pool for pool in engine.affinity_pools() if scope.driver in ("", pool[0]))
-    holds = (hold for use in uses if len(use.occupancy.holds) > 1 for hold in use.occupancy.holds)
-    keys = (key for hold in holds for key in simulation.users.get((hold.namespace, hold.claim), ()))
-    refs = {ref for key in keys for ref in references(simulation.every_pod[key])}
-    objects.note(await workloads.read(client, refs - objects.views.keys()), inf)
+    moves: list[Move] = field(default_factory=list)
+    new: list[Pod] = field(default_factory=list)
+    task: asyncio.Task[None] | None = None
 
 
 class Run:
-    """``tell`` gets a line for each step. ``timeout`` is the time in which a new pod has to be available."""
+    """``tell`` gets a line for each step. ``timeout`` is the time in which a new pod has to be available.
+
+    ``load`` reads the cluster, and ``outage`` says whether an operator leads.
+    """
 
     def __init__(
-        self, client: Client, load: Load, scope: Scope, timeout: float, tell: Callable[[str], None]
+        self,
+        client: Client,
+        load: Callable[[], Awaitable[Simulation]],
+        outage: Callable[[], Awaitable[Finding | None]],
+        scope: Scope,
+        timeout: float,
+        tell: Callable[[str], None],
     ) -> None:
-        self._client, self._load, self._scope, self._timeout, self._tell = client, load, scope, timeout, tell
+        self._client, self._load, self._outage = client, load, outage
+        self._scope, self._timeout, self._tell = scope, timeout, tell
+        self.begun = 0
+        """The moves that this run has begun, whatever became of them."""
         self._done: list[Move] = []
         self._expected = 0
         self._before: Counts | None = None
+        self._open: dict[Owner, _Open] = {}
+        self._changes: Counter[Ref] = Counter()
+        self._quotas: dict[str, int] = {}
+        """By namespace, the further pods for which its quota has room."""
+        self._is_down = False
+        self._writes_events = True
 
     async def until_balanced(self, most: float) -> Plan:
-        """Return what was done. Raises `CommandError`, `ApiError` and `NoAnswerError`."""
-        await self._until_adopted()
-        first = latest = await self._plan(most)
-        self._expected = len(self._done) + len(first.moves)
-        while latest.rounds:
-            moves = latest.rounds[0][:AT_ONCE]
-            await self._finish([one for move in moves if (one := await self._begin(move))])
-            latest = await self._plan(min(most, len(self._done) + AT_ONCE))
-        return Plan([self._done], latest.stays, self._before or first.before, latest.after)
+        """Begin at most so many moves, and return those that were finished.
+
+        Raises `CommandError`, `ApiError` and `NoAnswerError`.
+        """
+        try:
+            await self._until_adopted()
+            while True:
+                await self._resume()
+                was_open = bool(self._open)
+                plan, moves = await self._plan(0 if self._is_down else most - self.begun)
+                if moves and not moves[0].overlaps and not was_open:
+                    await self._evict(moves[0])
+                elif moves and moves[0].overlaps and await self._release_all(moves):
+                    await self._wait(_PATIENCE, asyncio.ALL_COMPLETED)
+                elif was_open:
+                    await self._wait(None, asyncio.FIRST_COMPLETED)
+                else:
+                    return Plan(self._done, plan.stays, self._before or plan.before, plan.before)
+        finally:
+            await self._undo_all()
+
+    # --- planning ---
 
     async def _until_adopted(self) -> None:
         """Wait while the operator takes over the devices of a driver. It would refuse each replacement."""
@@ -98,73 +128,229 @@ class Run:
                 self._tell(f"waiting for SharingAffinityDriver {name} to be Ready")
             told |= names
 
-    async def _plan(self, most: float) -> Plan:
-        """Finish the open moves, and plan the next ones. ``most`` includes those that are done."""
-        while released := await open_moves(self._client, self._scope.namespace):
-            resumed = [Replacement.resumed(self._client, raw) for raw in released]
-            for one in resumed:
-                self._tell(f"resuming the move of pod {_named(one.old)}")
-            await self._finish([begun for one in resumed if (begun := await self._until_bound(one, None))])
+    async def _plan(self, most: float) -> tuple[Plan, list[Move]]:
+        """Return a plan, and those of its moves that can begin now."""
         async for _ in polls(SCHEDULING):
-            if not (outage := (simulation := await self._load()).outage):
-                await read_workloads(self._client, simulation, self._scope)
-                return plan(simulation, self._scope, most - len(self._done))
-        assert outage is not None
-        raise CommandError(f"{outage.sentence}; no pod is moved meanwhile", FINDINGS)
-
-    async def _begin(self, move: Move) -> _Begun | None:
-        replacement = Replacement.of(self._client, move.pod)
-        try:
-            await replacement.begin(overlaps=move.overlaps)
-        except FailedError as error:
-            await self._fail(replacement, error)
-            return None
-        self._tell(f"{'starting a replacement for' if move.overlaps else 'evicted'} pod {_named(move.pod)}")
-        return await self._until_bound(replacement, move)
-
-    async def _until_bound(self, replacement: Replacement, move: Move | None) -> _Begun | None:
-        try:
-            return _Begun(replacement, await replacement.until_bound(overlaps=_overlaps(move)), move)
-        except FailedError as error:
-            await self._fail(replacement, error)
-            return None
-
-    async def _finish(self, begun: list[_Begun]) -> None:
-        if begun:
-            simulation = await self._load()
-            await asyncio.gather(*(self._finish_one(simulation, *one) for one in begun))
-            if not self._expected and not self._before:  # these moves come before the first plan
-                self._before = plan(simulation, self._scope, 0).before
-
-    async def _finish_one(
-        self, simulation: Simulation, replacement: Replacement, new: list[Pod], move: Move | None
-    ) -> None:
-        old, overlaps = replacement.old, _overlaps(move)
-        made = ((pod, simulation.engine.move_if_better(old, pod, move)) for pod in new)
-        pod, better = next((one for one in made if one[1]), (new[0], None))
-        try:
-            if better or not overlaps:  # an evicted pod has no way back
-                await replacement.finish(pod, self._timeout, overlaps=overlaps)
-            if not better:
-                raise FailedError("a replacement got no better device")
-        except FailedError as error:
-            await self._fail(replacement, error)
-            return
-        self._done.append(better)
-        count = f"{len(self._done)} of {max(self._expected, len(self._done))}"
-        self._tell(f"pod {_named(pod)} has replaced {old.meta.name}, on {names_of(better.target)} ({count})")
-
-    async def _fail(self, replacement: Replacement, error: FailedError) -> None:
-        self._tell(f"giving up on pod {_named(replacement.old)}: {error}")
-        if isinstance(error, OverQuotaError):
-            self._scope.over_quota.add(replacement.workload)
+            if not (simulation := await self._load()).outage or most <= 0:
+                break
         else:
-            self._scope.failed[replacement.workload] = f"a move of its workload failed: {error}"
-        await replacement.undo()
+            raise _no_operator(simulation.outage)
+        await planning.read_workloads(self._client, simulation, self._scope)
+        planner = planning.planner_for(simulation, self._scope)
+        # Only the first plan is needed whole, for the number of moves.
+        plan = planner.plan(min(most, 4 * AT_ONCE if self._expected else inf))
+        self._before = self._before or plan.before
+        self._expected = self._expected or len(self._done) + len(plan.moves)
+        return plan, planner.side_by_side(plan.moves[: 4 * AT_ONCE])
+
+    # --- moves whose new pod starts first ---
+
+    async def _resume(self) -> None:
+        """Follow the open moves that this run has not begun."""
+        found: dict[Owner, list[Pod]] = {}
+        for pod in await released_pods(self._client, self._scope.namespace):
+            owner = Owner.of(self._client, pod)
+            if owner not in self._open and owner.workload not in self._scope.failed:
+                found.setdefault(owner, []).append(pod)
+        if not found:
+            return
+        self._open |= {owner: _Open() for owner in found}
+        planner = planning.planner_for(await self._load(), self._scope)
+        self._before = self._before or planner.plan(0).before
+        for owner, pods in found.items():
+            if all(pod.move and pod.move.destination for pod in pods):
+                self._open[owner].moves = list(map(planner.describe, pods))
+                self._tell(f"resuming the move of pod {', '.join(map(_named, pods))}")
+                self._follow(owner)
+            else:  # it was not planned by the present rules
+                await self._give_up(owner, pods[0], ChangedError("an earlier version began its move"))
+                del self._open[owner]
+        await self._wait(_PATIENCE, asyncio.ALL_COMPLETED)
+
+    async def _release_all(self, moves: Iterable[Move]) -> bool:
+        """Begin moves one after the other, until one fails. Returns whether there was room for any."""
+        has_tried = False
+        for move in moves:
+            if not self._has_room_for(move):
+                break
+            has_tried = True
+            if not await self._release(move):
+                break  # the later moves were planned to follow this one
+        for owner, batch in list(self._open.items()):
+            if not batch.moves:
+                del self._open[owner]
+            elif batch.task is None:
+                self._follow(owner)
+        return has_tried
+
+    async def _release(self, move: Move) -> bool:
+        """Release a pod, and wait until its replacement is placed. Returns whether that has succeeded."""
+        owner, old = Owner.of(self._client, move.pod), None
+        batch = self._open.setdefault(owner, _Open())
+        try:
+            old = await _whole(new_pod_first.release(owner, move.pod, move.destination, self._timeout))
+            self.begun += 1
+            self._tell(f"starting a replacement for pod {_named(old)}")
+            await self._announce(owner, move)
+            batch.new.append(await new_pod_first.until_placed(owner, old))
+        except FailedError as error:
+            await self._give_up(owner, old or move.pod, error, only_this=True)
+            return False
+        batch.moves.append(move._replace(pod=old))
+        return True
+
+    def _has_room_for(self, move: Move) -> bool:
+        namespace, batch = move.pod.meta.namespace, self._open.get(Owner.of(self._client, move.pod))
+        if batch is not None and batch.task is not None:
+            return False  # the old pods of its last moves are still ending
+        return self._count_open() < AT_ONCE and self._count_open(namespace) < self._quotas.get(namespace, inf)
+
+    def _count_open(self, namespace: str = "") -> int:
+        batches = self._open.items()
+        return sum(len(one.moves) for owner, one in batches if namespace in ("", owner.workload.namespace))
+
+    def _follow(self, owner: Owner) -> None:
+        self._open[owner].task = asyncio.create_task(self._finish(owner, self._open[owner]))
+
+    async def _finish(self, owner: Owner, batch: _Open) -> None:
+        olds = [move.pod for move in batch.moves]
+        try:
+            for old in olds[len(batch.new) :]:
+                batch.new.append(await new_pod_first.until_placed(owner, old))
+            await new_pod_first.finish(owner, olds, self._timeout)
+        except FailedError as error:
+            batch.moves = []
+            await self._give_up(owner, olds[0], error)
+        except ApiError as error:
+            await self._give_up(owner, olds[0], refusal(error))
+        else:
+            for move, new in zip(batch.moves, batch.new, strict=True):
+                self._note_done(move, new)
+
+    async def _wait(self, seconds: float | None, until: str) -> None:
+        """Wait for open moves, and forget those that have ended."""
+        if tasks := [batch.task for batch in self._open.values() if batch.task]:
+            await asyncio.wait(tasks, timeout=seconds, return_when=until)
+        for owner, batch in list(self._open.items()):
+            if batch.task is not None and batch.task.done():
+                batch.task.result()
+                del self._open[owner]
+
+    async def _give_up(self, owner: Owner, pod: Pod, error: FailedError, *, only_this: bool = False) -> None:
+        """Undo the open moves of an owner, or ``only_this`` one, and learn from the error."""
+        self._tell(f"giving up on pod {_named(pod)}: {error}")
+        removed: list[Pod] = []
+        try:
+            if pod.move is not None:
+                removed = await new_pod_first.undo(owner, pod if only_this else None)
+        except ApiError as refused:
+            error = FailedError(f"it cannot be given back to its ReplicaSet: {refusal(refused)}")
+            self._tell(f"pod {_named(pod)} stays released: {error}")
+        self._learn(owner, error, has_begun=only_this)
+        if pod.move is not None:
+            await self._record(owner, NoticeReason.MOVE_FAILED, f"pod {pod.meta.name} is not moved: {error}")
+        for new in removed:
+            await owner.until_gone(new)
+
+    def _learn(self, owner: Owner, error: FailedError, *, has_begun: bool = False) -> None:
+        workload = owner.workload
+        self._changes[workload] += 1
+        if isinstance(error, OverQuotaError) and workload not in self._scope.over_quota:
+            self.begun -= has_begun  # no pod has started
+            if others := self._count_open(workload.namespace):
+                self._quotas[workload.namespace] = others
+            else:
+                self._scope.over_quota[workload] = str(error)
+        elif not isinstance(error, ChangedError) or self._changes[workload] >= _CHANGES:
+            self._scope.failed[workload] = f"a move of its workload failed: {error}"
+
+    async def _undo_all(self) -> None:
+        tasks = [batch.task for batch in self._open.values() if batch.task]
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+        if self._open:
+            self._tell("undoing the open moves")
+            await asyncio.gather(*map(self._undo, self._open))
+
+    async def _undo(self, owner: Owner) -> None:
+        try:
+            await new_pod_first.undo(owner)
+        except (AccessError, ApiError, NoAnswerError) as error:
+            self._tell(f"a move of {owner.workload} stays open: {error}; run the command again")
+
+    # --- moves with downtime ---
+
+    async def _evict(self, move: Move) -> None:
+        if outage := await self._outage():
+            raise _no_operator(outage)
+        owner, old = Owner.of(self._client, move.pod), move.pod
+        try:
+            before = await _whole(old_pod_first.evict(owner, move))
+        except FailedError as error:
+            await self._give_up(owner, old, error)
+            return
+        self.begun += 1
+        self._tell(f"evicted pod {_named(old)}")
+        await self._announce(owner, move)
+        try:
+            new = await old_pod_first.until_recovered(owner, old, before, self._timeout)
+        except FailedError as error:
+            self._is_down = True
+            self._tell(f"pod {_named(old)} was evicted, and {error}; no further pod is moved")
+            self._learn(owner, error)
+            await self._record(
+                owner, NoticeReason.MOVE_FAILED, f"pod {old.meta.name} was evicted, and {error}"
+            )
+            return
+        if new is not None and (await owner.devices_of(new)).issuperset(move.destination.devices):
+            self._note_done(move, new)
+        elif new is not None:
+            await self._give_up(owner, old, FailedError("its replacement got other devices than planned"))
+
+    # --- reporting ---
+
+    def _note_done(self, move: Move, new: Pod) -> None:
+        self._done.append(move)
+        count = f"{len(self._done)} of {max(self._expected, len(self._done))}"
+        where = names_of(move.destination.devices)
+        self._tell(f"pod {_named(new)} has replaced {move.pod.meta.name}, on {where} ({count})")
+
+    async def _announce(self, owner: Owner, move: Move) -> None:
+        why = "has pods with other values of a key" if move.separates else "is crowded"
+        note = (
+            f"rebalance replaces pod {move.pod.meta.name} by a pod on {names_of(move.destination.devices)}, "
+            f"because {names_of(move.source)} {why}"
+        )
+        await self._record(owner, NoticeReason.MOVING_POD, note)
+
+    async def _record(self, owner: Owner, reason: NoticeReason, note: str) -> None:
+        try:
+            await owner.record_event(reason, note)
+        except ApiError as error:
+            if self._writes_events:
+                self._tell(f"warning: {owner.workload} gets no Event: {error}")
+            self._writes_events = False
+
+
+async def _whole(writes: Awaitable[T]) -> T:
+    """Finish requests also if the run is cancelled. Otherwise a write could arrive after its undo."""
+    task = asyncio.ensure_future(writes)
+    try:
+        return await asyncio.shield(task)
+    except asyncio.CancelledError:
+        with suppress(FailedError):
+            await task
+        raise
 
 
 def names_of(devices: Iterable[DeviceId]) -> str:
     return ",".join(f"{pool}/{name}" for _, pool, name in devices)
+
+
+def _no_operator(outage: Finding | None) -> CommandError:
+    assert outage is not None
+    return CommandError(f"{outage.sentence}; no pod is moved meanwhile", FINDINGS)
 
 
 def _is_settling(driver: JSON) -> bool:
@@ -172,10 +358,6 @@ def _is_settling(driver: JSON) -> bool:
     conditions = (driver.get("status") or {}).get("conditions") or ()
     temporary = (DriverReason.SETTLING, DriverReason.RULE_MISSING)
     return all(one.get("reason") in temporary for one in conditions if one["type"] == READY)
-
-
-def _overlaps(move: Move | None) -> bool:
-    return move is None or move.overlaps
 
 
 def _named(pod: Pod) -> str:

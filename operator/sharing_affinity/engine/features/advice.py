@@ -13,8 +13,9 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.core.surroundings import DisruptionBudget
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine.evaluations import at_once
+from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.preemption.admission import Admission
-from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
+from sharing_affinity.engine.features.preemption.holders import allowance_beside, holders_of
 from sharing_affinity.engine.features.preemption.outcome import is_served_soon
 from sharing_affinity.engine.features.preemption.outlook import stay_held
 from sharing_affinity.engine.features.preemption.planner import Planner
@@ -60,7 +61,7 @@ def _budget_against_moves(admission: Admission, attempt: Attempt) -> Finding | N
     repacker = _AnyMoves(admission.plans, attempt.now)
     if (wished := _planner(admission, attempt, NODES).to_repack(repacker, repacker.survey())) is None:
         return None
-    allowance = Allowance.beside_plans(admission.plans, None)
+    allowance = allowance_beside(admission.plans, None)
     # Pods move one after the other, so a budget has to allow only one eviction.
     if (budget := next(filter(None, (allowance.obstacle([pod]) for pod in wished.victims)), None)) is None:
         return None
@@ -97,10 +98,10 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
         moves = len(repacking.moves)
         return None if state.options.repack else Cause.COULD_REPACK(device=_first(repacking), victims=moves)
     if may_close and admission.may_evict(pod, attempt.now):
-        if (evicting := planner.to_evict(Allowance.beside_plans(plans, None))) and evicting.victims:
+        if (evicting := planner.to_evict(allowance_beside(plans, None))) and evicting.victims:
             return _keeping_off(evicting) if mode != LockPreemption.EVICT else None
         wished = planner.to_evict(_Unlimited(state)) if mode == LockPreemption.EVICT else None
-        if wished and (budget := Allowance.beside_plans(plans, None).obstacle(wished.victims)):
+        if wished and (budget := allowance_beside(plans, None).obstacle(wished.victims)):
             name = f"PodDisruptionBudget {budget.meta.namespace}/{budget.meta.name}"
             guarded = Cause.BUDGET_IN_THE_WAY(situation=_keeping_off(wished), budget=name)
             return guarded.lasts(state.outlast(wished.victims))
@@ -153,7 +154,7 @@ def _spread_out(state: Handle, planner: Planner, repacker: Repacker) -> Finding 
 
     def why_stays(pods: Collection[Pod]) -> str | None:
         groups = (f"it is in PodGroup {pod.meta.namespace}/{pod.group}" for pod in pods if pod.group)
-        return next(groups, None) or repacker.objection(pods)
+        return next(groups, None) or repacker.movers.objection(pods)
 
     stays = (why_stays(state.evictable_pods(one.id)) for lock in locks for one in lock.emptiable)
     usual = Counter(filter(None, stays)).most_common(1)

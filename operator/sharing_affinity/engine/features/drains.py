@@ -3,7 +3,8 @@
 The device is cordoned, its pods are removed, and their replacements get real decisions. A drain counts if the
 replacements join other devices with the same lock, and no pod is preempted. Its effects stay while the next
 device is tried, so the suggestions hold together. A device that takes replacements is not drained itself.
-No Job may fail by all the drains together.
+No Job may fail by all the drains together. No pod may have opted out, lose data, or be placed worse
+(:mod:`moves`).
 
 With ``repacking``, pods move by the rules of :mod:`repacker` instead, whether or not a pod waits.
 
@@ -24,12 +25,19 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Abort
-from sharing_affinity.api import Pod
+from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.apps.controllers import Ref, controller_of
 from sharing_affinity.api.apps.jobs import Evicted
 from sharing_affinity.api.dra.cordons import CORDON
 from sharing_affinity.engine import relocation as planned
 from sharing_affinity.engine.evaluations import at_once, until_ready
+from sharing_affinity.engine.features.moves.baseline import (
+    Baseline,
+    Redundancy,
+    keeps_alternatives,
+    redundancy_of,
+)
+from sharing_affinity.engine.features.moves.movers import Movers
 from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.repacking.repacker import Repacker
 from sharing_affinity.engine.handle import Handle
@@ -114,7 +122,7 @@ class DrainSearch:
     def __init__(self, plans: Plans, now: float, *, repacking: bool) -> None:
         self._state, self._now = plans.state, now
         self._repacker = Repacker(plans, now) if repacking else None
-        self._workloads = plans.state.workloads()
+        self._rules = Movers(plans.state, now)
         self._emptied: set[DeviceId] = set()
         self._jobs = _JobLosses(plans.state)
 
@@ -143,11 +151,14 @@ class DrainSearch:
     def _movers(self, lock: Lock, device: DeviceUse) -> list[planned.Mover]:
         """The pods of a device. There are none if ``drain`` would lose one, or could not end."""
         if self._repacker is not None:
-            return self._repacker.movers(lock, device)
+            return self._repacker.movers_on(lock, device)
         if any(self._state.stuck_on([device.id], self._now)):
             return []
         # Not the holders at the start: an earlier drain may have moved a pod with several devices.
-        pods = [*map(self._workloads.replacement, self._state.evictable_pods(device.id))]
+        holders = self._state.evictable_pods(device.id)
+        if any(map(self._rules.refusal_of_owner, holders)):
+            return []
+        pods = [*map(self._rules.workloads.replacement, holders)]
         movers = [self._state.mover_of(pod) for pod in pods if isinstance(pod, Pod)]
         if len(movers) < len(pods) or self._may_lose_named_claim(movers):
             return []
@@ -172,8 +183,8 @@ class DrainSearch:
             relocation = self._state.relocation(world, self._now, self._now)
             closed = {*self._emptied, device.id}
             if self._repacker is not None:
-                together = self._repacker.together(movers)
-                moves = self._repacker.move(relocation, closed, movers, device.node, together)
+                before = self._repacker.redundancy_before(movers)
+                moves = self._repacker.move(relocation, closed, movers, device.node, before)
             else:
                 moves = self._drain(relocation, device, closed, movers)
             if moves:
@@ -185,13 +196,17 @@ class DrainSearch:
         self, relocation: Relocation, device: DeviceUse, cordoned: set[DeviceId], movers: list[planned.Mover]
     ) -> list[planned.Move] | None:
         """None: the drain does not reduce the number of locked devices."""
-        ledger, moves = self._state.ledger, []
+        state, ledger, moves = self._state, self._state.ledger, []
+        homes = {pod.key: state.nodes.get(state.usage.placements().get(pod.key, "")) for pod, _ in movers}
+        before = {pod.key: redundancy_of(state, pod) for pod, _ in movers}
         # Pods with several devices may free others as well, and lock as many again.
         spare = sum(
             self._is_ours(d) and not ledger.occupancy(d).holds for d in relocation.leave(movers) - cordoned
         )
         for mover in movers:
-            if (move := relocation.replace(mover, self._best, cordoned.__contains__)) is None:
+            place = partial(self._best, homes[mover.pod.key], before[mover.pod.key])
+            move = relocation.replace(mover, place, cordoned.__contains__)
+            if move is None or not keeps_alternatives(mover, move.holds):
                 return None
             own = {claim.meta.uid for claim in mover.claims}
             new = {d: h.keys for d, h in move.holds if all(o.uid in own for o in ledger.occupancy(d).holds)}
@@ -203,8 +218,12 @@ class DrainSearch:
             moves.append(move)
         return moves
 
-    def _best(self, attempt: Attempt) -> Winner | None:
-        return best_fitting(attempt, self._state.choose(attempt.pod_claims))
+    def _best(self, home: Node | None, before: Redundancy, attempt: Attempt) -> Winner | None:
+        """Return the operator's choice for a replacement, unless that is worse than its ``home``."""
+        winner = best_fitting(attempt, self._state.choose(attempt.pod_claims))
+        if winner and home and Baseline(self._state, attempt, home, before).loss(winner.node):
+            return None
+        return winner
 
     def _is_ours(self, device: DeviceId) -> bool:
         pool = self._state.pools.get(device[:2])

@@ -38,6 +38,7 @@ from sharing_affinity.api.keys import without, without_namespace
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.hints import Hints
+from sharing_affinity.engine.placement.candidates.moved_pods import Steering, steering_of
 from sharing_affinity.engine.placement.candidates.node_order import Choice, choose
 from sharing_affinity.engine.placement.claims.pod_claims import (
     Alternative,
@@ -53,7 +54,6 @@ from sharing_affinity.engine.placement.refusals import refusal
 from sharing_affinity.engine.placement.refusals.cordoned import to_uncordon
 from sharing_affinity.engine.queue import debts
 from sharing_affinity.engine.queue.extraction_queue import Awaited
-from sharing_affinity.engine.reservations.table import Place
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.devices.device_index import NotReady, TooManySignatures
@@ -300,11 +300,9 @@ class Placer:
             return self._repair(attempt, new_uuid)
         if attempt.volumes is not None and (problem := attempt.volumes.problem) is not None:
             return Unplaced(Reason.NO_NODE, problem, hints=state.storage.awaited(attempt.pod, problem))
-        if state.reservations.with_places and (own := view.own_places()) is not None:
-            places, is_binding = own
-            decision = self._take_place(attempt, places, new_uuid)
-            if is_binding or isinstance(decision, Placed):
-                return decision
+        steering = steering_of(state, view)
+        if steering is not None and (decision := self._take_place(attempt, steering, new_uuid)):
+            return decision
         choice = choose(state, self.reader, pod_claims, view.now)
         try:
             winner = node_choice.best_fitting(attempt, choice) or node_choice.best_preempting(attempt, choice)
@@ -331,16 +329,22 @@ class Placer:
         excluded = self._excluded(attempt.pod_claims)
         return Unplaced(Reason.NO_NODE, None, diagnosis, retry_at, excluded, hints=awaited)
 
-    def _take_place(self, attempt: Attempt, places: Sequence[Place], new_uuid: Callable[[], str]) -> Decision:
-        """Give a pod the place that is reserved for it."""
-        devices = {device for place in places for device, _ in place.holds}
-        attempt = attempt.excluding(lambda device: device not in devices)
-        for node in filter(None, (self._state.nodes.get(place.node) for place in places)):
+    def _take_place(
+        self, attempt: Attempt, steering: Steering, new_uuid: Callable[[], str]
+    ) -> Decision | None:
+        """Give a pod a place that its move has for it. None: there is none, and the pod may go elsewhere."""
+        awaited, retries = refusal.awaited(attempt), [steering.retry_at]
+        for name, devices in steering.places:
+            there = attempt.only_on(devices) if devices else attempt.again()
+            node = self._state.nodes.get(name)
             with suppress(Abort):
-                if attempt.fits(node) and (solution := attempt.search(node)) is not None:
-                    waiting = bind_order.wait(attempt, node)
-                    return waiting or self._placement(attempt, solution, node, new_uuid)
-        return NotServed(Reason.WAITING, Cause.ROOM_KEPT(), refusal.awaited(attempt), attempt.retry_at())
+                if node is not None and there.fits(node) and (solution := there.search(node)) is not None:
+                    return bind_order.wait(there, node) or self._placement(there, solution, node, new_uuid)
+            awaited |= refusal.awaited(there)
+            retries.append(there.retry_at())
+        if not steering.is_binding:
+            return None
+        return NotServed(Reason.WAITING, Cause.ROOM_KEPT(), awaited, min(filter(None, retries), default=None))
 
     def _repair(self, attempt: Attempt, new_uuid: Callable[[], str]) -> Decision:
         """A claim of a bound pod lost its allocation: allocate on the node of the pod."""

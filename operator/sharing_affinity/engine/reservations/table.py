@@ -26,6 +26,7 @@ from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.sharing.bounds import LockLimits
+from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.reservations.exemptions import Exemptions
 from sharing_affinity.engine.types import PodKey, PoolId
@@ -93,7 +94,7 @@ class Reservation:
         """Return the places that a pod cannot have, or all."""
         return ()
 
-    def place_for(self, pod: Pod) -> tuple[Sequence[Place], bool] | None:
+    def place_for(self, pod: Pod) -> tuple[Sequence[Destination], bool] | None:
         """Return the places that are reserved for a pod, and whether it may go nowhere else."""
         return None
 

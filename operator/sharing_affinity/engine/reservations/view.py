@@ -25,6 +25,7 @@ from sharing_affinity.allocator import Candidate, Problem, capacity
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.reservations.exemptions import Exemption
 from sharing_affinity.engine.reservations.table import Place, Reservation, Table
@@ -158,7 +159,7 @@ class View:
     def _places(self) -> list[Place]:
         return [p for one in filter(self._applies, self.table.with_places) for p in one.places(self.pod)]
 
-    def own_places(self) -> tuple[Sequence[Place], bool] | None:
+    def own_places(self) -> tuple[Sequence[Destination], bool] | None:
         """Find the places that are reserved for the pod, and whether it may go nowhere else."""
         return next(filter(None, (one.place_for(self.pod) for one in self.table.with_places)), None)
 

@@ -33,6 +33,7 @@ from sharing_affinity.api.sharing.extended_resources import shape_of
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.job_owners import JobOwners
+from sharing_affinity.engine.workloads.open_moves import OpenMoves
 from sharing_affinity.engine.workloads.owners import Owners
 
 KINDS: Final = (*VERSIONS, TEMPLATE)
@@ -40,7 +41,8 @@ BY_UID: Final = "*"
 """The kind of a `Ref` that has a UID as its name. To find that controller takes lists, so it is done once."""
 
 _SERVICES: Final = ("ReplicaSet/", "StatefulSet/", "DaemonSet/", "ReplicationController/")
-_NO_WORKLOADS: Final = ("Node/", "Pod/")
+_NO_WORKLOADS: Final = ("Node/", "Pod/", "Deployment/")
+"""A Deployment controls only released pods, which it does not replace."""
 
 View = Controller | Claim
 Revision = tuple[str, str | None]
@@ -69,6 +71,7 @@ class WorkloadObjects:
         """The workloads with pods of more than one revision, by namespace."""
         self.views: dict[Ref, View] = {}
         self.owners = Owners(pods, self.views)
+        self.open_moves = OpenMoves()
         self.job_owners = JobOwners(self.views, partial(WorkloadObjects._job, weakref.proxy(self)))
         self.on_demand = False
         """Whether the caller reads what is wanted. Otherwise, what it has not shown does not exist."""
@@ -87,6 +90,7 @@ class WorkloadObjects:
 
     def follow(self, before: Pod | None, pod: Pod | None) -> None:
         """A pod has changed."""
+        self.open_moves.follow(before, pod)
         if pod is not None and lacks_cost(pod):
             self.lacking_costs[pod.owner_uid] = None
         if pod is not None and pod.claims and needs_template(pod):

@@ -38,7 +38,13 @@ _GROUP_LABEL: Final = "leaderworkerset.sigs.k8s.io/name"
 class Stay(StrEnum):
     """Why a pod stays on its devices. Other tenants read these texts, so they name nothing."""
 
-    PINNED = "it has opted out, or is no replica that may move"
+    OPTED_OUT = "an annotation such as do-not-move forbids it"
+    ENDS = "it ends by itself, as the pod of a Job does"
+    NO_REPLICA = "it is no replica of a Deployment, StatefulSet or the like"
+    EMPTY_DIR = "its data in an emptyDir would be deleted"
+    OPEN_MOVE = "a move of its workload is open"
+    SHARED_CLAIM = "its replacement would use the same ResourceClaim"
+    UNKNOWN_VOLUME = "its PersistentVolumeClaim is not known"
     UNKNOWN = "its controller is not known, or would not replace it"
     GROUP = "its whole group would restart"
     OTHER_POD = "its controller would now make a different pod"
@@ -231,6 +237,8 @@ class Workloads:
         """The successor of a pod, if it would be alike and get equal claims."""
         if pod.group or _GROUP_LABEL in pod.labels:
             return Stay.GROUP
+        if pod.move is not None:
+            return Stay.OPEN_MOVE
         if pod.storage.ephemeral:
             return Stay.NEW_VOLUME
         for ref in references(pod) if self.objects.on_demand else ():

@@ -14,7 +14,7 @@ import datetime
 from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
 import structlog
 
@@ -22,28 +22,17 @@ from sharing_affinity.api import names
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.kube.client import MERGE_PATCH, Client
 from sharing_affinity.kube.errors import THROTTLED, ApiError, NoAnswerError
-from sharing_affinity.kube.kinds import EVENTS, FEEDS
+from sharing_affinity.kube.events import NOTE_LIMIT, About, creation, fit
+from sharing_affinity.kube.kinds import EVENTS
 from sharing_affinity.process.clock import micro_time
 from sharing_affinity.process.pacing import Pacer
 
 CONTROLLER: Final = "sharingaffinity.dev/operator"
-NOTE_LIMIT: Final = 1000
 _SHORTEST_PAUSE: Final = 0.1
 _URGENT: Final = (NoticeReason.MIXED_KEYS, NoticeReason.EVICTED, NoticeReason.EVICTION_REFUSED)
 """Events with these reasons are written first, however many others wait."""
-_VERSIONS: Final = {kind.kind: kind.group_version for kind in FEEDS}
 
 log = structlog.get_logger("events")
-
-
-@dataclass(frozen=True, slots=True)
-class About:
-    """The object of an Event."""
-
-    kind: str
-    namespace: str
-    name: str
-    uid: str
 
 
 @dataclass(slots=True)
@@ -65,14 +54,6 @@ class _Event:
     kind: str
     decision: str
     time: datetime.datetime
-
-
-def _fit(text: str, limit: int) -> str:
-    """Shorten a text to ``limit`` bytes, which is what the API server counts in an Event."""
-    data, ellipsis = text.encode(errors="replace"), "…".encode()
-    if len(data) > limit:
-        data = data[: limit - len(ellipsis)] + ellipsis
-    return data.decode(errors="ignore")
 
 
 class Recorder:
@@ -112,7 +93,7 @@ class Recorder:
         ``decision`` is the id of the decision in the log. Returns false if the Event is a repetition, or was
         dropped.
         """
-        note = _fit(note, NOTE_LIMIT)
+        note = fit(note, NOTE_LIMIT)
         key = (about, reason, note)
         series = self._known.get(key)
         now = self._clock()
@@ -214,28 +195,17 @@ class Recorder:
                 # The Event was deleted, so it is created again below.
             else:
                 return
-        namespace = about.namespace or self._namespace
-        body: dict[str, Any] = {
-            "metadata": {
-                "name": f"{about.name[:200].rstrip('.-')}.{self._new_id()[:13]}",
-                "namespace": namespace,
-                **marked,
-            },
+        fields = {
             "eventTime": time,
             "reportingController": CONTROLLER,
-            "reportingInstance": _fit(self._identity, 128),
+            "reportingInstance": fit(self._identity, 128),
             "action": "Allocate",
             "reason": event.reason,
             "type": event.kind,
             "note": event.note,
-            "regarding": {
-                "apiVersion": _VERSIONS.get(about.kind, "v1"),
-                "kind": about.kind,
-                "namespace": about.namespace,
-                "name": about.name,
-                "uid": about.uid,
-            },
         }
-        written = await self._client.request("POST", EVENTS.item(namespace, "")[:-1], body=body)
+        path, body = creation(about, about.namespace or self._namespace, self._new_id(), fields)
+        body["metadata"] |= marked
+        written = await self._client.request("POST", path, body=body)
         if series is not None:
             series.name = written["metadata"]["name"]

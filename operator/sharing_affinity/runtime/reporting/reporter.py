@@ -32,11 +32,12 @@ from sharing_affinity.engine import (
     Unplaced,
 )
 from sharing_affinity.engine.reports.capacity import DeviceUse
+from sharing_affinity.kube.events import About
 from sharing_affinity.kube.kinds import CLAIMS, METADATA, NODES, PODS, Kind
 from sharing_affinity.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
 from sharing_affinity.runtime.reporting.capacity_metrics import WaitingPods
 from sharing_affinity.runtime.reporting.conditions import PodConditions
-from sharing_affinity.runtime.reporting.events import About, Recorder
+from sharing_affinity.runtime.reporting.events import Recorder
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.statuses import failing_extractors
 from sharing_affinity.runtime.reporting.views import Restorer
@@ -278,7 +279,7 @@ class Reporting:
     def tell(self, notices: Iterable[Notice]) -> None:
         for notice in notices:
             about = About(notice.kind, notice.namespace, notice.name, notice.uid)
-            self._recorder.emit(about, notice.reason, notice.message)
+            self._recorder.emit(about, notice.reason, notice.message, warning=notice.is_warning)
 
     # --- leadership -----------------------------------------------------------------------------------------
 

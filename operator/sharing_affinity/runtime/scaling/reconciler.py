@@ -22,11 +22,12 @@ from sharing_affinity.engine.features.node_groups.fleet import Fleet
 from sharing_affinity.engine.features.node_groups.steering import Orders, Steering
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.events import About
 from sharing_affinity.kube.kinds import NODE_GROUPS, PODS
 from sharing_affinity.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.leader.take_over import Lead
-from sharing_affinity.runtime.reporting.events import About, Recorder
+from sharing_affinity.runtime.reporting.events import Recorder
 from sharing_affinity.runtime.reporting.live_status import LiveStatus
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 from sharing_affinity.runtime.scaling.group_status import group_status, pause_message, rest_message

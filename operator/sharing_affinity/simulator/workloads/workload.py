@@ -17,6 +17,7 @@ from sharing_affinity.api.core.replicas import read_containers
 from sharing_affinity.api.parsing.raw_objects import valid as valid
 from sharing_affinity.api.parsing.reader import Reader, format_time
 from sharing_affinity.api.parsing.selectors import read_label_selector
+from sharing_affinity.api.stored import moves
 from sharing_affinity.simulator.api_server.inventory import Identity, Inventory, identity_of
 from sharing_affinity.simulator.api_server.new_pods import PodDefaults
 from sharing_affinity.simulator.files import kinds, naming
@@ -90,6 +91,9 @@ class Surroundings:
 
     def _index(self, raw: JSON) -> None:
         owner, namespace = controller_of(raw), raw["metadata"]["namespace"]
+        is_marked = moves.LABEL in (raw["metadata"].get("labels") or ())
+        if is_marked and owner is not None and owner.kind == "Deployment":
+            return  # a Deployment does not count its released pods
         if owner is not None:
             self.owned[owner.kind, namespace, owner.name].append(raw)
             if (

@@ -4,9 +4,10 @@ import random
 from collections import Counter
 
 import pytest
+from harness.builders import apps
 from harness.builders import objects as o
 from harness.builders import volumes as v
-from harness.builders.running import HASH, LABEL, TIER, dump
+from harness.builders.running import HASH, LABEL, TIER, dump, find, release
 
 PORT = {"containers": [{"name": "main", "ports": [{"containerPort": 80, "hostPort": 80}]}]}
 
@@ -84,6 +85,9 @@ def service(**selector):
     [
         ({"kinds": {"b": "StatefulSet"}}, [], "only a Deployment"),
         ({"specs": {"b": {"strategy": {"type": "Recreate"}}}}, [], "Recreate"),
+        ({"specs": {"b": {"strategy": {"rollingUpdate": {"maxSurge": 0}}}}}, [], "maxSurge 0"),
+        ({"specs": {"b": {"strategy": {"rollingUpdate": {"maxSurge": "0%"}}}}}, [], "maxSurge 0"),
+        ({"specs": {"b": {"paused": True}}}, [], "is paused"),
         ({"pods": {"b": PORT}}, [], "does not fit beside it"),
         (*with_volume("ReadWriteOnce"), "volume"),
         ({}, [service(**{"pod-template-hash": HASH})], "a Service"),
@@ -104,7 +108,55 @@ def test_downtime_needs_the_flag(cli, options, more, reason):
 
 
 def pod_of(objects, name):
-    return next(raw for raw in objects if (raw["kind"], raw["metadata"]["name"]) == ("Pod", name))
+    return find(objects, "Pod", name)
+
+
+def test_a_kueue_queue_counts_as_downtime(cli):
+    objects = dump("Ab", "", kinds={"A": "Job"})
+    pod_of(objects, "offline-b-0")["metadata"]["labels"]["kueue.x-k8s.io/managed"] = "true"
+    assert "Kueue queue, so it would be down" in stays(foreseen(cli, objects))["offline-b-0"]
+    assert foreseen(cli, objects, "--allow-downtime")["moves"][0]["downtime"]
+
+
+def test_no_pod_is_evicted_only_for_a_less_used_device(cli):
+    objects = dump("AAb", "cc", "", "", "", "", policy="Spread", kinds=dict.fromkeys("Abc", "StatefulSet"))
+    answer = foreseen(cli, objects, "--allow-downtime")
+    assert [name for name, _ in moves(answer)] == ["offline-b-0"]
+    assert stays(answer)["offline-c-0"].endswith("a less used device is not worth downtime")
+
+
+def test_the_caller_can_give_up_empty_dirs_but_no_host_path(cli):
+    def cluster(source):
+        return dump(
+            "Ab", "", per_node=1, kinds={"A": "Job"}, pods={"b": {"volumes": [{"name": "d", **source}]}}
+        )
+
+    assert "--delete-emptydir-data" in stays(foreseen(cli, cluster({"emptyDir": {}})))["offline-b-0"]
+    assert foreseen(cli, cluster({"emptyDir": {}}), "--delete-emptydir-data")["moves"]
+    answer = foreseen(cli, cluster({"hostPath": {"path": "/srv"}}), "--delete-emptydir-data")
+    assert stays(answer)["offline-b-0"] == "its data is in a hostPath of its node"
+
+
+def test_the_neighbours_leave_if_a_pod_would_be_placed_worse(cli):
+    assert [name for name, _ in moves(foreseen(cli, dump("AAb", "b", "C", per_node=1)))] == [
+        "online-a-0",
+        "online-a-1",
+    ]
+
+
+def test_no_pod_leaves_a_device_that_would_stay_mixed(cli):
+    answer = foreseen(cli, dump("AAbb", "ccc", kinds={"A": "Job"}))
+    assert not answer["moves"]
+    assert "not all pods" in stays(answer)["offline-b-0"]
+
+
+def test_a_dump_without_volumes_gets_a_warning_and_no_false_reason(cli):
+    options, _ = with_volume("ReadWriteMany")
+    code, out, error = cli.run(
+        "rebalance", "--dry-run", "-f", cli.file(*dump("Ab", "", kinds={"A": "Job"}, **options))
+    )
+    assert (code, "its PersistentVolumeClaim is not known" in " ".join(out.split())) == (1, True)
+    assert "the files lack 1 PersistentVolumeClaim(s) of running pods" in error
 
 
 def opt_out(objects):
@@ -135,24 +187,22 @@ def cordon(objects):
     next(raw for raw in objects if raw["kind"] == "Node").setdefault("spec", {})["unschedulable"] = True
 
 
-def release(objects):
-    metadata = pod_of(objects, "offline-b-0")["metadata"]
-    metadata["labels"]["sharingaffinity.dev/moving"] = "true"
-    del metadata["ownerReferences"], metadata["labels"]["pod-template-hash"]
+def open_a_move(objects):
+    release(objects, "offline-b-0", "n0", "gpu1")
 
 
 @pytest.mark.parametrize(
     ("change", "reason"),
     [
         (cordon, "cordon"),
-        (release, "its move is open"),
+        (open_a_move, "a move of its workload is open"),
         (opt_out, "do-not-move"),
         (forbid, "PodDisruptionBudget none"),
         (fail_probe, "lacks"),
         (relabel, "label"),
     ],
 )
-def test_the_rules_of_repacking_hold(cli, change, reason):
+def test_the_output_says_why_a_pod_may_not_move(cli, change, reason):
     change(objects := dump("Ab", "", kinds={"A": "Job"}))
     answer = foreseen(cli, objects, "--allow-downtime")
     assert not answer["moves"]
@@ -185,12 +235,48 @@ def test_a_level_cluster_stays_as_it_is(cli):
     assert (answer["moves"], answer["stays"]) == ([], [])
 
 
+def test_no_pod_leaves_a_device_whose_other_pod_is_moving_already(cli):
+    release(objects := dump("AAb", "", "", "C"), "offline-b-0", "n0", "gpu1")
+    assert not foreseen(cli, objects)["moves"]
+
+
+def needing_whole_gpus(count):
+    return [o.claim("large", requests=[o.request(count=count, slots="4")]), o.pod("large")]
+
+
 @pytest.mark.parametrize("policy", ["Pack", "Spread"])
 def test_no_move_takes_a_clean_device_that_a_waiting_pod_needs(cli, policy):
-    objects = dump("Ab", "", policy=policy)
+    objects = dump("Ab", "", "JJJJ", "KKKK", policy=policy, kinds=dict.fromkeys("JK", "Job"))
     assert foreseen(cli, objects)["moves"]
-    waiting = [o.claim("large", requests=[o.request(count=2, slots="4")]), o.pod("large")]
-    assert not foreseen(cli, [*objects, *waiting])["moves"]
+    answer = foreseen(cli, [*objects, *needing_whole_gpus(3)])
+    assert not answer["moves"]
+    assert all("the waiting pod default/large needs" in reason for reason in stays(answer).values())
+
+
+@pytest.mark.parametrize("policy", ["Pack", "Spread"])
+def test_a_pod_that_cannot_start_anyway_blocks_no_move(cli, policy):
+    objects = [*dump("Ab", "", "", policy=policy), *needing_whole_gpus(3)]
+    assert foreseen(cli, objects)["mixedDevices"]["after"] == 0
+
+
+@pytest.mark.parametrize("kind", ["CronJob", "Deployment"])
+@pytest.mark.parametrize(("count", "targets"), [(1, 2), (2, 1), (3, 0), (4, 3)])
+def test_a_workload_without_pods_keeps_the_room_that_it_has(cli, kind, count, targets):
+    objects = dump("AAAA", "", "", "", policy="Spread", keys=())
+    objects.append(apps.template("whole", needing_whole_gpus(count)[0]["spec"]))
+    if kind == "CronJob":
+        spec = {
+            "schedule": "@daily",
+            "jobTemplate": {"spec": apps.workload("Job", "nightly", "whole")["spec"]},
+        }
+        objects.append(
+            {"apiVersion": "batch/v1", "kind": kind, "metadata": o.meta("nightly", "default"), "spec": spec}
+        )
+    else:
+        objects.append(apps.workload(kind, "nightly", "whole", replicas=0))
+    answer = foreseen(cli, objects)
+    assert len({device for _, device in moves(answer)}) == targets
+    assert any(f"{kind} default/nightly would wait" in one for one in stays(answer).values()) == (count < 4)
 
 
 def test_a_run_can_be_limited(cli):

@@ -12,8 +12,9 @@ from harness.control_plane.background import in_background
 from harness.runtime import virtual_time
 
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.events import About
 from sharing_affinity.process.pacing import Pacer
-from sharing_affinity.runtime.reporting.events import About, Recorder
+from sharing_affinity.runtime.reporting.events import Recorder
 
 POD = About("Pod", "default", "pod", "uid")
 

@@ -34,10 +34,10 @@ from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored.plans import StoredPlan
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
-from sharing_affinity.engine.features.preemption.holders import Allowance, has_evicted
+from sharing_affinity.engine.features.preemption.holders import allowance_beside, has_evicted
 from sharing_affinity.engine.features.preemption.outcome import can_follow, devices_of, is_served_soon, note
 from sharing_affinity.engine.features.preemption.planner import Planner, Scope
-from sharing_affinity.engine.features.preemption.plans import DOUBLINGS, Plan, Plans, device_names, rank
+from sharing_affinity.engine.features.preemption.plans import DOUBLINGS, Plan, Plans, rank
 from sharing_affinity.engine.features.preemption.victims import NODES, Option, Progress, UnfinishedError
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.queue.backoff import Backoff
@@ -61,7 +61,7 @@ class Admission:
         """The pods that got no plan, and `Plans.endings` when they were last offered."""
         self._offset = 0
         self.revision = 0
-        """Grows when repacking begins or stops to help a pod. The plan for new nodes depends on that."""
+        """A subclass raises this when its plans change which pods need new nodes."""
         self.closings = 0
         """The number of devices that were closed since the last review."""
 
@@ -99,7 +99,7 @@ class Admission:
         return self._state.options.lock_preemption == LockPreemption.EVICT and self.may_evict(pod, now)
 
     def may_disrupt(self, pod: Pod, now: float) -> bool:
-        """Whether pods may be evicted or moved for a pod, priorities aside."""
+        """Whether pods may be evicted for a pod, priorities aside."""
         return (
             not self._state.reservations.awaits_victims(pod)
             and pod.meta.uid not in self.plans.returning
@@ -176,7 +176,7 @@ class Admission:
         if (closes or evicts) and not planner.scope.searches:
             self._offset += NODES  # for the next pod
         own = self.plans.by_pod.get(pod.key)
-        option = planner.to_evict(Allowance.beside_plans(self.plans, own)) if evicts else None
+        option = planner.to_evict(allowance_beside(self.plans, own)) if evicts else None
         if option is not None and option.victims:
             is_new = now < (parse_time(pod.meta.created) or 0.0) + durations.WORKLOAD_READ_RETRY
             if is_new and state.workload_objects.of_holders:
@@ -211,10 +211,8 @@ class Admission:
         if has_evicted(state, plan):
             why += f"; the pod may evict again in {self.plans.rest(pod, now):.0f} s"
             reason = reason or NoticeReason.REOPENED
-        first = ", first to the replacement of a moved pod" if plan.owes() else ""
         if reason is not None and not state.is_served(pod):
-            message = f"{device_names(plan)} opened again{first}: {why}"
-            state.record_event(pod, reason, message)
+            state.record_event(pod, reason, f"{plan.reopening()}: {why}")
         state.activate(pod.key)
         return self.plans.end(plan, now)
 

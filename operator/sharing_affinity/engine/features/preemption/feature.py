@@ -1,6 +1,6 @@
 """Attaches the preemption of locks to the core. It is on with `--lock-preemption`.
 
-With neither that flag nor `--repack`, it runs only if a new leader finds stored plans, to remove them.
+Without that flag, it runs only if a new leader finds stored plans, to remove them.
 """
 
 from __future__ import annotations
@@ -12,10 +12,10 @@ from math import inf
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.surroundings import DisruptionBudget
 from sharing_affinity.engine.extension_points import Feature
+from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
-from sharing_affinity.engine.features.preemption.holders import Allowance
-from sharing_affinity.engine.features.preemption.outlook import outlook
+from sharing_affinity.engine.features.preemption.outlook import describe, outlook
 from sharing_affinity.engine.features.preemption.planner import Planner, Scope
 from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.preemption.supervisor import Execution, Supervisor
@@ -23,7 +23,7 @@ from sharing_affinity.engine.features.preemption.victims import NODES
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.hints import plan_ended
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.types import Changes, LockPreemption, Review, Unplaced
+from sharing_affinity.engine.types import Changes, LockPreemption, Preempting, Review, Unplaced
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import family_of
 
@@ -63,11 +63,9 @@ class Preemption(Feature):
         return replace(refusal, hints=hints, retry_at=retry_at if retry_at < inf else None)
 
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
-        """Evictions and moves count. Closing does not, because it ends no pod."""
+        """Evictions count. Closing does not, because it ends no pod."""
         return self._may_evict_later(pods[0], now) or any(
-            self._state.reservations.awaits_victims(pod)
-            or now < self.plans.backoff[pod.meta.uid].until
-            or (is_new and self._state.options.repack and self.admission.is_planning_for(pod.key))
+            self._state.reservations.awaits_victims(pod) or now < self.plans.backoff[pod.meta.uid].until
             for pod in pods
         )
 
@@ -93,6 +91,10 @@ class Preemption(Feature):
 
     def is_busy(self) -> bool:
         return self.admission.busy or self._supervisor.busy
+
+    def described(self) -> list[Preempting]:
+        """List the plans for people, by the namespace and name of their pods."""
+        return [describe(self._state, plan) for _, plan in sorted(self.plans.by_pod.items())]
 
     def review(self, now: float) -> Review:
         return self._supervisor.review(now)

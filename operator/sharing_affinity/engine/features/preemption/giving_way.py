@@ -51,7 +51,7 @@ from sharing_affinity.engine.types import Changes, PodKey, Reason, Release, Unpl
 DOUBLINGS: Final = 5
 """How often a preemptor's back-off doubles while its victims lose their devices in vain."""
 TRIES: Final = 3
-"""After this many failures, the preemptor may evict or move running pods instead."""
+"""After this many failures, the preemptor may evict running pods instead."""
 _WHY: Final = "a pod of higher priority needs the device"
 
 

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
-from itertools import chain
 from typing import NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.api.core.surroundings import DisruptionBudget
 from sharing_affinity.api.stored.marks import without_guard
+from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.preemption.plans import Plan, Plans
 from sharing_affinity.engine.handle import Handle
 
@@ -71,13 +69,6 @@ def live_victims(state: Handle, plan: Plan) -> list[Pod]:
     return list(pods.values())
 
 
-def is_doomed(state: Handle, pod: Pod) -> bool:
-    """Whether a pod ends anyway."""
-    devices = state.devices_of(pod)
-    plans = (one for device in devices for one in state.reservations.by_device.get(device, ()) if one.pod)
-    return pod.meta.deleting or any(pod.meta.uid in plan.victims for plan in plans)
-
-
 def has_evicted(state: Handle, plan: Plan) -> bool:
     """Whether a plan has cost something."""
     return len(live_victims(state, plan)) < len(plan.content.victims)
@@ -90,29 +81,7 @@ def claims_of(state: Handle, pods: Iterable[Pod]) -> Iterator[str]:
     return (c.meta.uid for c in claims if all(user.key in keys for user in state.users_of(c.key)))
 
 
-class Allowance:
-    """The evictions that PodDisruptionBudgets allow, beside the ``promised`` ones."""
-
-    def __init__(self, state: Handle, promised: Iterable[Pod] = ()) -> None:
-        self._budgets = state.budgets
-        self._promised = self._count(promised)
-
-    @classmethod
-    def beside_plans(cls, plans: Plans, own: Plan | None) -> Allowance:
-        """Other plans have their victims first."""
-        others = (plan for plan in plans.by_pod.values() if plan is not own and plan.content.victims)
-        return cls(plans.state, (pod for plan in others for pod in live_victims(plans.state, plan)))
-
-    def of(self, pod: Pod) -> list[DisruptionBudget]:
-        """The budgets that the Eviction API asks. It asks none for a pod that has not started."""
-        found = self._budgets.guarding(pod) if pod.phase != "Pending" else []
-        return found if pod.ready or len(found) > 1 else [b for b in found if b.guards_unready]
-
-    def obstacle(self, victims: Collection[Pod]) -> DisruptionBudget | None:
-        """A budget that does not let all of them be evicted. The Eviction API refuses every pod with two."""
-        doubled = (budgets[0] for budgets in map(self.of, victims) if len(budgets) > 1)
-        exceeded = (b for b, count in self._count(victims).items() if count + self._promised[b] > b.allowed)
-        return next(chain(doubled, exceeded), None)
-
-    def _count(self, pods: Iterable[Pod]) -> Counter[DisruptionBudget]:
-        return Counter(b for pod in pods for b in self.of(pod) if pod.meta.name not in b.disrupted)
+def allowance_beside(plans: Plans, own: Plan | None) -> Allowance:
+    """Return the evictions that budgets allow once the other plans have evicted their victims."""
+    others = (plan for plan in plans.by_pod.values() if plan is not own and plan.content.victims)
+    return Allowance(plans.state, (pod for plan in others for pod in live_victims(plans.state, plan)))

@@ -15,7 +15,8 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Solution
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.findings import Finding
-from sharing_affinity.engine.features.preemption.holders import Holder, claims_of, holders_of, is_doomed
+from sharing_affinity.engine.features.moves.movers import is_doomed
+from sharing_affinity.engine.features.preemption.holders import Holder, claims_of, holders_of
 from sharing_affinity.engine.features.preemption.plans import Plan
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
@@ -76,17 +77,17 @@ def carried_out(
     devices: Collection[DeviceId],
     victims: Collection[str],
     *,
-    moved: bool = False,
+    by_priority: bool = True,
 ) -> Outcome | None:
     """Place a pod on these devices without their holders, or with ``victims`` (UIDs), without those that are
-    evicted or end already. Victims that are ``moved`` may have any priority. Raises `Abort`."""
+    evicted or end already. With ``by_priority``, the pod has to outrank the victims. Raises `Abort`."""
     gone = holders_of(state, devices, victims)
     if victims:
         hit = [holder for holder in gone if any(pod.meta.uid in victims for pod in holder.pods)]
-        if not moved and not all(holder.victim_for(state, attempt.pod, attempt.view.now) for holder in hit):
+        if by_priority and not all(one.victim_for(state, attempt.pod, attempt.view.now) for one in hit):
             return None
         gone = hit + [holder for holder in gone if holder.ending]
-    confined = attempt.excluding(lambda device: device not in devices)
+    confined = attempt.only_on(devices)
     confined.verdicts = attempt.verdicts
     return without(state, confined, node, gone)
 
@@ -102,7 +103,7 @@ def can_follow(state: Handle, attempt: Attempt, node: Node, plan: Plan) -> bool:
     with state.what_if() as world:
         world.hold(f"planned/{plan.waiter.meta.uid}", plan.holds)
         beside = attempt.overriding(lambda reservation: reservation is plan)
-        outcome = without(state, beside.excluding(lambda device: device not in plan.devices), node, gone)
+        outcome = without(state, beside.only_on(plan.devices), node, gone)
     return outcome is not None and {pod.key for pod in outcome.preempted.pods} <= {*plan.preempted}
 
 

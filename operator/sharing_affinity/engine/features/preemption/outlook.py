@@ -7,7 +7,8 @@ from collections.abc import Collection, Container, Iterable
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.engine.features.preemption.holders import Allowance, holders_of
+from sharing_affinity.engine.features.moves.budgets import Allowance
+from sharing_affinity.engine.features.preemption.holders import holders_of
 from sharing_affinity.engine.features.preemption.plans import Plan, device_names
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.view import View, expires
@@ -20,10 +21,7 @@ def describe(state: Handle, plan: Plan) -> Preempting:
     others = {holder.claim.key for holder in holders} - {(waiter.key[0], one.claim) for one in waiter.claims}
     pods = {pod.meta.uid: pod.key for holder in holders for pod in holder.pods + holder.leaving}
     victims = tuple(pods[uid] for uid in uids if uid in pods)
-    repacks = bool(plan.content.replicas)
-    return Preempting(
-        waiter.key, node, devices, since, len(others), bool(uids), victims, plan.preempted, repacks
-    )
+    return Preempting(waiter.key, node, devices, since, len(others), bool(uids), victims, plan.preempted)
 
 
 def outlook(state: Handle, plan: Plan, now: float) -> Finding:
@@ -34,10 +32,8 @@ def outlook(state: Handle, plan: Plan, now: float) -> Finding:
     view = View(state.reservations, plan.waiter, now)
     if any(map(expires, filter(None, map(view.closing, plan.devices)))):
         return Cause.PLAN_PAUSED(devices=devices, problem="a workload that is restarting there goes first")
-    if found.repacks:
-        return Cause.AWAITS_MOVES(devices=devices, victims=len(found.victims))
     if found.evicts:
-        progress = Cause.AWAITS_VICTIMS(devices=devices, victims=len(found.victims))
+        progress = plan.progress(len(found.victims))
     else:
         progress = Cause.AWAITS_HOLDERS(devices=devices, holders=found.holders)
         progress = progress.lasts(stay_held(state, plan.waiter, found.devices, plan.locks))

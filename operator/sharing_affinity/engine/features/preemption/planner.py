@@ -25,7 +25,8 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.api.parsing.reader import parse_time
-from sharing_affinity.engine.features.preemption.holders import Allowance, Holder, holders_of
+from sharing_affinity.engine.features.moves.budgets import Allowance
+from sharing_affinity.engine.features.preemption.holders import Holder, holders_of
 from sharing_affinity.engine.features.preemption.outcome import Outcome, carried_out, devices_of
 from sharing_affinity.engine.features.preemption.plans import Plan, Plans
 from sharing_affinity.engine.features.preemption.victims import Cost, Option, Progress, VictimSearch
@@ -69,7 +70,7 @@ class Planner(VictimSearch):
     def _begin(self, *, evicts: bool) -> None:
         """Leave out the devices that are reserved for other preemptors, unless this one may take them.
 
-        A pod that would only wait closes no device to which pods are moving, because their moves would fail.
+        A pod that would only wait closes no device on which a place is reserved for another pod.
         """
         targets = {device for place in self._given.view.places for device, _ in place.holds if not evicts}
         is_taken = partial(_is_taken, self._plans, self._pod, evicts)
@@ -84,14 +85,14 @@ class Planner(VictimSearch):
         found: Outcome,
         victims: Collection[Pod] = (),
         *,
-        moved: bool = False,
+        by_priority: bool = True,
     ) -> Option | None:
         """Reduce a set of victims that works to those whose devices the preemptor really needs.
 
         ``emptied`` lists the devices of the victims. The last device is the first to be given back.
         """
         uids, devices = {pod.meta.uid for pod in victims}, {*emptied, *devices_of(found.solution)}
-        play = partial(carried_out, self._state, self._attempt, node, victims=uids, moved=moved)
+        play = partial(carried_out, self._state, self._attempt, node, victims=uids, by_priority=by_priority)
         if (outcome := play(devices)) is None:
             return None
         for device in (*reversed(emptied), *sorted(devices.difference(emptied))):
@@ -102,7 +103,7 @@ class Planner(VictimSearch):
         hit = ranked(pods[uid] for uid in uids if uid in pods).pods
         if any(self._rests(device, bool(hit)) for device in devices):
             return None
-        cost = Cost(moved_pods=len(hit)) if moved else self._cost(devices, hit, outcome.preempted)
+        cost = self._cost(devices, hit, outcome.preempted)
         return Option(cost, node.name, tuple(sorted(devices)), outcome, hit)
 
     def _best(

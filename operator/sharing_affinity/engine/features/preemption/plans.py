@@ -21,8 +21,8 @@ Every replica follows the plans in the conditions of pods. So a new leader has t
 A more important pod that was already waiting does not get a device that evictions have freed. kube-scheduler
 would give it the room, but then the evictions would have been in vain.
 
-A restarting workload outranks a waiter of equal priority, unless the plan repacks. A workload that runs loses
-more than a pod that only waits.
+A restarting workload outranks a waiter of equal priority. A workload that runs loses more than a pod that
+only waits.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from __future__ import annotations
 import weakref
 from collections.abc import Collection, Hashable, Mapping
 from dataclasses import dataclass, field
-from typing import Final
+from typing import ClassVar, Final
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import KeyMap, Pod
@@ -100,6 +100,7 @@ class Plan(Reservation):
     """The longest grace period of a victim."""
     told: set[str] = field(default_factory=set)
     """The victims that have an Event."""
+    yields_to_restarts: ClassVar[bool] = True
 
     def __post_init__(self) -> None:
         self.pod, self.priority = self.waiter.key, self.waiter.priority
@@ -123,7 +124,7 @@ class Plan(Reservation):
         state, pod = self.plans.state, view.pod
         if pod.key == self.pod or self.yields(pod) or state.is_served(self.waiter):
             return False
-        if pod.priority >= self.priority and not self.content.replicas and view.own(device):
+        if pod.priority >= self.priority and self.yields_to_restarts and view.own(device):
             return False
         if self.victims:
             return True
@@ -162,6 +163,14 @@ class Plan(Reservation):
     def owes(self) -> bool:
         """Check whether a replica may have to return to the devices. Then no priority takes them over."""
         return False
+
+    def progress(self, victims: int) -> Finding:
+        """Return what the waiter is told while so many victims are left."""
+        return Cause.AWAITS_VICTIMS(devices=device_names(self), victims=victims)
+
+    def reopening(self) -> str:
+        """Say what becomes of the devices if the plan ends now."""
+        return f"{device_names(self)} opened again"
 
     def opened(self) -> Changes:
         """Return the changes when the plan no longer keeps pods out."""
@@ -225,6 +234,10 @@ class Plans:
         hints = self.state.reservations.dismiss_waiter(plan) | {plan_ended(plan.like)}
         return Changes(hints) | self._wind_up(plan, now)
 
+    def _outlasts_waiter(self, content: StoredPlan) -> bool:
+        """Check whether a stored plan may still keep its devices when its pod no longer waits for them."""
+        return False
+
     def _wind_up(self, plan: Plan, now: float) -> Changes:
         return self._remove(plan)
 
@@ -281,7 +294,7 @@ class Plans:
         resumes = free and waits and not news.has_failed
         if waits and uid not in self.evicted and (news.evicted or (news.victims and not resumes)):
             self.rest(pod, now)
-        if resumes or (free and news.replicas and plan is None):
+        if resumes or (free and plan is None and self._outlasts_waiter(news)):
             restored = self.new(pod, news, now)
             restored.restored_at, restored.stored = now, True
             changes |= self.begin(restored)

@@ -3,7 +3,7 @@
 Their new pods replace holders. Keeping these off a closed device would drain a service.
 
 Any new pod of a workload counts as a replacement, because Kubernetes does not say which pod replaces which.
-So a growing workload can join a closed device, and repacking gives the kept room to the first pod that waits.
+So a growing workload can join a closed device, and a reserved place goes to its first pod that waits.
 
 A workload counts for `RUNNING_WORKLOAD_MEMORY` after its last holder. All ReplicaSets or StatefulSets of
 another project's controller count as one workload.

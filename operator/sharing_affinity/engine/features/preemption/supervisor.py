@@ -40,12 +40,13 @@ from typing import Final
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.apps.controllers import controller_of
-from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.api.reasons import NoticeReason, PlanReason
 from sharing_affinity.api.stored.plans import StoredPlan
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.preemption.admission import OUTRANKED, Admission
 from sharing_affinity.engine.features.preemption.holders import (
-    Allowance,
+    allowance_beside,
     has_evicted,
     holders_of,
     live_victims,
@@ -80,14 +81,19 @@ _UNFIT: Final = "the pod would not get enough devices there"
 class Execution:
     """The steps of a plan that closes or evicts, at one moment."""
 
+    checks_priorities = True
+    """Whether the waiter has to outrank its victims."""
+
     def __init__(self, admission: Admission, plan: Plan, now: float) -> None:
         self._state, self._admission, self._plan, self._now = admission.plans.state, admission, plan, now
 
     def is_allowed(self) -> bool:
         """Check the plan against the operator's settings."""
         mode, plan = self._state.options.lock_preemption, self._plan
-        evicts = mode == LockPreemption.EVICT and plan.waiter.preempts and not plan.content.replicas
-        return evicts if plan.victims else mode != LockPreemption.OFF
+        if not plan.victims:
+            return mode != LockPreemption.OFF
+        is_own_kind = plan.content.reason is PlanReason.EVICTING
+        return is_own_kind and mode == LockPreemption.EVICT and plan.waiter.preempts
 
     def follow(self) -> None:
         """Follow the progress of the plan."""
@@ -105,8 +111,19 @@ class Execution:
         return live_victims(self._state, self._plan)
 
     def play(self, attempt: Attempt, node: Node, devices: Collection[DeviceId]) -> Outcome | None:
-        moved = bool(self._plan.content.replicas)
-        return carried_out(self._state, attempt, node, devices, self._plan.victims, moved=moved)
+        victims = self._plan.victims
+        return carried_out(self._state, attempt, node, devices, victims, by_priority=self.checks_priorities)
+
+    def to_evict_now(self, victims: list[Pod]) -> list[Pod]:
+        """Leave out the victims that have no node yet, and can give way instead."""
+        return self._admission.giving_way.spare_victims(self._plan.waiter, victims, self._now)
+
+    def evicted_together(self, victims: list[Pod]) -> list[Pod]:
+        """Select the victims for which budgets have to allow evictions at one time."""
+        return victims
+
+    def check_interval(self) -> float:
+        return durations.PLAN_REQUEST_RETRY if self._plan.problem else durations.PLAN_RECHECK
 
     def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
         """Return what the waiter gets, or why no pod may be evicted now. Raises `NotReady`."""
@@ -193,8 +210,7 @@ class Supervisor:
         ending = self._check(plan, execution, now, outranked=outranked)
         if ending is None and victims and not plan.problem and self._may_start(plan, victims):
             plan.sent_at, plan.evict_at = now, now + durations.PLAN_REQUEST_RETRY
-            if not plan.content.replicas:
-                victims = self._admission.giving_way.spare_victims(plan.waiter, victims, now)
+            victims = execution.to_evict_now(victims)
             orders += [self._evictions(plan, victims)] if victims else []
         execution.follow()
         return ending
@@ -249,8 +265,7 @@ class Supervisor:
         patient = patient and (bool(away) or not execution.is_stranded())
         if plan.problem and (not patient or now >= plan.paused_at + state.options.eviction_deadline):
             return Ending.UNFIT
-        is_urgent = plan.problem or content.replicas
-        plan.check_at = now + (durations.PLAN_REQUEST_RETRY if is_urgent else durations.PLAN_RECHECK)
+        plan.check_at = now + execution.check_interval()
         plan.evict_at = plan.check_at if plan.problem else plan.evict_at
         if self._admission.may_escalate(pod, now):
             self._admission.offer(pod)  # a budget may allow evictions now
@@ -284,7 +299,7 @@ class Supervisor:
     def _may_start(self, plan: Plan, victims: list[Pod]) -> bool:
         """The first eviction needs budgets for all. Later ones only finish what has begun."""
         begun = len(victims) < len(plan.content.victims)
-        return begun or Allowance.beside_plans(self._plans, plan).obstacle(victims) is None
+        return begun or allowance_beside(self._plans, plan).obstacle(victims) is None
 
     def _evictions(self, plan: Plan, victims: list[Pod]) -> Evict:
         """Pods with a budget come first. If one is refused, the others have not been evicted in vain."""
@@ -304,7 +319,7 @@ class Supervisor:
             self._admission.rest(plan, now, evicting=True)
             remaining = live_victims(self._state, plan)
             why = f"{len(remaining)} of {len(plan.content.victims)} holders could not be evicted in time"
-            due = remaining[:1] if plan.content.replicas else remaining
+            due = self._execution(plan, now).evicted_together(remaining)
             if budget := budget_against(self._state, due, plan.waiter):
                 why += f", and {budget} does not allow it"
             return self._admission.end(plan, now, why, NoticeReason.EVICTION_REFUSED)
@@ -354,12 +369,12 @@ def _loss(state: Handle, plan: Plan, now: float) -> str:
     return "a holder does not end" if any(state.stuck_on(plan.devices, now)) else ""
 
 
-def _absence(state: Handle, plan: Plan, moves: Sequence[Place]) -> str:
+def _absence(state: Handle, plan: Plan, places: Sequence[Place]) -> str:
     """What a plan misses, as during the restart of a kubelet or a driver."""
-    for node in (plan.content.node, *(move.node for move in moves)):
+    for node in (plan.content.node, *(place.node for place in places)):
         if node not in state.nodes:
             return f"node {node} is missing"
-    for driver, name, _ in (*plan.content.devices, *(device for move in moves for device, _ in move.holds)):
+    for driver, name, _ in (*plan.content.devices, *(device for one in places for device, _ in one.holds)):
         if (pool := state.pools.get((driver, name))) is None or not pool.usable:
             return f"pool {name} is missing or unusable"
     return ""

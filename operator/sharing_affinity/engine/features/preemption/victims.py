@@ -1,9 +1,9 @@
 """The search for victims: chooses the node on which freeing devices for a preemptor costs least.
 
-Devices can be freed in four ways: unbound pods lose their allocation (:mod:`unbound`), running pods are
-evicted or awaited (:mod:`planner`), or replicas move to other devices (`repacking`). Each way selects the
-victims of one node. This module compares the nodes for all of them, by one `Cost`, so that they agree on
-which pods matter most. Among equal nodes, the first one wins.
+Devices can be freed in several ways: unbound pods lose their allocation (:mod:`unbound`), or running pods
+are evicted or awaited (:mod:`planner`). Each way is a subclass that selects the victims of one node. This
+module compares the nodes for all of them, by one `Cost`, so that they agree on which pods matter most. Among
+equal nodes, the first one wins.
 
 A search must not hold up scheduling. So it pauses after `STEP` nodes and device searches, and keeps only its
 `Progress`. The cluster may change meanwhile, so the best node is checked again at the end.
@@ -43,6 +43,7 @@ class Cost(NamedTuple):
     """The bound pods that end, also those that kube-scheduler then preempts. They compare as in
     kube-scheduler: by violated budgets, highest priority, sum of priorities, number, and start time."""
     moved_pods: int = 0
+    """The victims whose replacement has a place elsewhere."""
     unbound_victims: tuple[float, ...] = _NOBODY.harm
     wait: tuple[float, ...] = ()
     """If no pod is made to leave, an estimate of how long the devices stay in use."""

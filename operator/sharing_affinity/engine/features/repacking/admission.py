@@ -11,8 +11,10 @@ from dataclasses import replace
 from typing import Final
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Steps, coarser
+from sharing_affinity.engine.features.moves.baseline import redundancy_of
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.planner import Planner
@@ -22,6 +24,7 @@ from sharing_affinity.engine.features.repacking.coming_room import is_room_comin
 from sharing_affinity.engine.features.repacking.planner import RepackPlanner
 from sharing_affinity.engine.features.repacking.plans import RepackPlan, RepackPlans
 from sharing_affinity.engine.features.repacking.repacker import Repacker, Survey
+from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.types import Changes, PodKey
 
@@ -143,10 +146,13 @@ class RepackAdmission(Admission):
         raise UnfinishedError
 
     def _plan_of(self, attempt: Attempt, option: Option) -> Plan:
-        repacker, movers = Repacker(self.plans, attempt.now), [one.mover for one in option.moves]
-        replicas = {one.pod.owner_uid: len(repacker.siblings(one.pod)) for one in movers}
+        state = self._state
+        pods = {move.mover.pod.owner_uid: move.mover.pod for move in option.moves}
+        had = {uid: redundancy_of(state, pods[uid]) for uid in sorted(pods)}
         content = self._content(attempt, option)._replace(
-            replicas=tuple(sorted(replicas.items())), together=repacker.together(movers)
+            replicas=tuple((uid, _live_replicas(state, pods[uid])) for uid in had),
+            together=tuple(uid for uid in had if not had[uid].nodes),
+            one_zone=tuple(uid for uid in had if not had[uid].zones),
         )
         if isinstance(plan := self.plans.new(attempt.pod, content, attempt.now), RepackPlan):
             plan.moves = option.moves
@@ -157,3 +163,8 @@ class RepackAdmission(Admission):
         helps = any(isinstance(plan, RepackPlan) for plan in serving)
         self.revision += self.plans.helps.get(pod.key) != helps
         self.plans.helps[pod.key] = helps
+
+
+def _live_replicas(state: Handle, pod: Pod) -> int:
+    workload = workload_of(pod)
+    return sum(not one.meta.deleting for one in state.workload_objects.pods_of(workload)) if workload else 0

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -20,7 +20,7 @@ from sharing_affinity.engine.features.repacking.moving import Moving
 from sharing_affinity.engine.features.repacking.plans import RepackPlan, RepackPlans
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.view import View
-from sharing_affinity.engine.types import Review
+from sharing_affinity.engine.types import Preempting, Review
 
 
 def _execution(admission: Admission, plan: Plan, now: float) -> Execution:
@@ -50,6 +50,15 @@ class Repacking(Preemption):
         """The replacement of a moved pod shares no refusal."""
         has_place = self.plans.active and View(self._state.reservations, pod, 0.0).own_places()
         return pod.key if has_place else super().cache_key(pod)
+
+    def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
+        """The search for moves counts too, for pods that were just created."""
+        is_planning = is_new and any(self.admission.is_planning_for(pod.key) for pod in pods)
+        return is_planning or super().is_at_work_for(pods, is_new, now)
+
+    def described(self) -> list[Preempting]:
+        repacking = {plan.pod for plan in self.plans.active}
+        return [replace(one, repacks=one.pod in repacking) for one in super().described()]
 
     def review(self, now: float) -> Review:
         plans = self.plans

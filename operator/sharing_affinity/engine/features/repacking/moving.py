@@ -39,6 +39,7 @@ NO_ROOM: Final = "a replacement has no room on other devices"
 
 class Moving(Execution):
     _plan: RepackPlan
+    checks_priorities = False
 
     def __init__(self, admission: Admission, plan: RepackPlan, now: float) -> None:
         super().__init__(admission, plan, now)
@@ -48,6 +49,15 @@ class Moving(Execution):
 
     def is_allowed(self) -> bool:
         return True
+
+    def to_evict_now(self, victims: list[Pod]) -> list[Pod]:
+        return victims
+
+    def evicted_together(self, victims: list[Pod]) -> list[Pod]:
+        return victims[:1]
+
+    def check_interval(self) -> float:
+        return durations.PLAN_REQUEST_RETRY
 
     def follow(self) -> None:
         """Restart the deadlines after a move, and wake the pods that the progress concerns."""
@@ -87,7 +97,7 @@ class Moving(Execution):
         repacker, plan.due_at = self._repacker(now, due_at), inf
         if self.phase is not Phase.DUE or not repacker.is_allowed(self._victims, self._plan):
             return []
-        repacker.objection(self._victims, self._plan.content.victims)  # asks for the reads; `check` judges
+        repacker.movers.objection(self._victims, plan.content.victims)  # asks for the reads; `check` judges
         if repacker.workloads.awaited:
             plan.due_at = due_at
             return []
@@ -101,7 +111,7 @@ class Moving(Execution):
         if self.phase is not Phase.DUE:
             return outcome
         repacker = self._repacker(self._now)
-        if stay := repacker.objection(self._victims, self._plan.content.victims):
+        if stay := repacker.movers.objection(self._victims, self._plan.content.victims):
             problem = f"a holder has to stay, because {stay}"
         elif is_room_coming(self._state, attempt, repacker.workloads, self._now):
             problem = "the pod gets room without a move"
@@ -115,9 +125,9 @@ class Moving(Execution):
         """Find places for the replacements again. Returns what the waiter gets, or `NO_ROOM`."""
         content, repacker = self._plan.content, self._repacker(attempt.now, -inf)
         under_way = filter(None, map(self._stand_in, self._plan.unplaced()))
-        movers = [*under_way, *map(repacker.mover, self._victims)]
+        movers = [*under_way, *map(repacker.movers.mover, self._victims)]
         attempt = attempt.overriding(lambda reservation: reservation is self._plan)
-        moves, outcome = repacker.play(attempt, node, content.devices, movers, content.together)
+        moves, outcome = repacker.play(attempt, node, content.devices, movers, self._plan.redundancy)
         if moves is None:
             return NO_ROOM
         self._plan.moves = tuple(moves)

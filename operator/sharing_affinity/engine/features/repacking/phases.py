@@ -22,7 +22,7 @@ from sharing_affinity.engine.workloads.reader import Replicas
 
 class Phase(Enum):
     DUE = auto()
-    """The next victim may go, if `Repacker.objection` has none."""
+    """The next victim may go, if `Movers.objection` has none."""
     ENDING = auto()
     """A victim is ending, and its controller has made no replacement yet."""
     OWED = auto()

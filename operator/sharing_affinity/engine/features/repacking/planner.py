@@ -42,8 +42,8 @@ class RepackPlanner(Planner):
             device: holders
             for device in held
             if device in survey and Cost(moved_pods=sum(len(holder.pods) for holder in held[device])) < bound
-            if not (self._rests(device, True) or self._has_own_keys(device))
-            if (holders := repacker.movers(*survey[device]))
+            if not self._rests(device, True)
+            if (holders := repacker.movers_on(*survey[device]))
         }
         best: Option | None = None
         for devices in self._sets(list(movers)):
@@ -54,12 +54,14 @@ class RepackPlanner(Planner):
             if not self._needs_help(node):
                 return None
             found = self._try(node, (holder for device in devices for holder in held[device]))
-            if found is None or (option := self._option(node, devices, found, pods, moved=True)) is None:
+            option = found and self._option(node, devices, found, pods, by_priority=False)
+            if option is None:
                 continue
             self._searches += FULL * len(option.victims)
             chosen = [moving[pod.key] for pod in option.victims]
-            together = repacker.together(chosen)
-            moves, outcome = repacker.play(self._attempt, node, option.devices, chosen, together)
+            before = repacker.redundancy_before(chosen)
+            moves, outcome = repacker.play(self._attempt, node, option.devices, chosen, before)
             if moves and outcome is not None:
-                best, bound = option._replace(outcome=outcome, moves=tuple(moves)), option.cost
+                bound = Cost(moved_pods=len(moves))
+                best = option._replace(cost=bound, outcome=outcome, moves=tuple(moves))
         return best

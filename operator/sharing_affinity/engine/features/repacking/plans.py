@@ -21,9 +21,12 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.api.stored.plans import StoredPlan
 from sharing_affinity.engine import durations
-from sharing_affinity.engine.features.preemption.plans import NEVER, Plan, Plans
+from sharing_affinity.engine.features.moves.baseline import Redundancy, has_host_data
+from sharing_affinity.engine.features.preemption.plans import NEVER, Plan, Plans, device_names
 from sharing_affinity.engine.features.repacking import phases
 from sharing_affinity.engine.features.repacking.coming_room import missing
 from sharing_affinity.engine.features.repacking.past_moves import PastMoves
@@ -53,6 +56,13 @@ class RepackPlan(Plan):
     """The number of victims that were left when the deadlines last began."""
     due_at: float = inf
     """Since when an eviction waits for its workloads to be read again."""
+    yields_to_restarts = False
+
+    def redundancy(self, pod: Pod) -> Redundancy:
+        """Return what a pod's workload had before the first move."""
+        return Redundancy(
+            pod.owner_uid not in self.content.together, pod.owner_uid not in self.content.one_zone
+        )
 
     def workloads(self, since: float = -inf) -> list[Replicas]:
         reader, lineages = self.plans.state.workloads(since), self.lineages
@@ -117,6 +127,14 @@ class RepackPlan(Plan):
         returns = "the replacement of a moved pod may return to it"
         return Cause.KEPT_OUT(values=returns) if self.content.has_failed else super().finding()
 
+    def progress(self, victims: int) -> Finding:
+        return Cause.AWAITS_MOVES(devices=device_names(self), victims=victims)
+
+    def reopening(self) -> str:
+        if self.owes():
+            return f"{super().reopening()}, first to the replacement of a moved pod"
+        return super().reopening()
+
     def opened(self) -> Changes:
         return self.released() | super().opened()
 
@@ -131,6 +149,9 @@ class RepackPlan(Plan):
         super().note_eviction(pod, now)
         self.plans.past.note(pod.meta.namespace, now)
         self.plans.moved += 1
+        if workload := workload_of(pod):
+            message = f"pod {pod.meta.name} is evicted to free {device_names(self)} for a waiting pod"
+            self.plans.state.record_progress(workload, NoticeReason.MOVING_POD, message)
         return "; its replacement has room elsewhere"
 
     def wake(self) -> None:
@@ -173,13 +194,21 @@ class MovedWorkload(Reservation):
         places = self._open()
         return [*places, *(Place(one.pod, plan.content.node) for one in places if plan.content.has_failed)]
 
-    def place_for(self, pod: Pod) -> tuple[Sequence[Place], bool] | None:
-        """During a scale-up, replicas may use other nodes."""
+    def place_for(self, pod: Pod) -> tuple[Sequence[Destination], bool] | None:
+        """If a move fails, the old place comes before all others, which may be worse.
+
+        During a scale-up, replicas may use other nodes. A pod with data on its node never does.
+        """
         plan = self._plan
         replicas = plan.replaces(pod) if workload_of(pod) == self.owner else None
         if replicas is None or (lacking := missing(plan.plans.state, replicas)) <= 0:
             return None
-        return self._open()[:1], lacking == 1 and not plan.problem and plan.goes_on()
+        places = [Destination(one.node, tuple(d for d, _ in one.holds)) for one in self._open()[:1]]
+        if has_host_data(plan.plans.state, pod):
+            return [*places, Destination(plan.content.node, ())], True
+        if plan.problem or not plan.goes_on():
+            return [*places, Destination(plan.content.node, plan.devices)], False
+        return places, lacking == 1
 
 
 class RepackPlans(Plans):
@@ -205,6 +234,9 @@ class RepackPlans(Plans):
             self.active.append(plan)
             plan.reserve()  # learns the names of the controllers while their pods exist
         return super().begin(plan)
+
+    def _outlasts_waiter(self, content: StoredPlan) -> bool:
+        return bool(content.replicas)
 
     def _wind_up(self, plan: Plan, now: float) -> Changes:
         if isinstance(plan, RepackPlan):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from functools import cached_property
 from math import inf
@@ -42,6 +42,7 @@ class Attempt(NodeFit):
 
     packs = False
     kept: IsExcluded | None = None
+    is_barred: Callable[[Node], bool] | None = None
 
     def __init__(
         self,
@@ -82,6 +83,16 @@ class Attempt(NodeFit):
         fewer.ordinary = self.ordinary  # callers know only the first attempt
         return fewer
 
+    def only_on(self, devices: Collection[DeviceId]) -> Attempt:
+        """Begin a new attempt on these devices alone."""
+        return self.excluding(lambda device: device not in devices)
+
+    def without_nodes(self, is_barred: Callable[[Node], bool]) -> Attempt:
+        """Begin the attempt of a plan on fewer nodes."""
+        fewer = self.on_live_nodes()
+        fewer.is_barred = is_barred
+        return fewer
+
     def packing(self) -> Attempt:
         """Begin a trial as if no driver had `allocationPolicy: Spread`. Its searches are shorter."""
         other = self.again()
@@ -107,7 +118,7 @@ class Attempt(NodeFit):
 
     def _with(self, view: View, is_excluded: IsExcluded | None, pods: Population | None = None) -> Attempt:
         other = type(self)(self.state, self.reader, self.pod_claims, self.now, view, is_excluded, pods)
-        other.packs, other.kept = self.packs, self.kept
+        other.packs, other.kept, other.is_barred = self.packs, self.kept, self.is_barred
         return other
 
     def retry_at(self) -> float | None:
@@ -244,4 +255,6 @@ class LiveAttempt(Attempt):
     """The attempt of a plan. It counts on no node that is down, also if the pod tolerates its taints."""
 
     def fixed(self, node: Node) -> Finding | None:
+        if self.is_barred is not None and self.is_barred(node):
+            return Cause.NODE_AFFINITY()
         return super().fixed(node) or (Cause.NODE_DOWN() if node.name in self.state.down_nodes else None)

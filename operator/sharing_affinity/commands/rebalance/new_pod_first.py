@@ -1,0 +1,200 @@
+"""Carries out the steps of moves whose new pod starts first (`engine/features/moves/steps.py`).
+
+All that a step needs is read from the cluster, so two runs can work on one move. The functions raise
+`FailedError`, after which the caller has to `undo`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from math import ceil, inf
+from typing import Final
+
+from sharing_affinity.api import Pod, parse_pod
+from sharing_affinity.api.apps.controllers import TEMPLATE_HASH
+from sharing_affinity.api.core.replicas import DELETION_COST
+from sharing_affinity.api.stored import moves
+from sharing_affinity.api.stored.moves import Destination, OpenMove
+from sharing_affinity.commands.explain.claim_creation import EVENTS, listed
+from sharing_affinity.commands.rebalance.owner import (
+    SCHEDULING,
+    STALE,
+    ChangedError,
+    FailedError,
+    Owner,
+    Status,
+    polls,
+    refusal,
+)
+from sharing_affinity.engine.features.moves import steps
+from sharing_affinity.engine.features.moves.steps import Step
+from sharing_affinity.kube.errors import THROTTLED, ApiError
+
+_QUOTA: Final = "exceeded quota"
+_LOWEST_COST: Final = -(1 << 31)
+_SCALE_DOWN: Final = 15.0
+"""Seconds in which a ReplicaSet removes a pod too many."""
+
+
+class OverQuotaError(FailedError):
+    """A quota has no room for the new pod beside the old one."""
+
+
+async def release(owner: Owner, pod: Pod, destination: Destination, seconds: float) -> Pod:
+    """Take a pod from its ReplicaSet, and return it with its move. After an error, nothing has changed.
+
+    The new pod has to be available within so many ``seconds``.
+    """
+    raw, deployment, status = await owner.read_pod(pod), await owner.read_workload(), await owner.status()
+    if raw is None or deployment is None or status.controller is None:
+        raise ChangedError("it ended before the move")
+    is_steady = steps.may_begin(pod, status.replicas, status.released, deployment.max_surge, owner.now)
+    if not is_steady or deployment.digest != status.controller.digest:
+        raise ChangedError("its workload changed before the move")
+    siblings = moves.siblings_of(one.meta.uid for one in status.replicas.pods)
+    # The server's clock has whole seconds.
+    deadline = ceil(owner.now + seconds) + 1
+    move = OpenMove(
+        owner.controller.name, owner.uid, pod.labels[TEMPLATE_HASH], siblings, destination, deadline
+    )
+    try:
+        await owner.try_eviction(pod)  # afterwards, the new pod would satisfy a budget that allows none
+        return parse_pod(await owner.patch(pod, moves.releasing(raw, move, deployment.meta.uid)))
+    except ApiError as error:
+        raise refusal(error) from error
+
+
+async def until_placed(owner: Owner, old: Pod) -> Pod:
+    """Return the replacement of a released pod, once it has the node and devices of the move."""
+    move, problem = _move_of(old), ""
+    assert move.destination is not None
+    async for _ in polls(SCHEDULING):
+        status = await _status(owner, [old])
+        if bound := steps.replacements(move, status.replicas):
+            for pod in sorted(bound, key=lambda one: one.meta.created):
+                if (await owner.devices_of(pod)).issuperset(move.destination.devices):
+                    return pod
+            if status.replicas.is_bound():
+                raise ChangedError("its replacement got other devices than planned")
+        due = steps.next_step([move], status.replicas, inf, owner.now)
+        if due.lacks_quota:
+            raise OverQuotaError(due.reason)
+        if _QUOTA in status.failure or await _claims_lack_quota(owner, steps.new_pods(move, status.replicas)):
+            raise OverQuotaError("a ResourceQuota allows no further pod")
+        problem = status.failure
+        if due.step is Step.UNDO:
+            raise FailedError(problem or due.reason)
+    raise FailedError(problem or f"its replacement got no node in {SCHEDULING:.0f}s")
+
+
+async def finish(owner: Owner, olds: Sequence[Pod], seconds: float) -> None:
+    """Wait until all replicas are available, evict the released pods, and wait until they are gone."""
+    open_moves = list(map(_move_of, olds))
+    deadline = steps.earliest_deadline(open_moves, owner.now + seconds + 1)
+    async for _ in polls(inf):
+        status = await _status(owner, olds)
+        due = steps.next_step(open_moves, status.replicas, deadline, owner.now)
+        if due.step is Step.UNDO:
+            raise FailedError(due.reason)
+        if due.step is not Step.EVICT:
+            continue
+        try:
+            for pod in _among(status.released, olds):
+                await owner.evict(pod, pod.meta.resource_version)
+        except ApiError as error:
+            if error.status not in (*STALE, THROTTLED) or owner.now > deadline:
+                raise refusal(error) from error
+        else:
+            break
+    for pod in olds:
+        await owner.until_gone(pod)
+
+
+async def undo(owner: Owner, only: Pod | None = None) -> list[Pod]:
+    """Give the released pods back to their ReplicaSet, or ``only`` one. Returns the new pods that it removes.
+
+    Raises `ApiError`.
+    """
+    marked: dict[str, Pod] = {}
+    async for _ in polls(_SCALE_DOWN):
+        status = await owner.status()
+        olds = status.released if only is None else _among(status.released, [only])
+        if not olds:
+            break
+        try:
+            for pod in _unwanted(olds, status):
+                marked.setdefault(pod.meta.uid, pod)
+                await _set_cost(owner, pod, _LOWEST_COST)
+            for pod in olds:
+                if raw := await owner.read_pod(pod):
+                    unchanged = {**raw["metadata"], "resourceVersion": pod.meta.resource_version}
+                    await owner.patch(pod, moves.restoring({"metadata": unchanged}, _move_of(pod)))
+        except ApiError as error:
+            if error.status not in STALE:
+                await _reset_costs(owner, marked.values())
+                raise
+    if not marked:
+        return []
+    async for _ in polls(_SCALE_DOWN):
+        replicas = (await owner.status()).replicas
+        if len(replicas.live) <= replicas.wanted:
+            break
+    kept = _among(list(marked.values()), replicas.live)
+    await _reset_costs(owner, kept)
+    return [pod for pod in marked.values() if pod not in kept]
+
+
+def _unwanted(olds: Sequence[Pod], status: Status) -> list[Pod]:
+    """Select a new pod for each old one, if possible its replacement."""
+    selected: dict[str, Pod] = {}
+    for move in map(_move_of, olds):
+        new = (*steps.replacements(move, status.replicas), *steps.new_pods(move, status.replicas))
+        newest_first = sorted(new, key=lambda pod: pod.meta.created, reverse=True)
+        if pod := next((one for one in newest_first if one.meta.uid not in selected), None):
+            selected[pod.meta.uid] = pod
+    return list(selected.values())
+
+
+async def _reset_costs(owner: Owner, pods: Collection[Pod]) -> None:
+    """Give new pods that stay the deletion cost that they had. Another run may have lowered it before."""
+    for pod in pods:
+        try:
+            await _set_cost(owner, pod, None if pod.replica.cost == _LOWEST_COST else pod.replica.cost)
+        except ApiError as error:
+            if error.status not in STALE:
+                raise
+
+
+async def _set_cost(owner: Owner, pod: Pod, cost: int | None) -> None:
+    await owner.patch(
+        pod, {"metadata": {"annotations": {DELETION_COST: None if cost is None else str(cost)}}}
+    )
+
+
+async def _status(owner: Owner, olds: Collection[Pod]) -> Status:
+    status = await owner.status()
+    if _among(status.replicas.live, olds):
+        raise ChangedError("another run has undone the move")
+    return status
+
+
+async def _claims_lack_quota(owner: Owner, new: Collection[Pod]) -> bool:
+    """Check whether a quota refuses the claim of a new pod. Only an Event says so."""
+    for pod in new:
+        if not all(entry.claim or entry.not_needed for entry in pod.claims):
+            events = await listed(
+                owner.client, EVENTS, pod.meta.namespace, f"involvedObject.uid={pod.meta.uid}"
+            )
+            if any(_QUOTA in event.get("message", "") for event in events or ()):
+                return True
+    return False
+
+
+def _move_of(released: Pod) -> OpenMove:
+    assert released.move is not None
+    return released.move
+
+
+def _among(pods: Sequence[Pod], others: Collection[Pod]) -> list[Pod]:
+    uids = {pod.meta.uid for pod in others}
+    return [pod for pod in pods if pod.meta.uid in uids]

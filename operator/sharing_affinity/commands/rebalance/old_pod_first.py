@@ -1,0 +1,58 @@
+"""Carries out a move with downtime: the pod is evicted, and its controller then replaces it.
+
+There is no undo. The functions raise `FailedError`.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from math import ceil
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.stored import evictions
+from sharing_affinity.api.stored.evictions import PlannedEviction
+from sharing_affinity.commands.rebalance.owner import (
+    SCHEDULING,
+    ChangedError,
+    FailedError,
+    Owner,
+    polls,
+    refusal,
+)
+from sharing_affinity.engine.features.moves import steps
+from sharing_affinity.engine.features.rebalancing.planner import Move
+from sharing_affinity.kube.errors import ApiError
+
+
+async def evict(owner: Owner, move: Move) -> set[str]:
+    """Store the destination and evict the pod. Returns the UIDs of the controller's pods before."""
+    pod = move.pod
+    raw, status = await owner.read_pod(pod), await owner.status()
+    if raw is None or not steps.may_begin(pod, status.replicas, status.released, 1, owner.now):
+        raise ChangedError("its workload changed before the move")
+    planned = PlannedEviction(move.destination, ceil(owner.now + pod.grace + SCHEDULING), move.keeps_node)
+    stored = None
+    try:
+        await owner.try_eviction(pod)
+        stored = await owner.patch(pod, evictions.storing(raw, planned))
+        await owner.evict(pod, stored["metadata"]["resourceVersion"])
+    except ApiError as error:
+        with suppress(ApiError):
+            if stored is not None:
+                await owner.patch(pod, evictions.storing(stored, None))
+        raise refusal(error) from error
+    return {one.meta.uid for one in status.replicas.pods}
+
+
+async def until_recovered(owner: Owner, old: Pod, before: set[str], seconds: float) -> Pod | None:
+    """Wait until all replicas are available. Returns the new pod, unless the workload was scaled down."""
+    async for _ in polls(old.grace + SCHEDULING):
+        if (status := await owner.status()).replicas.is_bound():
+            break
+    else:
+        raise FailedError(status.failure or "its replacement got no node in time")
+    async for _ in polls(seconds):
+        if (replicas := (await owner.status()).replicas).is_whole(owner.now):
+            await owner.until_gone(old)
+            return next((pod for pod in replicas.live if pod.meta.uid not in before), None)
+    raise FailedError("its workload was not available in time")

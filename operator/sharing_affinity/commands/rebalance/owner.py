@@ -1,0 +1,196 @@
+"""The requests about the pods of one controller. Nothing is ever deleted past a budget."""
+
+from __future__ import annotations
+
+import asyncio
+import datetime
+import uuid
+from collections.abc import AsyncIterator
+from dataclasses import dataclass, replace
+from typing import Any, Final, NamedTuple
+from urllib.parse import quote
+
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.api import Pod, names, parse_claim, parse_pod
+from sharing_affinity.api.apps.controllers import (
+    Controller,
+    Ref,
+    controller_of,
+    parse_controller,
+    workload_of,
+)
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.api.stored import moves
+from sharing_affinity.engine.workloads.open_moves import deployment_of_released
+from sharing_affinity.engine.workloads.reader import Replicas
+from sharing_affinity.kube import events, snapshot, workloads
+from sharing_affinity.kube.client import MERGE_PATCH, Client
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.evictions import DRY_RUN, eviction
+from sharing_affinity.kube.kinds import CLAIMS, PODS
+from sharing_affinity.process.clock import micro_time
+from sharing_affinity.simulator.workloads.workload import valid
+
+JSON = dict[str, Any]
+
+SCHEDULING: Final = 60.0
+"""Seconds in which a new pod has to get its node. They outlast a failover of the operator."""
+STALE: Final = (404, 409)
+"""The answers to a write for a pod that has changed since it was read."""
+
+
+class FailedError(Exception):
+    """The move cannot be finished. The text says why, in a clause about the old pod."""
+
+
+class ChangedError(FailedError):
+    """The cluster is not as the plan has seen it, so another plan may succeed."""
+
+
+def refusal(error: ApiError) -> FailedError:
+    if error.status in STALE:
+        return ChangedError("it changed before the move")
+    return FailedError(f"the API server refused: {'; '.join(error.causes) or error.message}")
+
+
+async def polls(seconds: float) -> AsyncIterator[None]:
+    """Yield at once, and then more and more rarely, until the time is over."""
+    clock, pause = asyncio.get_running_loop().time, 0.1
+    deadline = clock() + seconds
+    yield
+    while (left := deadline - clock()) > 0:
+        await asyncio.sleep(min(pause, left))
+        pause = min(1.5 * pause, 2.0)
+        yield
+
+
+async def released_pods(client: Client, namespace: str = "") -> list[Pod]:
+    """List the pods that a run has released, and that none has evicted or restored."""
+    return [pod for pod in await _list_pods(client, namespace, moves.LABEL) if pod.move is not None]
+
+
+async def _list_pods(client: Client, namespace: str, selector: str) -> list[Pod]:
+    path = replace(PODS, within=quote(namespace, safe="")).path
+    page = await client.request("GET", path, params={"labelSelector": selector})
+    return list(valid(parse_pod, page.get("items") or ()))
+
+
+class Status(NamedTuple):
+    """A controller, which is None if it was deleted, and its pods. ``failure`` says why it creates none."""
+
+    controller: Controller | None
+    replicas: Replicas
+    released: list[Pod]
+    failure: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Owner:
+    """The ``controller`` of pods that move, and the ``workload`` that people know."""
+
+    client: Client
+    controller: Ref
+    uid: str
+    workload: Ref
+
+    @classmethod
+    def of(cls, client: Client, pod: Pod) -> Owner:
+        """Name the controller of a replica, or the ReplicaSet of a released pod."""
+        if pod.move is not None:
+            replica_set = Ref("ReplicaSet", pod.meta.namespace, pod.move.replica_set)
+            return cls(client, replica_set, pod.move.replica_set_uid, deployment_of_released(pod))
+        controller = controller_of(pod)
+        assert controller is not None
+        return cls(client, controller, pod.owner_uid, workload_of(pod) or controller)
+
+    @property
+    def now(self) -> float:
+        return self.client.server_time
+
+    # --- reading ---
+
+    async def status(self) -> Status:
+        every = await released_pods(self.client, self.controller.namespace)
+        released = [pod for pod in every if Owner.of(self.client, pod) == self]
+        raw = await self._get(self.controller)
+        view = next(valid(parse_controller, [raw]), None) if raw else None
+        if raw is None or view is None or view.meta.uid != self.uid:
+            return Status(None, Replicas(self.workload, [], 0), released)
+        # A pod may have changed a label of its template, but none of the selector.
+        selector = raw["spec"]["selector"]
+        labels = selector if view.kind == "ReplicationController" else selector.get("matchLabels") or {}
+        pods = await _list_pods(
+            self.client, self.controller.namespace, ",".join(map("=".join, labels.items()))
+        )
+        own = [pod for pod in pods if pod.owner_uid == self.uid and not pod.finished]
+        conditions = (raw.get("status") or {}).get("conditions") or ()
+        failure = "".join(one.get("message", "") for one in conditions if one["type"] == "ReplicaFailure")
+        return Status(view, Replicas(self.workload, own, view.replicas, view.min_ready), released, failure)
+
+    async def read_workload(self) -> Controller | None:
+        raw = await self._get(self.workload) if self.workload.kind in workloads.KINDS else None
+        return next(valid(parse_controller, [raw]), None) if raw else None
+
+    async def read_pod(self, pod: Pod) -> JSON | None:
+        """Read a pod again. None: it is gone."""
+        raw = await snapshot.get(self.client, PODS.item(*pod.key))
+        return raw if raw and raw["metadata"]["uid"] == pod.meta.uid else None
+
+    async def devices_of(self, pod: Pod) -> set[DeviceId]:
+        """Read the devices of the claims that are reserved for a pod."""
+        devices: set[DeviceId] = set()
+        for entry in pod.claims:
+            raw = (
+                await snapshot.get(self.client, CLAIMS.item(pod.key[0], entry.claim)) if entry.claim else None
+            )
+            for claim in valid(parse_claim, [raw] if raw else []):
+                if claim.allocation is not None and pod.meta.uid in claim.reserved_for:
+                    devices.update((one.driver, one.pool, one.device) for one in claim.allocation.results)
+        return devices
+
+    async def until_gone(self, pod: Pod) -> None:
+        """Wait until a pod that ends is gone, and has left its devices. The next moves may need its room."""
+        async for _ in polls(pod.grace + SCHEDULING):
+            if not await self.read_pod(pod) and not await self.devices_of(pod):
+                return
+
+    async def _get(self, ref: Ref) -> JSON | None:
+        path = workloads.KINDS[ref.kind].item(ref.namespace, quote(ref.name, safe=""))
+        return await snapshot.get(self.client, path)
+
+    # --- writing ---
+
+    async def patch(self, pod: Pod, body: JSON) -> JSON:
+        stored: JSON = await self.client.request(
+            "PATCH", PODS.item(*pod.key), body=body, content_type=MERGE_PATCH
+        )
+        return stored
+
+    async def evict(self, pod: Pod, resource_version: str) -> None:
+        """The resourceVersion makes this fail if another run has just changed the pod."""
+        path, body = eviction(*pod.key, pod.meta.uid)
+        body["deleteOptions"]["preconditions"]["resourceVersion"] = resource_version
+        await self.client.request("POST", path, body=body)
+
+    async def try_eviction(self, pod: Pod) -> None:
+        """Raise the error with which the API server would refuse an eviction."""
+        path, body = eviction(*pod.key, pod.meta.uid)
+        await self.client.request("POST", path, body=body, params=DRY_RUN)
+
+    async def record_event(self, reason: NoticeReason, note: str) -> None:
+        """Write an Event on the workload."""
+        workload = await self.read_workload()
+        about = events.About(*self.controller, self.uid)
+        if workload is not None:
+            about = events.About(*self.workload, workload.meta.uid)
+        fields = {
+            "eventTime": micro_time(datetime.datetime.now(datetime.UTC)),
+            "reportingController": f"{names.GROUP}/rebalance",
+            "reportingInstance": "sharing-affinity",
+            "action": "Move",
+            "reason": reason,
+            "type": "Normal" if reason is NoticeReason.MOVING_POD else "Warning",
+            "note": events.fit(note, events.NOTE_LIMIT),
+        }
+        path, body = events.creation(about, about.namespace, uuid.uuid4().hex, fields)
+        await self.client.request("POST", path, body=body)

@@ -1,0 +1,58 @@
+"""Gets a planner for a cluster or a dump, with the workloads that it needs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from math import inf
+from typing import Any, Final
+
+from sharing_affinity.api import BadObject, Pod
+from sharing_affinity.commands import idle_workloads
+from sharing_affinity.commands.cluster.reader import ClusterReader
+from sharing_affinity.engine.features.rebalancing.planner import Planner
+from sharing_affinity.engine.features.rebalancing.scope import Scope
+from sharing_affinity.engine.workloads.reader import references
+from sharing_affinity.kube import workloads
+from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import CRON_JOBS, Kind
+from sharing_affinity.simulator import foresight, offline
+from sharing_affinity.simulator.simulation import Simulation
+
+_MAY_BE_IDLE: Final = (CRON_JOBS, *(workloads.KINDS[kind] for kind in ("Job", "Deployment", "StatefulSet")))
+
+
+def planner_for(simulation: Simulation, scope: Scope) -> Planner:
+    """Plan after the pending pods that fit have their devices."""
+    foresight.check_stored(simulation)
+    offline.settle(simulation)
+    return simulation.engine.rebalancing(simulation.now, scope)
+
+
+def idle_among(objects: Iterable[Mapping[str, Any]], simulation: Simulation) -> list[tuple[str, Pod]]:
+    """Find the kind and the next pod of each workload that no present pod stands for."""
+    kinds = {kind.kind for kind in _MAY_BE_IDLE}
+    listed = (dict(raw) for raw in objects if raw["kind"] in kinds)
+    found = idle_workloads.next_pods(listed, simulation.every_pod.values())
+    return [one for one in found if not isinstance(one, BadObject)]
+
+
+async def list_idle(client: Client, simulation: Simulation) -> tuple[list[tuple[str, Pod]], list[Kind]]:
+    """As `idle_among`, for a cluster. Also returns the kinds that the caller may not list."""
+    reader, objects, refused = ClusterReader(client), [], []
+    for kind in _MAY_BE_IDLE:
+        listed, found = await reader.visible(kind)
+        objects += found
+        if listed is None:
+            refused.append(kind)
+    return idle_among(objects, simulation), refused
+
+
+async def read_workloads(client: Client, simulation: Simulation, scope: Scope) -> None:
+    """Read the controllers and templates of the pods that share a device, and of the idle workloads."""
+    engine, objects = simulation.engine, simulation.engine.workloads.objects
+    uses = engine.device_uses(pool for pool in engine.affinity_pools() if scope.driver in ("", pool[0]))
+    holds = (hold for use in uses if len(use.occupancy.holds) > 1 for hold in use.occupancy.holds)
+    keys = (key for hold in holds for key in simulation.users.get((hold.namespace, hold.claim), ()))
+    pods = [*(simulation.every_pod[key] for key in keys), *(pod for _, pod in scope.idle_workloads)]
+    refs = {ref for pod in pods for ref in references(pod)}
+    objects.note(await workloads.read(client, refs - objects.views.keys()), inf)

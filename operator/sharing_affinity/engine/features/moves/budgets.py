@@ -1,0 +1,33 @@
+"""Counts the evictions that PodDisruptionBudgets allow."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable
+from itertools import chain
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.core.surroundings import DisruptionBudget
+from sharing_affinity.engine.handle import Handle
+
+
+class Allowance:
+    """The evictions that PodDisruptionBudgets allow, beside the ``promised`` ones."""
+
+    def __init__(self, state: Handle, promised: Iterable[Pod] = ()) -> None:
+        self._budgets = state.budgets
+        self._promised = self._count(promised)
+
+    def of(self, pod: Pod) -> list[DisruptionBudget]:
+        """The budgets that the Eviction API asks. It asks none for a pod that has not started."""
+        found = self._budgets.guarding(pod) if pod.phase != "Pending" else []
+        return found if pod.ready or len(found) > 1 else [b for b in found if b.guards_unready]
+
+    def obstacle(self, victims: Collection[Pod]) -> DisruptionBudget | None:
+        """A budget that does not let all of them be evicted. The Eviction API refuses every pod with two."""
+        doubled = (budgets[0] for budgets in map(self.of, victims) if len(budgets) > 1)
+        exceeded = (b for b, count in self._count(victims).items() if count + self._promised[b] > b.allowed)
+        return next(chain(doubled, exceeded), None)
+
+    def _count(self, pods: Iterable[Pod]) -> Counter[DisruptionBudget]:
+        return Counter(b for pod in pods for b in self.of(pod) if pod.meta.name not in b.disrupted)

@@ -1,0 +1,185 @@
+"""Finds the place for the replacement of a pod: the best of those that are no worse.
+
+The operator's ranking says which is best. The move stores that place, and the operator then gives it to the
+replacement.
+
+All methods raise `NotReady`, and leave the state as it was.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import replace
+from typing import Final, NamedTuple
+
+from sharing_affinity.affinity.locks import DeviceId, Hold
+from sharing_affinity.allocator import Abort, NodeError
+from sharing_affinity.api import Node
+from sharing_affinity.api.core.affinity import NO_PREFERENCES
+from sharing_affinity.api.stored.moves import Destination
+from sharing_affinity.engine.features.moves import baseline as rules
+from sharing_affinity.engine.features.moves.baseline import Baseline, Loss, Redundancy
+from sharing_affinity.engine.features.moves.overlap import released
+from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking.contest import Winner
+from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
+from sharing_affinity.engine.relocation import Mover, Placing
+from sharing_affinity.engine.state.what_if import WhatIf
+
+_NEW: Final = "/new"
+
+
+class Arrival(NamedTuple):
+    """Where a replacement lands. Its ``holds`` name the claims of the old pod."""
+
+    mover: Mover
+    node: str
+    holds: tuple[tuple[DeviceId, Hold], ...]
+    ordinary: tuple[tuple[DeviceId, Hold], ...]
+    """What kube-scheduler allocates for its other claims."""
+    use: int
+    """The claims that the ranking counts on its devices before it comes. An idle device may count as some."""
+
+    @property
+    def devices(self) -> tuple[DeviceId, ...]:
+        return tuple(sorted({device for device, _ in self.holds}))
+
+    @property
+    def destination(self) -> Destination:
+        return Destination(self.node, self.devices)
+
+    def finish(self, world: WhatIf) -> None:
+        """Let the old pod and its claims stand for the new ones, as after the move."""
+        world.arrive(self.mover.pod, self.node, self.mover.claims, (*self.holds, *self.ordinary))
+
+
+class Destinations:
+    """The places for the replacement of one pod. ``redundancy`` is that of its workload before any move."""
+
+    def __init__(self, state: Handle, mover: Mover, redundancy: Redundancy, now: float) -> None:
+        self._state, self._mover, self._redundancy, self._now = state, mover, redundancy, now
+        self._home = state.usage.placements().get(mover.pod.key, "")
+        self.has_ruled_out_nodes = False
+        """Whether a result depends on the pod's node. Otherwise its siblings would get the same."""
+
+    def best(self, *, overlaps: bool) -> Arrival | None:
+        """Find the best place that is no worse, beside the old pod or once that is gone."""
+        if (baseline := self._baseline()) is None:
+            return None
+
+        def is_worse(node: Node) -> bool:
+            loss = baseline.loss(node)
+            self.has_ruled_out_nodes |= loss is not None
+            return loss is not None
+
+        def place(attempt: Attempt) -> Winner | None:
+            if baseline.keeps_node:
+                self.has_ruled_out_nodes = True
+                return self._best(attempt, only=self._home)
+            return self._best(attempt.without_nodes(is_worse))
+
+        # The baseline keeps the preferences. In the ranking, they would outweigh the better device.
+        pod = replace(self._mover.pod, preferences=NO_PREFERENCES)
+        claims = tuple(map(rules.with_its_alternatives, self._mover.claims))
+        with self._state.what_if() as world:
+            if overlaps:
+                self._release(world)
+            else:
+                world.leave(*self._mover)
+            return self._arrive(world, Mover(pod, claims), place)
+
+    def start_at(self, destination: Destination, world: WhatIf) -> bool:
+        """Release the pod in ``world``, and give its replacement a destination. False: it does not fit."""
+
+        def place(attempt: Attempt) -> Winner | None:
+            there = attempt.only_on(destination.devices)
+            node = self._state.nodes[destination.node]
+            solution = there.search(node) if there.fits(node) else None
+            return Winner(node, solution) if solution else None
+
+        with self._state.what_if() as tried:
+            self._release(tried)
+            if self._arrive(tried, self._mover, place) is None:
+                return False
+            tried.keep(world)
+        return True
+
+    def without_baseline(self) -> Arrival | None:
+        """Find the place that any new pod would get once the old pod is gone. It may be worse."""
+        with self._state.what_if() as world:
+            world.leave(*self._mover)
+            return self._arrive(world, self._mover, self._best)
+
+    def loss(self, arrival: Arrival) -> Loss | None:
+        """Say what the workload would lose in a place."""
+        if not rules.keeps_alternatives(self._mover, arrival.holds):
+            return Loss.ALTERNATIVE
+        baseline = self._baseline()
+        return baseline.loss(self._state.nodes[arrival.node]) if baseline else None
+
+    def _baseline(self) -> Baseline | None:
+        """None: the operator would not place the replacement, or its node is not known."""
+        state = self._state
+        with state.what_if() as world:
+            world.count(self._mover.pod, "")
+            relocation = state.relocation(world, self._now, state.soon(self._now))
+            attempt, home = relocation.attempt(self._mover, lambda _: False), state.nodes.get(self._home)
+            return Baseline(state, attempt, home, self._redundancy) if attempt and home else None
+
+    def _release(self, world: WhatIf) -> None:
+        world.count(self._mover.pod, "")
+        world.count(released(self._mover.pod), self._home)
+
+    def _best(self, attempt: Attempt, only: str = "") -> Winner | None:
+        choice = self._state.choose(attempt.pod_claims)
+        if only:
+            attempt = attempt.without_nodes(lambda node: node.name != only)
+            choice = choice._replace(only={only})
+        winner = best_fitting(attempt, choice)
+        return None if winner is None or winner.victims else winner
+
+    def _arrive(self, world: WhatIf, mover: Mover, place: Placing) -> Arrival | None:
+        """Let a new pod like that of ``mover`` arrive in ``world``, where ``place`` says."""
+        state, new = self._state, _renamed(world, mover)
+        relocation = state.relocation(world, self._now, state.soon(self._now))
+        with suppress(Abort, NodeError):
+            attempt = relocation.attempt(new, lambda _: False)
+            if attempt is None or (winner := place(attempt)) is None:
+                return None
+            holds = tuple(self._with_values(attempt, relocation.arrive(new, attempt, winner).holds))
+            world.arrive(attempt.pod, winner.node.name, attempt.pod_claims.ours, holds)
+            others = attempt.pod_claims.others
+            ordinary = (held for claim in others for held in state.ledger.holds_of(claim.meta.uid))
+            use = int(winner.solution.use[1])
+            return Arrival(
+                self._mover, winner.node.name, _of_old_claims(holds), _of_old_claims(ordinary), use
+            )
+        return None
+
+    def _with_values(
+        self, attempt: Attempt, holds: Iterable[tuple[DeviceId, Hold]]
+    ) -> Iterable[tuple[DeviceId, Hold]]:
+        """Add the preferred values, and name the old claim, whose pod has the labels."""
+        for device, hold in holds:
+            preferred = attempt.pod_claims.preferred.get((device[0], hold.uid, hold.request), ())
+            name, keys = hold.claim.removesuffix(_NEW), tuple(self._state.pools[device[:2]].label_keys)
+            yield device, replace(hold, claim=name, preferred=preferred, label_keys=keys)
+
+
+def _of_old_claims(holds: Iterable[tuple[DeviceId, Hold]]) -> tuple[tuple[DeviceId, Hold], ...]:
+    return tuple(
+        (device, replace(hold, uid=hold.uid.removesuffix(_NEW), claim=hold.claim.removesuffix(_NEW)))
+        for device, hold in holds
+    )
+
+
+def _renamed(world: WhatIf, mover: Mover) -> Mover:
+    """Give a pod and its own claims other names, so that they are not tied to the node of the old pod."""
+    pod, own = mover.pod, {claim.meta.name for claim in mover.claims}
+    entries = tuple(replace(e, claim=e.claim + _NEW) if e.claim in own else e for e in pod.claims)
+    meta = replace(pod.meta, name=pod.meta.name + _NEW, uid=pod.meta.uid + _NEW)
+    renamed = (replace(one, meta=replace(one.meta, name=one.meta.name + _NEW)) for one in mover.claims)
+    claims = tuple(world.invent(claim, claim.meta.uid + _NEW) for claim in renamed)
+    return Mover(replace(pod, meta=meta, claims=entries), claims)

@@ -1,0 +1,128 @@
+"""Says which running pods may move.
+
+A pod may move if
+
+1. its owner has not opted out, and a controller would replace it by an equal pod with claims of its own;
+2. its end deletes no data;
+3. its replacement could take its place again, should the move fail;
+4. its workload is whole and steady, and has no open move.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+from functools import cached_property
+from math import inf
+
+from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api.core.local_data import LocalData
+from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.relocation import Mover
+from sharing_affinity.engine.reservations.view import View
+from sharing_affinity.engine.workloads.reader import Stay
+from sharing_affinity.nodes import static_reason
+
+
+def is_doomed(state: Handle, pod: Pod) -> bool:
+    """Check whether a pod ends anyway: it is terminating, or the operator is about to evict it."""
+    devices = state.devices_of(pod)
+    plans = (one for device in devices for one in state.reservations.by_device.get(device, ()) if one.pod)
+    return pod.meta.deleting or any(pod.meta.uid in plan.victims for plan in plans)
+
+
+class Movers:
+    """Judges pods at one time, by workloads that were read ``since``. `workloads` notes the unread ones.
+
+    With ``deletes_empty_dirs``, the caller consents to the loss of each emptyDir.
+    """
+
+    def __init__(
+        self, state: Handle, now: float, since: float = -inf, *, deletes_empty_dirs: bool = False
+    ) -> None:
+        self._state, self._now, self._deletes_empty_dirs = state, now, deletes_empty_dirs
+        self.workloads = state.workloads(since)
+        self._unrest: dict[tuple[str, tuple[str, ...]], Stay | None] = {}
+
+    def objection(self, pods: Collection[Pod], moved: tuple[str, ...] = ()) -> Stay | None:
+        """Say why one of these pods has to stay. ``moved`` are the UIDs of pods whose move is under way."""
+        if stay := next(filter(None, map(self.evident_objection, pods)), None):
+            return stay
+        # All replacements come first, so that one round of reads is enough.
+        replacements = [self.workloads.replacement(pod) for pod in pods]
+        for pod, replacement in zip(pods, replacements, strict=True):
+            if isinstance(replacement, Stay):
+                return replacement
+            if stay := self._of_replacement(pod, replacement):
+                return stay
+        for pod in pods:
+            if (key := (pod.owner_uid, moved)) not in self._unrest:
+                self._unrest[key] = self._of_workload(pod, moved)
+            if stay := self._unrest[key]:
+                return stay
+        return None
+
+    def evident_objection(self, pod: Pod) -> Stay | None:
+        """Return the part of `objection` for which no workload has to be read."""
+        if pod.move is not None or self._state.workload_objects.open_moves.released_beside(pod):
+            return Stay.OPEN_MOVE
+        if pod.ends_by_itself:
+            return Stay.ENDS
+        if pod.group:
+            return Stay.GROUP
+        if not (pod.owner_uid and pod.node_name):
+            return Stay.NO_REPLICA
+        return self.refusal_of_owner(pod)
+
+    def refusal_of_owner(self, pod: Pod) -> Stay | None:
+        """Say why a pod must not be ended without its owner's consent, whatever controls it."""
+        if pod.stays:
+            return Stay.OPTED_OUT
+        if LocalData.EMPTY_DIR in pod.replica.local_data and not self._deletes_empty_dirs:
+            return Stay.EMPTY_DIR
+        return None
+
+    def mover(self, pod: Pod) -> Mover:
+        """Return a pod as its replacement would be. Until its workload is read, that is the pod itself."""
+        replacement = self.workloads.replacement(pod)
+        return self._state.mover_of(replacement if isinstance(replacement, Pod) else pod)
+
+    def _of_replacement(self, pod: Pod, replacement: Pod) -> Stay | None:
+        state = self._state
+        home, own = state.nodes.get(pod.node_name), state.mover_of(pod).claims
+        named = (claim for claim in state.claims_of(replacement) if not state.may_own(pod, claim))
+        for device in (device for claim in named for device in state.ledger.devices_of(claim.meta.uid)):
+            if (pool := state.pools.get(device[:2])) is not None and pool.affinity:
+                return Stay.SHARED_CLAIM
+        if home is None or static_reason(replacement, home) or any(claim.only_joins for claim in own):
+            return Stay.NO_RETURN
+        if state.lock_limits and self._is_above_limit(replacement, own):
+            return Stay.NO_RETURN
+        if any((pod.meta.namespace, name) not in state.population.storage.claims for name in pod.volumes):
+            return Stay.UNKNOWN_VOLUME
+        return None
+
+    def _is_above_limit(self, pod: Pod, claims: Iterable[Claim]) -> bool:
+        """Check whether the namespace could not lock a device of these claims again."""
+        state = self._state
+        view = View(state.reservations, replace(pod, node_name=""), self._now)
+        drivers = {device[0] for claim in claims for device in state.ledger.devices_of(claim.meta.uid)}
+        return any(view.unreserved_headroom(driver) < 0 for driver in drivers)
+
+    def _of_workload(self, pod: Pod, moved: Collection[str]) -> Stay | None:
+        if unrest := self.workloads.unrest(pod, self._now, moved):
+            return unrest
+        namespace = pod.meta.namespace
+        if any(self.workloads.templates(namespace, name) for name in self._unmade.get(namespace, ())):
+            return Stay.QUOTA
+        return None
+
+    @cached_property
+    def _unmade(self) -> dict[str, set[str]]:
+        """By namespace, the templates whose claims pods still lack. If one exists, a quota may be full."""
+        found: dict[str, set[str]] = {}
+        for key in self._state.pending:
+            for entry in self._state.pods[key].claims:
+                if not (entry.claim or entry.not_needed):
+                    found.setdefault(key[0], set()).add(entry.template)
+        return found

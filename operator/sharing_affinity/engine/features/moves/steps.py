@@ -1,0 +1,99 @@
+"""The steps of a move whose new pod starts first.
+
+1. The old pod is *released* from its ReplicaSet, which creates the new pod (`api/stored/moves.py`).
+2. The operator gives the new pod the destination of the move. Only then may the next move of the Deployment
+   begin, up to its `maxSurge`.
+3. When the ReplicaSet has all its replicas available, its released pods are evicted.
+4. If a new pod gets another node or none, or the deadline passes, the released pods return to the ReplicaSet.
+
+The moves of one ReplicaSet end together, because each was judged as if the earlier ones succeed. Each step
+follows from the objects. So any process can take it, and two processes agree on it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from enum import Enum, auto
+from typing import NamedTuple
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.api.stored.moves import OpenMove
+from sharing_affinity.engine import durations
+from sharing_affinity.engine.workloads.reader import Replicas
+
+
+class Step(Enum):
+    AWAIT_NODE = auto()
+    AWAIT_AVAILABLE = auto()
+    EVICT = auto()
+    UNDO = auto()
+
+
+class NextStep(NamedTuple):
+    """``reason`` says why moves are undone, in a clause about an old pod."""
+
+    step: Step
+    reason: str = ""
+    lacks_quota: bool = False
+    """Whether the new pod could start if fewer pods ran."""
+
+
+def may_begin(pod: Pod, replicas: Replicas, released: Collection[Pod], at_once: int, now: float) -> bool:
+    """Check that a pod's workload is steady, and may have so many moves ``at_once``.
+
+    The ``released`` pods stand in for new pods that are not available yet.
+    """
+    if len(released) >= at_once or all(one.meta.uid != pod.meta.uid for one in replicas.live):
+        return False
+    if len(replicas.pods) != replicas.wanted or not replicas.is_bound():
+        return False
+    return replicas._replace(wanted=replicas.wanted - sum(old.ready for old in released)).is_whole(now)
+
+
+def new_pods(move: OpenMove, replicas: Replicas) -> list[Pod]:
+    """List the pods that a ReplicaSet has created since a move began."""
+    return [pod for pod in replicas.live if move.is_new(pod.meta.uid)]
+
+
+def replacements(move: OpenMove, replicas: Replicas) -> list[Pod]:
+    """List the new pods on the node of a move's destination."""
+    bound = [pod for pod in new_pods(move, replicas) if pod.node_name]
+    return [pod for pod in bound if move.destination is None or pod.node_name == move.destination.node]
+
+
+def next_step(moves: Collection[OpenMove], replicas: Replicas, deadline: float, now: float) -> NextStep:
+    """Say what is due for the open moves of one ReplicaSet. A move may store an earlier ``deadline``."""
+    unplaced = [move for move in moves if not replacements(move, replicas)]
+    for move in unplaced:
+        if failure := _failure(move, replicas, now):
+            return failure
+    if not unplaced and replicas.is_whole(now):
+        return NextStep(Step.EVICT)
+    if now <= earliest_deadline(moves, deadline):
+        return NextStep(Step.AWAIT_NODE if unplaced else Step.AWAIT_AVAILABLE)
+    if unplaced:
+        return NextStep(Step.UNDO, "its replacement got no node in time")
+    return NextStep(Step.UNDO, "its workload was not available in time")
+
+
+def earliest_deadline(moves: Collection[OpenMove], latest: float) -> float:
+    return min([latest, *(move.deadline for move in moves if move.deadline)])
+
+
+def _failure(move: OpenMove, replicas: Replicas, now: float) -> NextStep | None:
+    """Find out whether a move that has no replacement at its destination will get none."""
+    new = new_pods(move, replicas)
+    if len(replicas.live) >= replicas.wanted:
+        if not new:
+            return NextStep(Step.UNDO, "its workload changed during the move")
+        if all(pod.node_name for pod in new):
+            return NextStep(Step.UNDO, "its replacement got another node than planned")
+    for pod in new:
+        if pod.gates and now > (parse_time(pod.meta.created) or 0.0) + durations.MOVE_GATE_WAIT:
+            return NextStep(
+                Step.UNDO, f"scheduling gate {pod.gates[0]} holds a further pod", lacks_quota=True
+            )
+        if pod.told and not pod.node_name:  # before an autoscaler adds a node for it
+            return NextStep(Step.UNDO, "the operator found no device for its replacement")
+    return None

@@ -1,0 +1,98 @@
+"""Applies the rules of :mod:`moves` within the scope of a run, and says what the caller can do about them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.apps.controllers import Ref, workload_of
+from sharing_affinity.engine.features.moves import overlap
+from sharing_affinity.engine.features.moves.baseline import redundancy_of
+from sharing_affinity.engine.features.moves.budgets import Allowance
+from sharing_affinity.engine.features.moves.destinations import Destinations
+from sharing_affinity.engine.features.moves.movers import Movers, is_doomed
+from sharing_affinity.engine.features.rebalancing.scope import Scope
+from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.types import PodKey
+from sharing_affinity.engine.workloads.open_moves import deployment_of_released
+from sharing_affinity.engine.workloads.reader import Stay
+
+_REMEDIES: Final = {
+    Stay.EMPTY_DIR: "--delete-emptydir-data moves it",
+    Stay.OPEN_MOVE: "a run without --dry-run finishes it",
+    Stay.NO_RETURN: "look for a cordon or taint on its node, NeverSetLock, or an exceeded lock limit",
+}
+
+
+class Candidates:
+    """Judges the cluster as it is, and remembers the answers. A planned move changes none of them."""
+
+    def __init__(self, state: Handle, now: float, scope: Scope) -> None:
+        self._state, self.now, self._scope = state, now, scope
+        self._movers = Movers(state, now, deletes_empty_dirs=scope.deletes_empty_dirs)
+        self._objections: dict[PodKey, str] = {}
+        self._downtimes: dict[PodKey, str] = {}
+
+    def objection(self, pod: Pod) -> str:
+        """Say why a pod has to stay, even with downtime. Empty: it may move."""
+        if pod.key not in self._objections:
+            self._objections[pod.key] = self._objection(pod)
+        return self._objections[pod.key]
+
+    def _objection(self, pod: Pod) -> str:
+        state, scope, workload = self._state, self._scope, _workload_of(pod)
+        if scope.namespace not in ("", pod.meta.namespace):
+            return f"it is not in namespace {scope.namespace}"
+        if workload in scope.failed:
+            return scope.failed[workload]
+        if stay := self._movers.objection([pod]):
+            return f"{stay}; {_REMEDIES[stay]}" if stay in _REMEDIES else str(stay)
+        if is_doomed(state, pod):
+            return "the operator is about to evict it"
+        if budget := Allowance(state).obstacle([pod]):
+            return f"PodDisruptionBudget {budget.meta.name} allows no eviction"
+        return ""
+
+    def downtime(self, pod: Pod) -> str:
+        """Say why a pod has to end before its replacement starts. Empty: the two can overlap."""
+        if pod.key not in self._downtimes:
+            workload = workload_of(pod)
+            over_quota = self._scope.over_quota.get(workload, "") if workload else ""
+            self._downtimes[pod.key] = over_quota or overlap.downtime(self._state, pod)
+        return self._downtimes[pod.key]
+
+    def any_stays(self, pods: Iterable[Pod]) -> bool:
+        """Check whether one of these pods may not leave a mixed device."""
+        may_be_down = self._scope.allow_downtime
+        return any(self.objection(pod) or (self.downtime(pod) and not may_be_down) for pod in pods)
+
+    def any_is_moving(self, pods: Iterable[Pod]) -> bool:
+        """Check whether the workload of one of these pods has an open move, which will soon end."""
+        released = self._state.workload_objects.open_moves.released
+        if not released:
+            return False
+        scope = self._scope
+        workloads = (_workload_of(pod) for pod in pods if scope.namespace in ("", pod.meta.namespace))
+        return any(one in released and one not in scope.failed for one in workloads)
+
+    def by_cost(self, groups: Iterable[list[Pod]]) -> list[list[Pod]]:
+        """Sort the groups of a mixed device, the one that is hardest to move first."""
+
+        def cost(pods: list[Pod]) -> tuple[bool, int, int, PodKey]:
+            down = sum(bool(self.downtime(pod)) for pod in pods)
+            return self.any_stays(pods), len(pods), down, min(pod.key for pod in pods)
+
+        return sorted(groups, key=cost, reverse=True)
+
+    def destinations(self, pod: Pod) -> Destinations:
+        """Return the places for the replacement of a pod."""
+        controller = self._state.workload_objects.maker_of(pod)
+        key = pod.owner_uid, controller.replicas if controller else 0
+        if key not in self._scope.redundancy:
+            self._scope.redundancy[key] = redundancy_of(self._state, pod)
+        return Destinations(self._state, self._movers.mover(pod), self._scope.redundancy[key], self.now)
+
+
+def _workload_of(pod: Pod) -> Ref | None:
+    return deployment_of_released(pod) if pod.move else workload_of(pod)

@@ -1,0 +1,81 @@
+"""The pods on the devices that the operator allocates. All answers follow a `WhatIf`."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.api import Pod
+from sharing_affinity.engine.handle import Handle
+
+
+class Counts(NamedTuple):
+    mixed_devices: int
+    sharing_pods: int
+
+
+class Devices:
+    """The devices in use of one ``driver``, or of all if that is empty."""
+
+    def __init__(self, state: Handle, driver: str) -> None:
+        self._state, self._driver = state, driver
+
+    def in_use(self) -> list[DeviceId]:
+        held = (device for device in self._state.ledger.devices() if self._driver in ("", device[0]))
+        return sorted(filter(self._is_ours, held))
+
+    def spreading(self) -> list[DeviceId]:
+        """List the devices in use whose driver has `allocationPolicy: Spread`."""
+        return [device for device in self.in_use() if self._state.pools[device[:2]].spreads]
+
+    def held_by(self, pod: Pod) -> tuple[DeviceId, ...]:
+        return tuple(sorted(set(filter(self._is_ours, self._state.devices_of(pod)))))
+
+    def requests_of(self, pod: Pod) -> frozenset[str]:
+        """Name the requests for which a pod has devices, each with its alternative."""
+        ledger, claims = self._state.ledger, self._state.claims_of(pod)
+        return frozenset(hold.request for claim in claims for _, hold in ledger.holds_of(claim.meta.uid))
+
+    def pods_on(self, device: DeviceId) -> list[Pod]:
+        """List the pods of a device that have not begun to end."""
+        pods = {pod.key: pod for _, users in self._claims_on(device) for pod in users}
+        return [pods[key] for key in sorted(pods)]
+
+    def neighbours(self, pod: Pod) -> int:
+        """Count the other pods on those devices of a pod that spread."""
+        spreading = (device for device in self.held_by(pod) if self._state.pools[device[:2]].spreads)
+        return sum(len(self.pods_on(device)) - 1 for device in spreading)
+
+    def groups_on(self, device: DeviceId) -> list[list[Pod]]:
+        """Group the pods of a mixed device by their values. A device that is not mixed has no groups."""
+        if not (values := self._state.mixed_values(device)):
+            return []
+        groups: dict[object, list[Pod]] = defaultdict(list)
+        for claim, pods in self._claims_on(device):
+            groups[tuple((one.key, one.value) for one in values if claim in one.claims)] += pods
+        return list(groups.values()) if len(groups) > 1 else []
+
+    def counts(self) -> Counts:
+        crowds = {device: self.pods_on(device) for device in self.in_use()}
+        sharing = {pod.key for pods in crowds.values() if len(pods) > 1 for pod in pods}
+        return Counts(sum(map(self._stays_mixed, crowds)), len(sharing))
+
+    def _stays_mixed(self, device: DeviceId) -> bool:
+        staying = {claim for claim, _ in self._claims_on(device)}
+        keys = [one.key for one in self._state.mixed_values(device) if not staying.isdisjoint(one.claims)]
+        return len(set(keys)) < len(keys)
+
+    def _is_ours(self, device: DeviceId) -> bool:
+        pool = self._state.pools.get(device[:2])
+        return pool is not None and pool.affinity
+
+    def _claims_on(self, device: DeviceId) -> Iterator[tuple[str, list[Pod]]]:
+        """Yield NAMESPACE/NAME of each claim with a pod that has not begun to end, and those pods."""
+        state = self._state
+        keys = ((hold.namespace, hold.claim) for hold in state.ledger.occupancy(device).holds)
+        for key in dict.fromkeys(keys):
+            users = state.live_pods(state.claims[key]) if key in state.claims else ()
+            if pods := [pod for pod in users if not pod.meta.deleting]:
+                yield "/".join(key), pods

@@ -1,0 +1,134 @@
+"""Keeps moves out of the room that other pods need.
+
+1. A waiting pod keeps the clean devices of a node on which it could start, now or once the pods there have
+   ended that end by themselves. That is the rule for new pods (:mod:`trials`).
+2. A workload without pods, such as a CronJob, keeps room for one pod if it has that now. Such workloads may
+   count on the same room.
+
+All methods raise `NotReady`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.allocator import Abort, NodeError
+from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.core.nodes import PodToleration
+from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
+from sharing_affinity.engine.placement.ranking.trials import TooCostlyError, Trials
+from sharing_affinity.engine.relocation import Mover
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.types import PodKey
+
+
+@dataclass(slots=True)
+class _NextPod:
+    """The next pod of a workload, and a node that has room for it."""
+
+    workload: Ref
+    pod: Pod
+    node: str
+
+
+class Room:
+    def __init__(
+        self, state: Handle, now: float, waiting: Iterable[PodKey], idle: Iterable[tuple[str, Pod]]
+    ) -> None:
+        self._state, self._now, self._waiting, self._idle = state, now, list(waiting), idle
+
+    def waiting_for(self, node: str, clean: Collection[DeviceId]) -> PodKey | None:
+        """Find a waiting pod that needs one of these clean devices of a node. Ask before the move."""
+
+        def needs(attempt: Attempt) -> bool:
+            there = self._state.nodes[node]
+            if attempt.fixed(there) or not any(one in clean for one in attempt.matching_devices(there)):
+                return False
+            return _could_start(attempt, there)
+
+        for key in self._waiting if clean else ():
+            with suppress(NodeError):
+                if self._state.placer.attempt(key, self._now, needs):
+                    return key
+        return None
+
+    def crowded_out(self, nodes: Collection[str]) -> Ref | None:
+        """Find a workload whose next pod has no room, after moves to these nodes were tried."""
+        for one in self.next_pods:
+            if one.node in nodes and self._node_for(one.pod, one.node) is None:
+                return one.workload
+        return None
+
+    def follow(self, nodes: Collection[str]) -> None:
+        """Follow moves to these nodes that have become part of the plan."""
+        for one in self.next_pods:
+            if one.node in nodes:
+                one.node = self._node_for(one.pod, one.node) or ""
+
+    @cached_property
+    def next_pods(self) -> list[_NextPod]:
+        """The next pods that have room. Read this before the first move."""
+        found = []
+        for kind, template in self._idle:
+            pod = self._as_admitted(template)
+            if pod.claims and (node := self._node_for(pod)):
+                found.append(_NextPod(Ref(kind, *template.key), pod, node))
+        return found
+
+    def _as_admitted(self, template: Pod) -> Pod:
+        """Convert extended resources, and tolerate the taints of their names, as admission would."""
+        pod = self._state.workloads().successor(replace(template, scheduled=True))
+        added = (PodToleration(name, "Exists", "", "NoSchedule") for name in template.requests if "/" in name)
+        meta = replace(pod.meta, name=f"{pod.meta.name}/next")
+        return replace(pod, meta=meta, tolerations=(*pod.tolerations, *added))
+
+    def _node_for(self, pod: Pod, first: str = "") -> str | None:
+        """Find a node with room. The last nodes come first, because moves reach them last."""
+        state = self._state
+        with suppress(Abort, NodeError), state.what_if() as world:
+            relocation = state.relocation(world, self._now, state.soon(self._now))
+            attempt = relocation.attempt(self._with_claims(pod, world), lambda _: False)
+            if attempt is None:
+                return None
+            if first and _has_room(attempt, state.nodes[first]):
+                return first
+            for name, _ in reversed(list(state.choose(attempt.pod_claims).tiers(pack=False))):
+                if name in state.nodes and _has_room(attempt, state.nodes[name]):
+                    return name
+        return None
+
+    def _with_claims(self, pod: Pod, world: WhatIf) -> Mover:
+        """Give a pod the claims of its templates, and the unallocated ones that it names."""
+        state, namespace = self._state, pod.meta.namespace
+        entries, claims = [], []
+        for entry in pod.claims:
+            named = state.claims.get((namespace, entry.claim))
+            if named is not None and named.allocation is None:
+                claims.append(named)
+            elif entry.template and (made := state.workloads().templates(namespace, entry.template)):
+                name = f"{pod.meta.name}/{entry.name}"
+                claim = replace(made[0], meta=replace(made[0].meta, name=name))
+                claims.append(world.invent(claim, f"{namespace}/{name}"))
+                entries.append(replace(entry, claim=name))
+                continue
+            entries.append(entry)
+        return Mover(replace(pod, claims=tuple(entries)), tuple(claims))
+
+
+def _has_room(attempt: Attempt, node: Node) -> bool:
+    return attempt.fits(node) and attempt.search(node) is not None
+
+
+def _could_start(attempt: Attempt, node: Node) -> bool:
+    try:
+        trials = Trials(attempt, best_fitting, has_partitions=False)
+        return _has_room(attempt, node) or trials.fits_later(attempt.pod_claims, node)
+    except TooCostlyError:
+        return True

@@ -1,0 +1,28 @@
+"""What a run of ``rebalance`` may move, and what it has learned so far."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.engine.features.moves.baseline import Redundancy
+
+
+@dataclass(slots=True)
+class Scope:
+    """An empty ``driver`` or ``namespace`` means all."""
+
+    driver: str = ""
+    namespace: str = ""
+    allow_downtime: bool = False
+    deletes_empty_dirs: bool = False
+    idle_workloads: Sequence[tuple[str, Pod]] = ()
+    """The kind and the next pod of each workload that has none now, such as a CronJob."""
+    failed: dict[Ref, str] = field(default_factory=dict)
+    """The workloads of which a move has failed, with the reason. They are left alone."""
+    over_quota: dict[Ref, str] = field(default_factory=dict)
+    """The Deployments that cannot start a further pod, with the reason."""
+    redundancy: dict[tuple[str, int], Redundancy] = field(default_factory=dict)
+    """What each controller had before its first move, by its UID and its number of replicas."""

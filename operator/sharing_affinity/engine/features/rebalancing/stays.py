@@ -1,0 +1,92 @@
+"""Says why pods stay on mixed or crowded devices, after the last move of a plan."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable
+from functools import partial
+from typing import Final
+
+from sharing_affinity.api import Pod
+from sharing_affinity.api.apps.controllers import workload_of
+from sharing_affinity.engine.features.rebalancing.benefit import Benefit
+from sharing_affinity.engine.features.rebalancing.candidates import Candidates
+from sharing_affinity.engine.features.rebalancing.devices import Devices
+from sharing_affinity.engine.features.rebalancing.scope import Scope
+from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.types import PodKey
+
+_NEEDS_DOWNTIME: Final = "so it would be down; --allow-downtime moves it"
+_NOT_WORTH_DOWNTIME: Final = "and a less used device is not worth downtime"
+_NO_OVERLAP: Final = "its replacement does not fit beside it"
+_NO_ROOM: Final = "its replacement would get no clean device, and none that has only its own values"
+_AT_LIMIT: Final = "its namespace has reached its lock limit, so its replacement would get no clean device"
+_NOT_ALONE: Final = "its device would stay mixed, because another pod with its values has to stay"
+_NOT_ALL: Final = "its device would stay mixed, because not all pods that have to leave it would get a place"
+
+Evaluated = Callable[[Callable[[], str]], str]
+
+
+class Stays:
+    def __init__(
+        self, state: Handle, scope: Scope, candidates: Candidates, devices: Devices, benefit: Benefit
+    ) -> None:
+        self._state, self._scope = state, scope
+        self._candidates, self._devices, self._benefit = candidates, devices, benefit
+
+    def find(self, evaluated: Evaluated) -> dict[PodKey, str]:
+        """Return the pods whose move would help, with reasons. ``evaluated`` repeats after `NotReady`."""
+        found: dict[PodKey, str] = {}
+        on_mixed: set[PodKey] = set()
+        for device in self._devices.in_use():
+            groups = self._candidates.by_cost(self._devices.groups_on(device))
+            on_mixed.update(pod.key for group in groups for pod in group)
+            if groups and not self._candidates.any_stays(groups[1]):
+                del groups[0]  # these pods would keep the device
+            for group in groups:
+                for pod in group:
+                    found[pod.key] = evaluated(partial(self._on_mixed_device, pod, group))
+        obstacles: dict[Hashable, str] = {}
+        for device in self._devices.spreading():
+            pods = self._devices.pods_on(device)
+            for pod in pods:
+                if len(pods) == 1 or pod.key in on_mixed:
+                    continue
+                if (alike := (workload_of(pod) or pod.key, len(pods))) not in obstacles:
+                    obstacles[alike] = evaluated(partial(self._on_crowded_device, pod))
+                if obstacles[alike]:
+                    found[pod.key] = self._candidates.objection(pod) or obstacles[alike]
+        return dict(sorted(found.items()))
+
+    def _on_mixed_device(self, pod: Pod, group: list[Pod]) -> str:
+        candidates, may_be_down = self._candidates, self._scope.allow_downtime
+        if objection := candidates.objection(pod):
+            return objection
+        if candidates.downtime(pod) and not may_be_down:
+            return f"{candidates.downtime(pod)}, {_NEEDS_DOWNTIME}"
+        if candidates.any_stays(group):
+            return _NOT_ALONE
+        destinations = candidates.destinations(pod)
+        for overlaps in (True, False):
+            arrival = destinations.best(overlaps=overlaps)
+            if arrival is not None and self._benefit.is_better(arrival, separates=True):
+                if rival := self._benefit.rival(arrival):
+                    return rival
+                return _NOT_ALL if overlaps or may_be_down else f"{_NO_OVERLAP}, {_NEEDS_DOWNTIME}"
+        arrival = destinations.without_baseline()
+        if arrival is not None and self._benefit.is_better(arrival, separates=True):
+            return destinations.loss(arrival) or _NO_ROOM
+        return _AT_LIMIT if self._is_at_limit(pod) else _NO_ROOM
+
+    def _on_crowded_device(self, pod: Pod) -> str:
+        """Empty: no device is better, so the pod need not move."""
+        destinations = self._candidates.destinations(pod)
+        arrival = destinations.without_baseline()
+        if arrival is None or not self._benefit.is_better(arrival, separates=False):
+            return ""
+        downtime = f"{self._candidates.downtime(pod) or _NO_OVERLAP}, {_NOT_WORTH_DOWNTIME}"
+        return destinations.loss(arrival) or self._benefit.rival(arrival) or downtime
+
+    def _is_at_limit(self, pod: Pod) -> bool:
+        drivers = {device[0] for device in self._devices.held_by(pod)}
+        table, now = self._state.reservations, self._candidates.now
+        return any(table.headroom(driver, pod.meta.namespace, now=now) < 1 for driver in drivers)
