@@ -15,11 +15,12 @@ from harness.real_controllers.lanes import side_by_side
 from harness.real_controllers.moves import first_moves, moves_of, repacking
 from harness.real_controllers.operator import QUICK, Operator
 from harness.real_controllers.record import node_of, runs
+from harness.real_controllers.safe_moves import repacking as with_traits
 from harness.real_controllers.sick import judge as sick_judge
 from harness.real_controllers.sick import steps as sick_steps
 from harness.real_controllers.sick.operators import Operators
 from harness.real_controllers.sick.player import SickPlayer
-from harness.real_controllers.steps import SICK, WITH_LABELS, namespace_of
+from harness.real_controllers.steps import SICK, WITH_LABELS, WITH_TRAITS, namespace_of
 from harness.real_controllers.timeline import timeline
 from harness.real_controllers.together.player import TogetherPlayer
 from harness.real_controllers.together.steps import draw
@@ -82,6 +83,8 @@ def play(cluster, kubeconfig, seeds, at_once, verbose=False):
 
 def _kind(seed):
     """Return the function that draws a seed, and its player."""
+    if seed >= WITH_TRAITS:
+        return with_traits.draw, with_traits.RepackingPlayer
     if seed >= WITH_LABELS:
         return label_steps.draw, LabelPlayer
     return (sick_steps.draw, SickPlayer) if seed >= SICK else (draw, TogetherPlayer)

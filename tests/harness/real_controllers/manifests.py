@@ -24,9 +24,11 @@ def workload(name, app, namespace, image, claim_template):
         "nodeSelector": {HISTORY: namespace},
         "containers": [{"name": "main", "image": image, "resources": {"requests": {"cpu": app.cpu}}}],
         "resourceClaims": [{"name": key, "resourceClaimTemplateName": one} for key, one in claims.items()],
+        **app.pod,
     }
     made = apps.workload(app.kind, name, claim_template, pod, **app.spec)
     made["spec"]["template"]["metadata"]["annotations"] = {STARTS: str(app.starts), ENDS: str(app.ends)}
+    made["spec"]["template"]["metadata"]["annotations"] |= app.annotations
     if app.by_device:
         made["spec"]["template"]["metadata"]["annotations"][BY_DEVICE] = "true"
     if app.kind in SIZE:

@@ -154,7 +154,8 @@ class Player:
 
     async def add_node(self, name):
         def add():
-            labels, slots = {manifests.HISTORY: self._namespace}, self._history.slots
+            labels = {manifests.HISTORY: self._namespace, **self._history.node_labels.get(name, {})}
+            slots = self._history.slots
             node = self._nics.node(name, labels=labels, allocatable={"cpu": NODE_CPU})
             self._gpus.publish(
                 node, [f"gpu{n}" for n in range(slots)], slots=1, fenced=False, extractors=None

@@ -55,6 +55,8 @@ class Record:
         self.beats, self.inputs, self.drained, self.trials = beats, [], set(), []
         self.times, self.operator_starts, self.features, self.slots = times, operator_starts, Features(), 0
         self._lives = defaultdict(lambda: defaultdict(list))
+        self.spans = []
+        """The times whose moves `safe_moves.judge` looks at."""
         self.budgets, self._claims, self._beat = set(), {}, beat
 
     def see(self, kind, body, there=True):

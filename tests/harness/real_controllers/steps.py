@@ -15,6 +15,8 @@ SICK = 2000
 """The first seed whose cluster loses nodes, has stuck pods, or has a kube-scheduler that is behind."""
 WITH_LABELS = 3000
 """The first seed whose settings come from pod labels. Its cluster is not sick."""
+WITH_TRAITS = 4000
+"""The first seed whose cluster has zones, and whose workloads have constraints and volumes."""
 SMALL, LARGE = "100m", "5"
 NODE_CPU = "8"
 WHOLE, HALF = "whole", "half"
@@ -42,6 +44,9 @@ class App:
     by_device: bool = False
     grace: int = 10
     part: str = ""
+    pod: dict = field(default_factory=dict)
+    annotations: dict = field(default_factory=dict)
+    """Further fields of the spec of its pods, and further annotations."""
 
 
 @dataclass(frozen=True)
@@ -69,6 +74,7 @@ class History:
     steps: tuple
     features: Features = field(default_factory=Features)
     pod: dict = field(default_factory=dict)
+    node_labels: dict = field(default_factory=dict)
 
 
 _MOVABLE = {"Deployment": 1, "StatefulSet": 1}

@@ -1,16 +1,16 @@
 """`rebalance` with Kubernetes' own controllers. The histories of adoption run it on drawn clusters."""
 
 import json
+import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from compatibility import schemas
-from harness.builders import apps
-from harness.builders.running import LABEL, PREFERRED
-from harness.cli import forks
+from harness.control_plane.admission import changing_pods
 from harness.control_plane.history import History
 from harness.control_plane.operator import command, eventually, running
 from harness.control_plane.priorities import cluster_with_priorities, contest
+from harness.control_plane.shop import Shop
+from harness.engine.placements import ZONE, spreads
 from harness.real_controllers.progress import fewest_replicas, is_available
 
 pytestmark = pytest.mark.integration
@@ -18,68 +18,8 @@ pytestmark = pytest.mark.integration
 
 @pytest.fixture(scope="module")
 def plane():
-    with cluster_with_priorities("resourcequota") as (cluster, kubeconfig):
+    with cluster_with_priorities("resourcequota", "daemonset") as (cluster, kubeconfig):
         yield cluster, kubeconfig
-
-
-class Shop:
-    """kube-scheduler puts `chat` and `reports` on one GPU, which only `reports` may leave."""
-
-    def __init__(self, stage):
-        self.stage, self.cluster = stage, stage.cluster
-        stage.publish(stage.node("n"), ["gpu0", "gpu1", "gpu2"], slots=4, extractors=None, fenced=False)
-        stage.template("gpu", stage.claim_spec(None))
-        self.kubeconfig = stage.caller("mover", role="sharing-affinity-rebalance")
-        self.access = [f"--kubeconfig={self.kubeconfig}"]
-
-    def fill(self, kind="Deployment", policy="Pack"):
-        self.serve("Deployment", "chat", 2, annotations={"sharingaffinity.dev/do-not-move": "true"})
-        self.serve(kind, "reports", 1)
-        self.stage.declare(PREFERRED, allocationPolicy=policy)
-        self.kubectl(
-            "wait", "--for=condition=Ready", f"sharingaffinitydriver/{self.stage.driver}", "--timeout=1m"
-        )
-        (self.old,) = self.pods()
-
-    def serve(self, kind, name, replicas, **metadata):
-        made = apps.workload(kind, name, "gpu", {"terminationGracePeriodSeconds": 30}, replicas=replicas)
-        made["spec"]["template"]["metadata"] |= metadata
-        made["spec"]["template"]["metadata"]["labels"][LABEL] = name
-        self.apply(made)
-        eventually(f"{name} to run", lambda: sum(map(is_available, self.pods(name).values())) == replicas)
-
-    def apply(self, raw):
-        self.cluster.apply(raw | {"metadata": {**raw["metadata"], "namespace": self.stage.namespace}})
-
-    def kubectl(self, *words):
-        return self.cluster.kubectl("-n", self.stage.namespace, *words)
-
-    def pods(self, app="reports"):
-        listed = self.cluster.request("GET", f"{self.stage.path('pod')}?labelSelector=app={app}")["items"]
-        return {pod["metadata"]["uid"]: pod for pod in listed}
-
-    def rebalance(self, *flags):
-        done = command(self.kubeconfig, "rebalance", "--driver", self.stage.driver, "-o", "json", *flags)
-        assert done.returncode in (0, 1), done.stderr
-        schemas.validator("rebalance").validate(answer := json.loads(done.stdout))
-        assert done.returncode == bool(answer["mixedDevices"]["after"] or answer["failed"])
-        return answer
-
-    def interrupt(self):
-        """Kill the command while the new pod starts."""
-        self.stage.starting = False
-        process = forks.start(["rebalance", "--driver", self.stage.driver, *self.access])
-        self.until_two_pods()
-        process.kill()
-        process.wait(60)
-        process.stdout.close()
-
-    def until_two_pods(self):
-        eventually("a new pod", lambda: sum("nodeName" in pod["spec"] for pod in self.pods().values()) == 2)
-
-    def is_as_before(self):
-        metadata = {uid: pod["metadata"] for uid, pod in self.pods().items()}
-        return [*metadata] == [self.old] and "pod-template-hash" in metadata[self.old]["labels"]
 
 
 @pytest.fixture(scope="module")
@@ -101,9 +41,10 @@ def test_the_new_pod_starts_first_and_no_workload_is_edited(shop):
     assert shop.is_as_before()
     with History(shop.cluster.kubeconfig, shop.stage.namespace, pods=True) as history:
         assert shop.rebalance() == foreseen | {"dryRun": False}
-    assert fewest_replicas(history, "reports", 3) == 1
+    assert fewest_replicas(history, "reports", 4) == 1
     assert (len(foreseen["moves"]), len(shop.stage.evicted)) == (1, 1)
     assert shop.kubectl(*generations) == before
+    assert shop.events("deployment", "reports") == [("Normal", "MovingPod")]
     assert not shop.rebalance()["moves"]
 
 
@@ -113,6 +54,7 @@ def test_a_new_pod_that_never_gets_ready_changes_nothing(shop):
     answer = shop.rebalance("--timeout=1s")
     assert ([one["name"] for one in answer["failed"]], answer["moves"]) == (["reports"], [])
     assert shop.is_as_before()
+    assert ("Warning", "MoveFailed") in shop.events("deployment", "reports")
 
 
 def test_doctor_names_a_killed_move_and_two_runs_finish_it(shop):
@@ -124,14 +66,16 @@ def test_doctor_names_a_killed_move_and_two_runs_finish_it(shop):
             runs = [pool.submit(shop.rebalance) for _ in range(2)]
             shop.stage.starting = True
         assert [run.result()["mixedDevices"]["after"] for run in runs] == [0, 0]
-    assert fewest_replicas(history, "reports", 4) == 1
-    assert len(shop.pods().keys() - {shop.old}) == len(shop.pods()) == 1
+    assert fewest_replicas(history, "reports", 5) == 1
+    assert len(shop.pods().keys() - shop.before) == len(shop.pods()) == 1
 
 
 def test_a_resumed_move_is_counted(shop):
     shop.fill()
     shop.interrupt()
-    assert any("its move is open" in pod["reason"] for pod in shop.rebalance("--dry-run")["stays"])
+    assert any(
+        "a move of its workload is open" in pod["reason"] for pod in shop.rebalance("--dry-run")["stays"]
+    )
     shop.stage.starting = True
     answer = shop.rebalance()
     assert (len(answer["moves"]), answer["mixedDevices"]) == (1, {"before": 1, "after": 0})
@@ -140,8 +84,8 @@ def test_a_resumed_move_is_counted(shop):
 def test_a_move_is_no_success_if_the_old_pod_ends_before_the_new_one_is_ready(shop):
     shop.fill()
     shop.stage.starting = False
-    process = forks.start(["rebalance", "--driver", shop.stage.driver, "--timeout=4s", *shop.access])
-    shop.until_two_pods()
+    process = shop.start("--timeout=4s")
+    shop.until_bound(2)
     shop.kubectl("delete", "pods", "--selector=sharingaffinity.dev/moving")
     assert (process.wait(60), "was not available" in process.stdout.read()) == (1, True)
     process.stdout.close()
@@ -173,12 +117,186 @@ def test_a_stateful_set_needs_the_flag(shop):
 @pytest.mark.parametrize("resource", ["pods", "count/resourceclaims.resource.k8s.io"])
 def test_a_full_quota_needs_the_flag(shop, resource):
     shop.fill()
-    shop.kubectl("create", "quota", "full", f"--hard={resource}=3")
-    eventually("the quota", lambda: "3" in shop.kubectl("get", "quota/full", "-o=jsonpath={.status.used}"))
+    shop.kubectl("create", "quota", "full", f"--hard={resource}=4")
+    eventually("the quota", lambda: "4" in shop.kubectl("get", "quota/full", "-o=jsonpath={.status.used}"))
     assert any("ResourceQuota" in pod["reason"] for pod in shop.rebalance()["stays"])
     assert shop.is_as_before()
     (move,) = shop.rebalance("--allow-downtime")["moves"]
     assert move["downtime"]
+
+
+def test_a_quota_with_room_for_one_pod_lets_pods_move_one_after_the_other(shop):
+    shop.fill(replicas=2, spec={"strategy": {"rollingUpdate": {"maxSurge": 2}}})
+    shop.kubectl("create", "quota", "full", "--hard=pods=5")
+    eventually("the quota", lambda: "4" in shop.kubectl("get", "quota/full", "-o=jsonpath={.status.used}"))
+    answer = shop.rebalance("--allow-downtime")
+    assert ([move["downtime"] for move in answer["moves"]], answer["failed"]) == ([False, False], [])
+
+
+def test_a_scheduling_gate_that_stays_counts_as_a_full_quota(shop):
+    shop.fill()
+    gates = [{"name": "example.com/queue"}]
+    with changing_pods(shop.cluster, shop.stage.namespace, "schedulingGates", gates):
+        answer = shop.rebalance()
+    assert any("scheduling gate example.com/queue" in pod["reason"] for pod in answer["stays"])
+    assert (shop.is_as_before(), answer["failed"]) == (True, [])
+
+
+@pytest.mark.parametrize(("surge", "at_once"), [(1, 1), (2, 2), ("100%", 3)])
+def test_up_to_max_surge_pods_move_at_once(shop, surge, at_once):
+    shop.fill(replicas=3, spec={"strategy": {"rollingUpdate": {"maxSurge": surge}}})
+    shop.kubectl("create", "pdb", "reports", "--selector=app=reports", "--max-unavailable=1")
+    eventually("the budget", lambda: shop.kubectl("get", "pdb", "-o=jsonpath={..disruptionsAllowed}") == "1")
+    shop.stage.starting = False
+    with (
+        History(shop.cluster.kubeconfig, shop.stage.namespace, pods=True) as history,
+        ThreadPoolExecutor() as pool,
+    ):
+        run = pool.submit(shop.rebalance)
+        shop.until_bound(3 + at_once)
+        assert len(shop.pods()) == 3 + at_once
+        shop.stage.starting = True
+        assert len(run.result()["moves"]) == 3
+    assert fewest_replicas(history, "reports", 4) == 3
+    assert "UnmanagedPods" not in shop.kubectl("get", "events")
+
+
+def test_a_replacement_gets_the_zone_that_keeps_its_constraint(shop):
+    """kube-scheduler counts the old pod, so by itself it would put the new one into the other zone."""
+    stage = shop.stage
+    shop.kubectl("cordon", f"n-{stage.tag}")
+    for name, gpus in (("a", ["gpu0"]), ("b", ["gpu0", "gpu1"]), ("a2", ["gpu0"])):
+        stage.publish(stage.node(name, labels={ZONE: name[0]}), gpus, slots=4, extractors=None, fenced=False)
+    shop.kubectl("cordon", f"a2-{stage.tag}")
+    pinned = {"sharingaffinity.dev/do-not-move": "true"}
+    shop.serve("Deployment", "chat", 2, pod={"nodeSelector": {ZONE: "a"}}, annotations=pinned)
+    shop.serve("Deployment", "reports", 2, pod=spreads("reports"))
+    shop.adopt()
+    (stays,) = (pod for pod in shop.rebalance()["stays"] if pod["name"].startswith("reports"))
+    assert stays["reason"] == "all replicas would be on one node"
+    shop.kubectl("uncordon", f"a2-{stage.tag}")
+    assert shop.rebalance()["mixedDevices"]["after"] == 0
+    assert sorted(pod["spec"]["nodeName"].partition("-")[0] for pod in shop.pods().values()) == ["a2", "b"]
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
+def test_a_signal_undoes_the_open_moves(shop, number):
+    shop.fill()
+    assert shop.interrupt(number) == 130
+    eventually("the new pod to end", shop.is_as_before)
+
+
+def test_an_undo_leaves_no_deletion_cost_on_a_new_pod_that_stays(shop):
+    shop.fill()
+    shop.stage.starting = False
+    process = shop.start()
+    shop.until_bound(2)
+    shop.kubectl("scale", "deployment/reports", "--replicas=2")
+    shop.until_bound(3)
+    process.terminate()
+    with process.stdout:
+        process.wait(60)
+    eventually("a new pod to end", lambda: len(shop.pods()) == 2)
+    assert "pod-deletion-cost" not in json.dumps(
+        [pod["metadata"].get("annotations") for pod in shop.pods().values()]
+    )
+
+
+def test_a_killed_move_gets_a_warning_and_its_pod_keeps_a_controller(shop):
+    shop.fill()
+    pod = {"nodeSelector": {"pool": "none"}, "containers": [{"name": "main", "image": "none"}]}
+    spec = {
+        "selector": {"matchLabels": {"app": "reports"}},
+        "template": {"metadata": {"labels": {"app": "reports"}}, "spec": pod},
+    }
+    shop.stage.create("apps/v1", "daemonsets", "would-adopt", spec=spec)
+    shop.interrupt()
+    shop.stage.starting = True
+    shop.kubectl("drain", f"n-{shop.stage.tag}", "--dry-run=server")
+    eventually(
+        "the warning", lambda: ("Warning", "MoveUnfinished") in shop.events("deployment", "reports"), 120
+    )
+    assert shop.before < shop.pods().keys()
+    shop.kubectl("delete", "daemonset/would-adopt")
+
+
+def test_two_runs_that_start_together_finish_all_moves(shop):
+    shop.fill(replicas=3)
+    with (
+        History(shop.cluster.kubeconfig, shop.stage.namespace, pods=True) as history,
+        ThreadPoolExecutor() as pool,
+    ):
+        answers = [run.result() for run in [pool.submit(shop.rebalance) for _ in range(2)]]
+    assert [answer["failed"] for answer in answers] == [[], []]
+    assert (len(shop.stage.evicted), fewest_replicas(history, "reports", 4)) == (3, 3)
+    assert shop.before.isdisjoint(shop.pods())
+
+
+@pytest.mark.parametrize("pod_hash", ["not a label!", "5c8"])
+def test_a_tenants_bad_mark_stops_no_other_move(shop, pod_hash):
+    shop.fill()
+    move = {"version": 1, "replicaSet": f"x-{pod_hash}", "replicaSetUID": "u", "templateHash": pod_hash}
+    metadata = {"name": "bad", "labels": {"sharingaffinity.dev/moving": "true"}}
+    metadata["annotations"] = {
+        "sharingaffinity.dev/move": json.dumps(move | {"node": "n", "deadline": 2**40})
+    }
+    shop.stage.create(
+        "v1", "pods", "bad", metadata=metadata, spec={"containers": [{"name": "a", "image": "a"}]}
+    )
+    assert shop.rebalance()["mixedDevices"] == {"before": 1, "after": 0}
+
+
+def test_a_move_of_version_0_7_is_undone_and_made_again(shop):
+    shop.fill()
+    shop.interrupt()
+    (old,) = (shop.pods()[uid]["metadata"] for uid in shop.before)
+    move = json.loads(old["annotations"]["sharingaffinity.dev/move"])
+    del move["node"], move["devices"], move["deadline"], old["ownerReferences"][0]["controller"]
+    patch = {
+        "annotations": {"sharingaffinity.dev/move": json.dumps(move)},
+        "ownerReferences": old["ownerReferences"],
+    }
+    shop.kubectl("patch", "pod", old["name"], "--type=merge", f"--patch={json.dumps({'metadata': patch})}")
+    shop.stage.starting = True
+    answer = shop.rebalance()
+    assert (len(answer["moves"]), answer["failed"], len(shop.pods())) == (1, [], 1)
+
+
+def test_a_pod_that_has_changed_a_label_of_its_template_moves(shop):
+    shop.fill(labels={"app": "reports", "role": "standby"})
+    shop.kubectl("label", "pods", "--selector=app=reports", "--overwrite", "role=leader")
+    assert len(shop.rebalance()["moves"]) == 1
+
+
+def test_a_single_writer_never_runs_twice(shop):
+    shop.fill(spec={"strategy": {"rollingUpdate": {"maxSurge": 0}}})
+    shop.stage.ending = False
+    with ThreadPoolExecutor() as pool:
+        run = pool.submit(shop.rebalance, "--allow-downtime")
+        eventually("the new pod", lambda: len(shop.pods()) == 2)
+        shop.stage.until_later_turn()
+        assert [uid for uid, pod in shop.pods().items() if "nodeName" in pod["spec"]] == [*shop.before]
+        shop.stage.ending = True
+        assert run.result()["mixedDevices"]["after"] == 0
+
+
+@pytest.mark.parametrize("flags", [["--max-moves=1"], []])
+def test_no_eviction_follows_one_that_does_not_recover(shop, flags):
+    for name in ("first", "second", "third", "fourth"):
+        shop.serve("StatefulSet", name, 1)
+    shop.stage.publish(shop.stage.node("m"), ["gpu0", "gpu1"], slots=4, extractors=None, fenced=False)
+    shop.adopt()
+    shop.stage.starting = False
+    answer = shop.rebalance("--allow-downtime", "--timeout=2s", *flags)
+    assert (len(shop.stage.evicted), len(answer["failed"])) == (1, 1)
+
+
+def test_a_move_that_fails_counts_for_max_moves(shop):
+    for name in ("first", "second", "third"):
+        shop.serve("Deployment", name, 1)
+    shop.adopt()
+    shop.stage.starting = False
+    assert len(shop.rebalance("--max-moves=1", "--timeout=1s")["failed"]) == 1
 
 
 def test_a_dry_run_needs_no_right_to_write(shop):

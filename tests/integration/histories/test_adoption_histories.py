@@ -8,7 +8,7 @@ import os
 import pytest
 from harness.control_plane.priorities import cluster_with_priorities
 from harness.real_controllers.adoption.batch import play
-from harness.real_controllers.adoption.situations import TROUBLES
+from harness.real_controllers.adoption.situations import FURTHER_TROUBLES, TROUBLES, WITH_TRAITS
 from harness.real_controllers.steps import seeds_in
 
 pytestmark = pytest.mark.integration
@@ -30,6 +30,13 @@ def test_50_adoptions():
     assert min(counts["failovers"], counts["renamed"]) >= 10
     assert min(counts[trouble] for trouble in TROUBLES[2:]) >= 3
     assert counts["separating"] <= 1.2 * counts["least"]
+
+
+@pytest.mark.long
+def test_40_runs_of_rebalance_with_traits():
+    counts = judged(range(WITH_TRAITS, WITH_TRAITS + 40))
+    assert min(counts[trouble] for trouble in FURTHER_TROUBLES if trouble) >= 2
+    assert counts["evicted first"] >= 5
 
 
 def judged(seeds):

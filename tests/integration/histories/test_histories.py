@@ -3,7 +3,8 @@
 `HISTORY_SEEDS=7,20-29` plays these seeds in the short test, and prints all their timelines (pytest -s). From
 seed 1000 on, an administrator also changes lock limits and accepted values. From seed 2000 on, the cluster is
 sick: nodes are lost, pods do not end, and kube-scheduler is behind. From seed 3000 on, it is healthy
-again, and the settings come from pod labels.
+again, and the settings come from pod labels. From seed 4000 on, repacking meets zones, constraints and
+volumes.
 """
 
 import os
@@ -15,7 +16,7 @@ from harness.real_controllers.batch import play
 from harness.real_controllers.features import Features, features_of
 from harness.real_controllers.sick.judge import RECOVERIES
 from harness.real_controllers.sick.steps import CONTEST, LOSS, STUCK, scene_of
-from harness.real_controllers.steps import SICK, WITH_BOUNDS, WITH_LABELS, seeds_in
+from harness.real_controllers.steps import SICK, WITH_BOUNDS, WITH_LABELS, WITH_TRAITS, seeds_in
 
 from tools.run_tests import TEST_TIMEOUT
 
@@ -67,6 +68,11 @@ def test_100_histories_with_labels():
     outcome = judged(range(WITH_LABELS, WITH_LABELS + 100), at_once=30)
     assert min(outcome.inputs[one] for one in ("burst", "relabel_running", "relabel_waiting")) >= 100
     assert outcome.joined >= 30
+
+
+@pytest.mark.long
+def test_60_histories_of_safe_repacking():
+    assert judged(range(WITH_TRAITS, WITH_TRAITS + 60), at_once=30).moves >= 30
 
 
 def with_all_flags(first):

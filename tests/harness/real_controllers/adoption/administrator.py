@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from harness.control_plane.adopted import DRIVERS
 from harness.real_controllers.adoption import judge
 from harness.real_controllers.adoption.rebalancing import Rebalancing
-from harness.real_controllers.adoption.situations import LABEL, RENAMED, UNLABELLED
+from harness.real_controllers.adoption.situations import LABEL, RENAMED, UNLABELLED, WITH_TRAITS
 from harness.real_controllers.player import PATIENCE
 from harness.real_controllers.record import is_of_job, uid_of
 from harness.real_controllers.steps import Step
@@ -46,6 +46,10 @@ class Administrator(Rebalancing):
     async def follow_the_page(self) -> Trial:
         self._trial, self._key = Trial(), None
         try:
+            if self._history.seed >= WITH_TRAITS:
+                await self._do(Step("apply", value=_PREFERRED))
+                await self.rebalance(self._trial.counts, self._trial.log)
+                return self._trial
             fits = await self.adopt()
             if self._history.renames:
                 await self.add_second_label()

@@ -4,25 +4,28 @@
    which `preflight` finds something wrong, so no workload is excused.
 2. If `preflight` said that the pods fit, the history ends with no mixed device and all replicas.
 3. Each reported number of mixed devices equals the count of `mixed`.
-4. During `rebalance`, a Deployment keeps all replicas available, and a StatefulSet all but one.
+4. During `rebalance`, a Deployment keeps all replicas available, and a StatefulSet all but one. A pod is
+   evicted before its replacement runs only if its device is mixed. `safe_moves.judge` has further promises.
 5. A run leaves no released pod and nothing to move, and no mixed device if its dry run said so.
 """
 
 from collections import Counter, defaultdict
+from math import inf
 
 from harness.real_controllers.adoption.situations import LABEL, UNLABELLED
 from harness.real_controllers.progress import is_available, refusal_of
 from harness.real_controllers.record import Record, devices_of, ends, name_of, node_of, owner_of, uid_of
+from harness.real_controllers.safe_moves.judge import Span, breaches
 
 
 class BrokenPromiseError(Exception):
     """Ends one history."""
 
 
-def holders(record: Record) -> dict[str, list[dict]]:
+def holders(record: Record, version: float = inf) -> dict[str, list[dict]]:
     """Return the pods on each POOL/DEVICE."""
-    pods, found = {uid_of(pod): pod for pod in record.before("Pod")}, defaultdict(list)
-    for claim in record.before("ResourceClaim"):
+    pods, found = {uid_of(pod): pod for pod in record.before("Pod", version)}, defaultdict(list)
+    for claim in record.before("ResourceClaim", version):
         for _, pool, device in devices_of(claim) if owner_of(claim) in pods else ():
             found[f"{pool}/{device}"].append(pods[owner_of(claim)])
     return found
@@ -75,6 +78,17 @@ def replicas_stay_available(record: Record, app: str, least: int, since: int) ->
     for version in (change.version for change in record.changes("Pod") if change.version > since):
         if (count := sum(map(is_available, record.pods(app, version + 1)))) < least:
             raise BrokenPromiseError(f"{app} has {count} available replicas at {version}, and needs {least}")
+
+
+def moves_are_safe(span: Span) -> None:
+    if found := breaches(span):
+        raise BrokenPromiseError("; ".join(found))
+    for version, victim in span.evicted_first():
+        devices = (
+            pods for pods in holders(span.record, version).values() if uid_of(victim) in map(uid_of, pods)
+        )
+        if all(len(set(map(tier_of, pods))) == 1 for pods in devices):
+            raise BrokenPromiseError(f"{name_of(victim)} was evicted from a device that was not mixed")
 
 
 def run_is_finished(record: Record, foreseen: dict, done: dict, again: dict) -> None:

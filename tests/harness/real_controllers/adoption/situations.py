@@ -4,12 +4,17 @@ import random
 from dataclasses import dataclass
 from math import ceil
 
+from harness.real_controllers.safe_moves import traits
 from harness.real_controllers.steps import SMALL, App, History, Step
 
 LABEL, RENAMED = "example.com/tier", "example.com/service-level"
 UNLABELLED = "none"
 """The default of the key. Pods of this tier have no label."""
 TROUBLES = ("", "autoscaler", "killed", "rollout", "failover", "never ready", "deletion")
+WITH_TRAITS = 100
+"""From this seed on, workloads have the traits of `safe_moves`, and the history ends after `rebalance`."""
+SIGNALS = ("SIGINT", "SIGTERM", "SIGHUP")
+FURTHER_TROUBLES = (*SIGNALS, "killed", "never ready", "never recovers", "two runs", "limited", "rollout", "")
 ON_DELETE = {"updateStrategy": {"type": "OnDelete"}}
 _SPECS = {
     "Deployment": ({},),
@@ -34,6 +39,7 @@ class Situation(History):
     churn: tuple[tuple[Step, ...], ...]
     trouble: str
     """What happens during the first run of `rebalance`."""
+    flags: tuple[str, ...] = ("--allow-downtime",)
 
     @property
     def shares(self) -> int:
@@ -45,6 +51,51 @@ class Situation(History):
 
 
 def draw(seed: int) -> Situation:
+    return _with_traits(seed) if seed >= WITH_TRAITS else _plain(seed)
+
+
+def _with_traits(seed: int) -> Situation:
+    """Workloads start one after the other, and those with a required spread first, so that all find room."""
+    pick = random.Random(f"adoption with traits {seed}")
+    nodes, per_node = pick.choice(((3, 3), (4, 2), (6, 2), (6, 1)))
+    names, pods = [f"n{number}" for number in range(nodes)], pick.randint(2 * nodes, 2 * nodes * per_node + 2)
+    apps = {}
+    while (left := pods - sum(app.replicas for app in apps.values())) > 0:
+        kind, tier = (
+            pick.choice(("Deployment", "Deployment", "StatefulSet")),
+            pick.choice(("online", "offline")),
+        )
+        replicas, name = min(left, pick.choice((1, 2, 2, 3, 5))), f"{tier}-{kind.lower()}{len(apps)}"
+        app = App(kind, tier, replicas, 1, SMALL, False, pick.random() < 0.3, 0.3, pick.choice((0, 0.5)))
+        apps[name] = traits.with_traits(pick, name, app)
+    steps = [Step("add_node", name) for name in names]
+    for name in sorted(apps, key=lambda one: not is_constrained(apps[one])):
+        steps += Step("start", name, apps[name]), Step("until_available", name)
+    trouble = FURTHER_TROUBLES[seed % len(FURTHER_TROUBLES)]
+    flags = [flag for flag in ("--allow-downtime", "--delete-emptydir-data") if pick.random() < 0.5]
+    return Situation(
+        seed,
+        4,
+        tuple(steps),
+        node_labels=traits.node_labels(pick, names),
+        nodes=nodes,
+        per_node=per_node,
+        pods=pods,
+        policy=pick.choice(("Pack", "Spread")),
+        renames=False,
+        churn=(),
+        trouble=trouble,
+        flags=("--allow-downtime",) if trouble == "never recovers" else tuple(flags),
+    )
+
+
+def is_constrained(app: App) -> bool:
+    return any(
+        one["whenUnsatisfiable"] == "DoNotSchedule" for one in app.pod.get("topologySpreadConstraints", ())
+    )
+
+
+def _plain(seed: int) -> Situation:
     pick = random.Random(f"adoption {seed}")
     nodes, per_node, slots = pick.choice(((2, 2, 4), (3, 2, 4), (2, 4, 3), (4, 2, 4), (5, 1, 6), (2, 4, 4)))
     shares = nodes * per_node * slots
