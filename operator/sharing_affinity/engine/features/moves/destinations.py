@@ -83,12 +83,7 @@ class Destinations:
         # The baseline keeps the preferences. In the ranking, they would outweigh the better device.
         pod = replace(self._mover.pod, preferences=NO_PREFERENCES)
         claims = tuple(map(rules.with_its_alternatives, self._mover.claims))
-        with self._state.what_if() as world:
-            if overlaps:
-                self._release(world)
-            else:
-                world.leave(*self._mover)
-            return self._arrive(world, Mover(pod, claims), place)
+        return self._arrive_once(Mover(pod, claims), place, overlaps=overlaps)
 
     def start_at(self, destination: Destination, world: WhatIf) -> bool:
         """Release the pod in ``world``, and give its replacement a destination. False: it does not fit."""
@@ -106,11 +101,9 @@ class Destinations:
             tried.keep(world)
         return True
 
-    def without_baseline(self) -> Arrival | None:
-        """Find the place that any new pod would get once the old pod is gone. It may be worse."""
-        with self._state.what_if() as world:
-            world.leave(*self._mover)
-            return self._arrive(world, self._mover, self._best)
+    def without_baseline(self, *, overlaps: bool = False) -> Arrival | None:
+        """Find the place that any new pod would get. It may be worse."""
+        return self._arrive_once(self._mover, self._best, overlaps=overlaps)
 
     def loss(self, arrival: Arrival) -> Loss | None:
         """Say what the workload would lose in a place."""
@@ -139,6 +132,14 @@ class Destinations:
             choice = choice._replace(only={only})
         winner = best_fitting(attempt, choice)
         return None if winner is None or winner.victims else winner
+
+    def _arrive_once(self, mover: Mover, place: Placing, *, overlaps: bool) -> Arrival | None:
+        with self._state.what_if() as world:
+            if overlaps:
+                self._release(world)
+            else:
+                world.leave(*self._mover)
+            return self._arrive(world, mover, place)
 
     def _arrive(self, world: WhatIf, mover: Mover, place: Placing) -> Arrival | None:
         """Let a new pod like that of ``mover`` arrive in ``world``, where ``place`` says."""

@@ -72,9 +72,10 @@ class Stays:
                 if rival := self._benefit.rival(arrival):
                     return rival
                 return _NOT_ALL if overlaps or may_be_down else f"{_NO_OVERLAP}, {_NEEDS_DOWNTIME}"
-        arrival = destinations.without_baseline()
-        if arrival is not None and self._benefit.is_better(arrival, separates=True):
-            return destinations.loss(arrival) or _NO_ROOM
+        for overlaps in (False, True):
+            arrival = destinations.without_baseline(overlaps=overlaps)
+            if arrival is not None and self._benefit.is_better(arrival, separates=True):
+                return destinations.loss(arrival) or _NO_ROOM
         return _AT_LIMIT if self._is_at_limit(pod) else _NO_ROOM
 
     def _on_crowded_device(self, pod: Pod) -> str:
