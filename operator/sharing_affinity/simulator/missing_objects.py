@@ -41,15 +41,17 @@ def claims_of_running_pods(simulation: Simulation) -> Iterator[str]:
 
 
 def volumes_of_running_pods(simulation: Simulation) -> Iterator[str]:
-    """Yield one line if a dump lacks the volume claims of pods with devices. They say where a pod can go."""
-    kind = "PersistentVolumeClaim"
-    present = {identity_of(one.raw)[1:] for one in simulation.objects if one.raw["kind"] == kind}
+    """Yield one line if a dump lacks the volumes of pods with devices. They say where a pod can go."""
+    objects = [one.raw for one in simulation.objects]
+    volumes = {raw["metadata"]["name"] for raw in objects if raw["kind"] == "PersistentVolume"}
+    claims = (raw for raw in objects if raw["kind"] == "PersistentVolumeClaim")
+    present = {identity_of(raw)[1:] for raw in claims if raw.get("spec", {}).get("volumeName") in volumes}
     running = (
         pod for pod in simulation.every_pod.values() if pod.claims and pod.node_name and not pod.finished
     )
     named = {(pod.meta.namespace, name) for pod in running for name in pod.volumes}
     if missing := sorted("/".join(key) for key in named - present):
         yield (
-            f"the files lack {len(missing)} PersistentVolumeClaim(s) of running pods, so these pods stay: "
-            f"{some(missing)}. Add the output of `kubectl get pvc,pv,storageclasses -A -o yaml`"
+            f"the files lack {len(missing)} PersistentVolumeClaim(s) of running pods, or their volumes, "
+            f"so these pods stay: {some(missing)}. Add the output of `kubectl get pvc,pv -A -o yaml`"
         )

@@ -130,9 +130,13 @@ class Run:
 
     async def _plan(self, most: float) -> tuple[Plan, list[Move]]:
         """Return a plan, and those of its moves that can begin now."""
+        is_told = False
         async for _ in polls(SCHEDULING):
             if not (simulation := await self._load()).outage or most <= 0:
                 break
+            if not is_told:
+                self._tell(f"waiting up to {SCHEDULING:.0f}s for an operator")
+                is_told = True
         else:
             raise _no_operator(simulation.outage)
         await planning.read_workloads(self._client, simulation, self._scope)
@@ -250,6 +254,7 @@ class Run:
         if pod.move is not None:
             await self._record(owner, NoticeReason.MOVE_FAILED, f"pod {pod.meta.name} is not moved: {error}")
         for new in removed:
+            self._tell(f"waiting up to {new.grace + SCHEDULING:.0f}s for pod {_named(new)} to end")
             await owner.until_gone(new)
 
     def _learn(self, owner: Owner, error: FailedError, *, has_begun: bool = False) -> None:

@@ -44,7 +44,7 @@ class Stay(StrEnum):
     EMPTY_DIR = "its data in an emptyDir would be deleted"
     OPEN_MOVE = "a move of its workload is open"
     SHARED_CLAIM = "its replacement would use the same ResourceClaim"
-    UNKNOWN_VOLUME = "its PersistentVolumeClaim is not known"
+    UNKNOWN_VOLUME = "its PersistentVolumeClaim or PersistentVolume is not known"
     UNKNOWN = "its controller is not known, or would not replace it"
     GROUP = "its whole group would restart"
     OTHER_POD = "its controller would now make a different pod"
@@ -55,6 +55,7 @@ class Stay(StrEnum):
     QUOTA = "another pod of its namespace waits for a ResourceClaim, and could take its quota"
     LACKING = "its workload lacks an available replica"
     CHANGING = "its workload is rolling out or scaling"
+    ENDING = "an earlier pod of its workload has not ended yet"
     NO_RETURN = "its replacement could not return if the move failed"
 
 
@@ -159,7 +160,9 @@ class Workloads:
         pods = [one for one in replicas.pods if not (one.meta.deleting and one.meta.uid in moved)]
         revisions = {(one.owner_uid, one.labels.get(REVISION_HASH)) for one in pods}
         current = top.observed and top.digest == controller.digest and len(revisions) == 1
-        return None if current and len(pods) == replicas.wanted else Stay.CHANGING
+        if current and len(pods) == replicas.wanted:
+            return None
+        return Stay.ENDING if current and len(replicas.live) == replicas.wanted else Stay.CHANGING
 
     def rollout(self, pod: Pod) -> Replicas | None:
         """The pods of a Deployment that is rolling, with the number that it keeps available."""

@@ -150,12 +150,16 @@ def test_no_pod_leaves_a_device_that_would_stay_mixed(cli):
     assert "not all pods" in stays(answer)["offline-b-0"]
 
 
-def test_a_dump_without_volumes_gets_a_warning_and_no_false_reason(cli):
-    options, _ = with_volume("ReadWriteMany")
+@pytest.mark.parametrize("claims", [0, 1])
+def test_a_dump_without_volumes_gets_a_warning_and_no_false_reason(cli, claims):
+    options, storage = with_volume("ReadWriteMany")
     code, out, error = cli.run(
-        "rebalance", "--dry-run", "-f", cli.file(*dump("Ab", "", kinds={"A": "Job"}, **options))
+        "rebalance",
+        "--dry-run",
+        "-f",
+        cli.file(*dump("Ab", "", kinds={"A": "Job"}, **options), *storage[:claims]),
     )
-    assert (code, "its PersistentVolumeClaim is not known" in " ".join(out.split())) == (1, True)
+    assert (code, "or PersistentVolume is not known" in " ".join(out.split())) == (1, True)
     assert "the files lack 1 PersistentVolumeClaim(s) of running pods" in error
 
 
@@ -277,6 +281,21 @@ def test_a_workload_without_pods_keeps_the_room_that_it_has(cli, kind, count, ta
     answer = foreseen(cli, objects)
     assert len({device for _, device in moves(answer)}) == targets
     assert any(f"{kind} default/nightly would wait" in one for one in stays(answer).values()) == (count < 4)
+
+
+def test_pods_share_the_devices_that_a_workload_without_pods_does_not_need(cli):
+    objects = dump("AAAA", "", "", policy="Spread", keys=())
+    objects.append(apps.template("whole", needing_whole_gpus(1)[0]["spec"]))
+    objects.append(apps.workload("Deployment", "nightly", "whole", replicas=0))
+    assert [device for _, device in moves(foreseen(cli, objects))] == ["gpu1", "gpu1"]
+
+
+def test_a_pod_that_stays_for_its_preference_is_told_so(cli):
+    term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n0"]}]}
+    wish = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": term}]}
+    pods = {"b": {"affinity": {"nodeAffinity": wish}}}
+    answer = foreseen(cli, dump("Ab", "", per_node=1, kinds={"A": "Job"}, pods=pods))
+    assert stays(answer)["offline-b-0"] == "its replacement would get a node that it prefers less"
 
 
 def test_a_run_can_be_limited(cli):

@@ -88,7 +88,7 @@ class Told:
     def __init__(self) -> None:
         self.names: list[str] = []
 
-    def emit(self, about: Any, *_: object) -> None:
+    def emit(self, about: Any, *_: object, warning: bool = True) -> None:
         self.names.append(about.name)
 
     def lead(self, *_: object) -> None: ...

@@ -64,7 +64,7 @@ class Destinations:
         self.has_ruled_out_nodes = False
         """Whether a result depends on the pod's node. Otherwise its siblings would get the same."""
 
-    def best(self, *, overlaps: bool) -> Arrival | None:
+    def best(self, *, overlaps: bool, only_in_use: bool = False) -> Arrival | None:
         """Find the best place that is no worse, beside the old pod or once that is gone."""
         if (baseline := self._baseline()) is None:
             return None
@@ -75,6 +75,8 @@ class Destinations:
             return loss is not None
 
         def place(attempt: Attempt) -> Winner | None:
+            if only_in_use:
+                attempt = attempt.excluding(lambda device: not self._state.ledger.occupancy(device).holds)
             if baseline.keeps_node:
                 self.has_ruled_out_nodes = True
                 return self._best(attempt, only=self._home)
@@ -102,8 +104,13 @@ class Destinations:
         return True
 
     def without_baseline(self, *, overlaps: bool = False) -> Arrival | None:
-        """Find the place that any new pod would get. It may be worse."""
-        return self._arrive_once(self._mover, self._best, overlaps=overlaps)
+        """Find the place that any new pod would get, apart from the pod's own devices. It may be worse."""
+        own = {one for claim in self._mover.claims for one in self._state.ledger.devices_of(claim.meta.uid)}
+
+        def place(attempt: Attempt) -> Winner | None:
+            return self._best(attempt.excluding(own.__contains__))
+
+        return self._arrive_once(self._mover, place, overlaps=overlaps)
 
     def loss(self, arrival: Arrival) -> Loss | None:
         """Say what the workload would lose in a place."""

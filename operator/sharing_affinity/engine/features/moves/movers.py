@@ -22,6 +22,7 @@ from sharing_affinity.engine.relocation import Mover
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.workloads.reader import Stay
 from sharing_affinity.nodes import static_reason
+from sharing_affinity.nodes.volumes.inventory import Inventory
 
 
 def is_doomed(state: Handle, pod: Pod) -> bool:
@@ -29,6 +30,12 @@ def is_doomed(state: Handle, pod: Pod) -> bool:
     devices = state.devices_of(pod)
     plans = (one for device in devices for one in state.reservations.by_device.get(device, ()) if one.pod)
     return pod.meta.deleting or any(pod.meta.uid in plan.victims for plan in plans)
+
+
+def _unknown_volumes(storage: Inventory, pod: Pod) -> list[str]:
+    """Name the PersistentVolumeClaims of a pod that are not known, or whose volume is not."""
+    claims = {name: storage.claims.get((pod.meta.namespace, name)) for name in pod.volumes}
+    return [name for name, claim in claims.items() if claim is None or claim.volume not in storage.volumes]
 
 
 class Movers:
@@ -98,7 +105,7 @@ class Movers:
             return Stay.NO_RETURN
         if state.lock_limits and self._is_above_limit(replacement, own):
             return Stay.NO_RETURN
-        if any((pod.meta.namespace, name) not in state.population.storage.claims for name in pod.volumes):
+        if _unknown_volumes(state.population.storage, pod):
             return Stay.UNKNOWN_VOLUME
         return None
 

@@ -19,7 +19,7 @@ from sharing_affinity.engine.workloads.open_moves import deployment_of_released
 from sharing_affinity.engine.workloads.reader import Stay
 
 _REMEDIES: Final = {
-    Stay.EMPTY_DIR: "--delete-emptydir-data moves it",
+    Stay.EMPTY_DIR: "that needs --delete-emptydir-data, or an annotation that covers each of its emptyDirs",
     Stay.OPEN_MOVE: "a run without --dry-run finishes it",
     Stay.NO_RETURN: "look for a cordon or taint on its node, NeverSetLock, or an exceeded lock limit",
 }

@@ -219,13 +219,14 @@ class Planner:
         separates: bool,
         overlaps: bool,
     ) -> tuple[Move, Arrival] | None:
-        arrival = destinations.best(overlaps=overlaps)
-        if arrival is None or not self._benefit.is_better(arrival, separates=separates):
-            return None
-        if self._benefit.rival(arrival, earlier):
-            return None
-        source, keeps_node = self._devices.held_by(pod), has_host_data(self._state, pod)
-        return Move(pod, source, arrival.destination, separates, overlaps, keeps_node), arrival
+        for only_in_use in (False, True):  # another pod may need the clean device, but not the next best
+            arrival = destinations.best(overlaps=overlaps, only_in_use=only_in_use)
+            if arrival is None or not self._benefit.is_better(arrival, separates=separates):
+                return None
+            if not self._benefit.rival(arrival, earlier):
+                source, keeps_node = self._devices.held_by(pod), has_host_data(self._state, pod)
+                return Move(pod, source, arrival.destination, separates, overlaps, keeps_node), arrival
+        return None
 
     def _add(self, trial: Iterable[tuple[Move, Arrival]]) -> None:
         """Make moves part of the plan, as far as its limit allows."""

@@ -15,7 +15,7 @@ from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.types import PodKey
 
-_NEEDS_DOWNTIME: Final = "so it would be down; --allow-downtime moves it"
+_NEEDS_DOWNTIME: Final = "so it would be down; that needs --allow-downtime"
 _NOT_WORTH_DOWNTIME: Final = "and a less used device is not worth downtime"
 _NO_OVERLAP: Final = "its replacement does not fit beside it"
 _NO_ROOM: Final = "its replacement would get no clean device, and none that has only its own values"
@@ -76,7 +76,9 @@ class Stays:
             arrival = destinations.without_baseline(overlaps=overlaps)
             if arrival is not None and self._benefit.is_better(arrival, separates=True):
                 return destinations.loss(arrival) or _NO_ROOM
-        return _AT_LIMIT if self._is_at_limit(pod) else _NO_ROOM
+        if self._is_at_limit(pod):
+            return _AT_LIMIT
+        return f"{_NO_ROOM}, on the nodes that reach its volumes" if pod.volumes else _NO_ROOM
 
     def _on_crowded_device(self, pod: Pod) -> str:
         """Empty: no device is better, so the pod need not move."""
