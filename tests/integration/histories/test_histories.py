@@ -72,7 +72,8 @@ def test_100_histories_with_labels():
 
 @pytest.mark.long
 def test_60_histories_of_safe_repacking():
-    assert judged(range(WITH_TRAITS, WITH_TRAITS + 60), at_once=30).moves >= 30
+    repacking = (seed for seed in count(WITH_TRAITS) if features_of(seed).repack)
+    assert judged([*islice(repacking, 60)], at_once=30).moves >= 30
 
 
 def with_all_flags(first):
