@@ -1,4 +1,4 @@
-# Two tiers with equal claims. They share a NIC, until prefer-nic-tiers.yaml makes their label a key.
+# Two tiers with equal claims. They share a NIC, until require-nic-tiers.yaml makes their label a key.
 #
 #   sharing-affinity simulate -f examples/cluster.yaml examples/nic-tiers.yaml
 ---

@@ -1,5 +1,5 @@
 # Adopts the example NIC driver, which must run with --no-affinity. New pods then prefer a NIC
-# of their tier. No pod waits for one, so this is safe while tiers still share a NIC.
+# of their tier. No pod waits for one.
 ---
 apiVersion: sharingaffinity.dev/v1alpha1
 kind: SharingAffinityDriver

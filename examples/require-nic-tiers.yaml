@@ -1,4 +1,4 @@
-# Replaces prefer-nic-tiers.yaml when no NIC is mixed. Pods then share a NIC only within their tier.
+# Adopts the example NIC driver, which must run with --no-affinity. New pods then share a NIC only within their tier.
 ---
 apiVersion: sharingaffinity.dev/v1alpha1
 kind: SharingAffinityDriver

@@ -24,8 +24,8 @@ operator:
   featureGates: {}
   # When an extractor fails on a claim. abort: the claim's pod stays pending. withhold: the claim is allocated from other pools.
   extractorErrors: abort
-  # For a pod that waits for a lock. off: nothing. close: close a device to less important pods. evict: also evict its holders; this lets the operator evict pods.
-  lockPreemption: "off"
+  # For a pod that waits for a lock. jobs: close a device whose pods all end by themselves to pods of lower priority. close: close any device to less important pods. evict: also evict its holders; this lets the operator evict pods. off: nothing.
+  lockPreemption: jobs
   # For a pod that waits for a lock, move the replicas of a device to other devices with their values. This lets the operator evict pods.
   repack: false
   # Flags of `sharing-affinity run`, such as --self-tainting-drivers=nic.example.com
@@ -36,7 +36,7 @@ operator:
     # CPU and memory reserved for each pod.
     requests: {cpu: 200m, memory: 256Mi}
     # Resource limits of each pod.
-    limits: {memory: 512Mi}
+    limits: {memory: 1Gi}
   # Labels of the nodes that the pods may run on.
   nodeSelector: {}
   # Node taints that the pods tolerate.

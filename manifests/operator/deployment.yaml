@@ -60,7 +60,7 @@ spec:
             timeoutSeconds: 5
           resources:
             requests: {cpu: 200m, memory: 256Mi}
-            limits: {memory: 512Mi}
+            limits: {memory: 1Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -7,6 +7,7 @@ resources:
   - allocations.yaml
   - fence.yaml
   - guard.yaml
+  - in-use.yaml
   - record.yaml
   - removal.yaml
   - rules.yaml

@@ -23,29 +23,10 @@ spec:
         operations: [UPDATE, DELETE]
         resources: [sharingaffinitydrivers]
         scope: "*"
-      # Objects that go with their definition pass no admission.
-      - apiGroups: [apiextensions.k8s.io]
-        apiVersions: [v1]
-        operations: [DELETE]
-        resourceNames: [sharingaffinitydrivers.sharingaffinity.dev]
-        resources: [customresourcedefinitions]
-        scope: "*"
-      # Helm keeps the definitions, but removes this policy.
-      - apiGroups: [apps]
-        apiVersions: [v1]
-        operations: [DELETE]
-        resourceNames: [sharing-affinity-operator]
-        resources: [deployments]
-        scope: "*"
   variables:
     - name: keepsRule
       expression: >-
-        request.kind.kind == 'SharingAffinityDriver' && request.options.?propagationPolicy.orValue('') == 'Orphan'
-    - name: adopted
-      expression: >-
-        request.kind.kind == 'SharingAffinityDriver' ||
-        params.metadata.?ownerReferences.orValue([]).exists(owner,
-        owner.kind in ['SharingAffinityDriver', 'DeviceTaintRule'])
+        request.options.?propagationPolicy.orValue('') == 'Orphan'
     - name: locks
       expression: >-
         request.operation != 'UPDATE' ? [[], []] : [dyn(oldObject), dyn(object)].map(one,
@@ -57,7 +38,7 @@ spec:
     - expression: size(variables.removed) == 0
       messageExpression: >-
         'this change removes ' + variables.removed.join(', ') + ', so pods that differ in it can share a device'
-    - expression: request.operation == 'UPDATE' || variables.keepsRule || !variables.adopted
+    - expression: request.operation == 'UPDATE' || variables.keepsRule
       message: >-
         when a SharingAffinityDriver is deleted, kube-scheduler puts waiting pods on devices with other settings.
         docs/tasks/uninstall.md has a safe order. To replace a SharingAffinityDriver, delete it with --cascade=orphan

@@ -14,6 +14,8 @@ from tools import reference
 
 #: The pages with tables, and how many columns of each have names. The others have defaults and descriptions.
 NAME_COLUMNS = {"custom-resources.md": 2, "helm-values.md": 1, "metrics.md": 3, "checks.md": 1}
+#: What is gone on purpose. The changelog has to name it.
+REMOVED = {"Checks: UnsafeScaleDown"}
 CODE = re.compile(r"`([^`]+)`")
 FLAG = re.compile(r"`(--?[A-Za-z][\w-]*)`")
 LIST_OF_FLAGS = re.compile(r"(?:^\[Shared flags\]\S*|Defaults are in brackets:|Flags:) (.*)")
@@ -118,7 +120,12 @@ def test_no_command_or_flag_of_the_last_release_is_gone(last_release):
 def test_no_field_value_metric_or_check_of_the_last_release_is_gone(last_release, page, example):
     documented = names((last_release / "docs/reference" / page).read_text(), NAME_COLUMNS[page])
     assert example in documented
-    assert sorted(documented - names(reference.pages()[page], NAME_COLUMNS[page])) == []
+    assert sorted(documented - REMOVED - names(reference.pages()[page], NAME_COLUMNS[page])) == []
+
+
+@pytest.mark.parametrize("name", sorted(REMOVED))
+def test_the_changelog_names_what_is_removed(name):
+    assert f"`{name.partition(': ')[2]}`" in (reference.ROOT / "CHANGELOG.md").read_text()
 
 
 def test_no_alert_of_the_last_release_is_gone(last_release):

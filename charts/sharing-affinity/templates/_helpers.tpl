@@ -35,18 +35,22 @@
 {{- end }}
 {{- end }}
 
-{{- /* close, evict, or nothing. */}}
+{{- /* off, close, evict, or nothing for the default. YAML reads an unquoted off as false. */}}
 {{- define "sharing-affinity.lockPreemption" -}}
-{{- $mode := .Values.operator.lockPreemption | default "off" }}
+{{- $given := .Values.operator.lockPreemption }}
+{{- $mode := ternary "off" ($given | default "jobs") (kindIs "bool" $given) }}
 {{- $extra := join " " .Values.operator.extraArgs }}
-{{- if and (ne $mode "off") (contains "--lock-preemption" $extra) }}
+{{- if and (eq $mode "off") (contains "--lock-preemption" $extra) }}
+{{- $mode = "jobs" }}
+{{- end }}
+{{- if and (ne $mode "jobs") (contains "--lock-preemption" $extra) }}
 {{- fail "operator.lockPreemption is set: remove --lock-preemption from operator.extraArgs" }}
 {{- end }}
 {{- $evicts := or (eq $mode "evict") (regexMatch "--lock-preemption[= ]evict" $extra) }}
 {{- if and $evicts (regexMatch "--pod-conditions[= ](?i:false)" $extra) }}
 {{- fail "the mode evict stores its progress in pod conditions: remove --pod-conditions=false from operator.extraArgs" }}
 {{- end }}
-{{- if ne $mode "off" }}{{ $mode }}{{ end }}
+{{- if ne $mode "jobs" }}{{ $mode }}{{ end }}
 {{- end }}
 
 {{- define "sharing-affinity.webhookArgs" -}}

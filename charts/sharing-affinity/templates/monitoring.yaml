@@ -3061,7 +3061,7 @@ data:
           "id": 27,
           "type": "timeseries",
           "title": "Closed devices",
-          "description": "Devices that are kept for a waiting pod. Always 0 without --lock-preemption. sharing-affinity locks names the pods.",
+          "description": "Devices that are kept for a waiting pod. sharing-affinity locks names the pods.",
           "gridPos": {
             "x": 0,
             "y": 75,

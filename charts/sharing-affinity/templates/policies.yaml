@@ -470,6 +470,90 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: sharing-affinity-in-use
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"argocd.argoproj.io/sync-wave": "-1"}`) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  failurePolicy: Ignore
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - ''
+      - apps
+      - rbac.authorization.k8s.io
+      apiVersions:
+      - v1
+      operations:
+      - DELETE
+      resourceNames:
+      - sharing-affinity-operator
+      resources:
+      - deployments
+      - serviceaccounts
+      - clusterroles
+      - clusterrolebindings
+      - roles
+      - rolebindings
+      scope: '*'
+    - apiGroups:
+      - ''
+      apiVersions:
+      - v1
+      operations:
+      - DELETE
+      resourceNames:
+      - {{ include "sharing-affinity.namespace" . }}
+      resources:
+      - namespaces
+      scope: '*'
+    - apiGroups:
+      - apiextensions.k8s.io
+      apiVersions:
+      - v1
+      operations:
+      - DELETE
+      resourceNames:
+      - sharingaffinitydrivers.sharingaffinity.dev
+      - sharingaffinitynodegroups.sharingaffinity.dev
+      - sharingaffinitypools.sharingaffinity.dev
+      - sharingaffinityslices.sharingaffinity.dev
+      resources:
+      - customresourcedefinitions
+      scope: '*'
+    - apiGroups:
+      - ''
+      apiVersions:
+      - v1
+      operations:
+      - CREATE
+      resourceNames:
+      - sharing-affinity-uninstall
+      resources:
+      - configmaps
+      scope: '*'
+  paramKind:
+    apiVersion: resource.k8s.io/v1
+    kind: DeviceClass
+  validations:
+  - expression: size(variables.adopted) == 0
+    messageExpression: '''without the operator, no pod would get a device of '' + variables.adopted.join('', '') + ''. First run `kubectl delete sharingaffinitydriver '' + variables.adopted.join('' '') + ''` (docs/tasks/uninstall.md). To keep the operator, apply its manifests again'''
+    reason: Forbidden
+  variables:
+  - expression: params.metadata.?ownerReferences.orValue([]).filter(owner, owner.kind == 'SharingAffinityDriver') .map(owner, string(owner.name))
+    name: adopted
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: sharing-affinity-keep-rules
   {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
   labels:
@@ -679,41 +763,17 @@ spec:
       resources:
       - sharingaffinitydrivers
       scope: '*'
-    - apiGroups:
-      - apiextensions.k8s.io
-      apiVersions:
-      - v1
-      operations:
-      - DELETE
-      resourceNames:
-      - sharingaffinitydrivers.sharingaffinity.dev
-      resources:
-      - customresourcedefinitions
-      scope: '*'
-    - apiGroups:
-      - apps
-      apiVersions:
-      - v1
-      operations:
-      - DELETE
-      resourceNames:
-      - sharing-affinity-operator
-      resources:
-      - deployments
-      scope: '*'
   paramKind:
     apiVersion: resource.k8s.io/v1
     kind: DeviceClass
   validations:
   - expression: size(variables.removed) == 0
     messageExpression: '''this change removes '' + variables.removed.join('', '') + '', so pods that differ in it can share a device'''
-  - expression: request.operation == 'UPDATE' || variables.keepsRule || !variables.adopted
+  - expression: request.operation == 'UPDATE' || variables.keepsRule
     message: when a SharingAffinityDriver is deleted, kube-scheduler puts waiting pods on devices with other settings. docs/tasks/uninstall.md has a safe order. To replace a SharingAffinityDriver, delete it with --cascade=orphan
   variables:
-  - expression: request.kind.kind == 'SharingAffinityDriver' && request.options.?propagationPolicy.orValue('') == 'Orphan'
+  - expression: request.options.?propagationPolicy.orValue('') == 'Orphan'
     name: keepsRule
-  - expression: request.kind.kind == 'SharingAffinityDriver' || params.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind in ['SharingAffinityDriver', 'DeviceTaintRule'])
-    name: adopted
   - expression: 'request.operation != ''UPDATE'' ? [[], []] : [dyn(oldObject), dyn(object)].map(one, one.spec.sharingAffinity.filter(e, !e.?preferred.orValue(false)).map(e, ''key '' + string(e.name)) + (has(one.spec.shareWithin) ? [''shareWithin''] : []))'
     name: locks
   - expression: variables.locks[0].filter(name, !(name in variables.locks[1]))
@@ -837,6 +897,28 @@ spec:
       matchLabels:
         sharingaffinity.dev/parameter: fence
   policyName: sharing-affinity-fence-tolerations
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: sharing-affinity-in-use
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"argocd.argoproj.io/sync-wave": "-1"}`) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  paramRef:
+    parameterNotFoundAction: Allow
+    selector:
+      matchLabels:
+        sharingaffinity.dev/parameter: fence
+  policyName: sharing-affinity-in-use
   validationActions:
   - Deny
 ---

@@ -365,16 +365,28 @@ def _evaluations(
 
 
 def holder_keys(
-    extraction: Extraction, recorded: KeyMap | None, label_keys: Collection[str] = ()
+    extraction: Extraction,
+    recorded: KeyMap | None,
+    label_keys: Collection[str] = (),
+    *,
+    is_adopted: bool = False,
 ) -> Extraction | KeysChanged:
     """The keys of a claim that holds a device, or why they are unknown.
 
     They are extracted from the configs in its allocation with the pool's current extractors. If they differ
     from the keys recorded at its allocation, the device takes no new claim until the holder is gone.
-    ``label_keys`` are not compared: the driver never sees them, so the device has the same setting.
+
+    What the driver never sees cannot change the setting of a device, and is not compared. These are the
+    ``label_keys``, and the keys that were added or removed since, if the driver ``is_adopted``.
     """
     if isinstance(extraction, Extracted) and recorded is not None:
         keys = without(extraction.keys, label_keys) if label_keys else extraction.keys
-        if recorded != keys:
+        if recorded != keys and not (is_adopted and _agree(recorded, keys)):
             return KeysChanged(recorded, keys)
     return extraction
+
+
+def _agree(first: KeyMap, second: KeyMap) -> bool:
+    """Check that the keys which both have are equal."""
+    values = dict(first)
+    return all(values.get(name, value) == value for name, value in second)

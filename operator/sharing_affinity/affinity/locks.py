@@ -9,7 +9,7 @@ result with admin access is no holder.
 
 Holders that differ only in their namespace or in keys from pod labels shared the device before that key was
 added. This is no fault, because the driver sees neither. Their device is Locked, with a value that no claim
-has. So no claim joins until one value is left.
+has. So only the workloads on it can still get it (`engine/placement/candidates/mixed_devices.py`).
 
 `allocator/search.py` refuses devices that are locked to other keys.
 
@@ -169,7 +169,7 @@ class Ledger:
         self._by_pool: dict[tuple[str, str], dict[str, int]] = {}
         self._cache: dict[DeviceId, Occupancy] = {}
         self._suspects: set[DeviceId] = set()
-        """The held devices that were unreconstructable at the last search, or have got a holder since."""
+        """The held devices that had no single lock at the last search, or have got a holder since."""
         self._by_namespace: dict[str, dict[str, dict[DeviceId, int]]] = {}
         """The number of holders by driver, namespace and device. Only drivers with lock limits pay for it."""
 
@@ -281,8 +281,26 @@ class Ledger:
 
     def unreconstructable(self) -> frozenset[DeviceId]:
         """The devices in this state. Only a new or changed holder can bring a device into it."""
-        self._suspects = {d for d in self._suspects if self.occupancy(d).state is LockState.UNRECONSTRUCTABLE}
-        return frozenset(self._suspects)
+        closed = LockState.UNRECONSTRUCTABLE
+        return frozenset(d for d in self._without_single_lock() if self.occupancy(d).state is closed)
+
+    def with_several_values(self) -> list[DeviceId]:
+        """The locked devices whose holders differ in their namespace, or in a key from a pod label."""
+        return sorted(device for device in self._without_single_lock() if self.occupancy(device).several)
+
+    def has_several_values(self) -> bool:
+        """Check quickly whether `with_several_values` would find a device."""
+        if any(self.occupancy(device).several for device in self._suspects):
+            return True
+        self._without_single_lock()  # the next check is then short
+        return False
+
+    def _without_single_lock(self) -> set[DeviceId]:
+        occupancies = ((device, self.occupancy(device)) for device in self._suspects)
+        self._suspects = {
+            device for device, one in occupancies if one.state is LockState.UNRECONSTRUCTABLE or one.several
+        }
+        return self._suspects
 
     def claims(self) -> Iterator[str]:
         """UIDs of all holders."""

@@ -874,8 +874,8 @@ class Variant(Enum):
     )
     LOCKED_TO_SEVERAL = (
         Cause.LOCKED,
-        "device has pods with several values of sharing affinity key {keys}, and takes no new pod",
-        "make the key preferred, and separate the pods (docs/tasks/your-cluster.md#separate-running-pods)",
+        "device has pods with several values of sharing affinity key {keys}, and takes no other workload",
+        "separate the pods with `sharing-affinity rebalance`, or add a device",
         Actor.ADMINISTRATOR,
     )
     LOCKED_WITHOUT_LABEL = (

@@ -39,6 +39,8 @@ def fence_rule(driver: str) -> str:
 
 UNPROTECTED_ANNOTATION: Final = f"{GROUP}/unprotected"
 """On the operator's DeviceTaintRules: with "true", the rule may be deleted or weakened."""
+ADOPT_ANYWAY_ANNOTATION: Final = f"{GROUP}/adopt-anyway"
+"""On SharingAffinityDrivers: with "true", the adoption begins although running pods could not be replaced."""
 RECORD_ANNOTATION: Final = f"{GROUP}/allocation"
 """On claims: the record of the operator's allocation. Only the operator writes it."""
 EXTRACTORS_ANNOTATION: Final = f"{GROUP}/extractors"

@@ -143,6 +143,7 @@ class DriverReason(StrEnum):
     POOLS_READY = "PoolsReady"
     NO_POOLS = "NoPools"
     SETTLING = "Settling"
+    HELD_BACK = "AdoptionHeldBack"
     EQUAL_KEYS = "EqualKeys"
     NO_MIXED_DEVICE = "NoMixedDevice"
     MIXED_DEVICES = "MixedDevices"
@@ -212,6 +213,7 @@ CONDITION_REASONS: Final = {
         DriverReason.NO_POOLS,
         DriverReason.RULE_MISSING,
         DriverReason.SETTLING,
+        DriverReason.HELD_BACK,
         SliceReason.DOES_NOT_COMPILE,
         SliceReason.TOO_EXPENSIVE,
         *PoolState,

@@ -83,8 +83,6 @@ CHECKS: Final = (
           "A device is cordoned."),
     Check("NoScaleUp", scaling.without_scale_up, _NODES,
           "An autoscaler adds no node for pods that wait for a lock."),
-    Check("UnsafeScaleDown", scaling.unsafe_scale_down, _NODES,
-          "An autoscaler can remove a node whose pods fit nowhere else."),
     Check("NoScaleDown", scaling.without_scale_down, _NODES,
           "Cluster Autoscaler keeps empty nodes, because of `resourceSliceCount`."),
     Check("NeedlessScaleUp", scaling.beyond_lock_limits, (*_NODES, *_PODS, "ResourceQuota"),

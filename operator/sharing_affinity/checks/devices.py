@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from sharing_affinity.affinity.locks import several
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.dra.cordons import cordoned_device
 from sharing_affinity.api.findings import Cause
@@ -15,7 +14,7 @@ from sharing_affinity.checks import named_holders
 from sharing_affinity.checks.findings import WARNING, WRONG, Finding, driver_ref
 from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.engine import DeviceLock, DeviceState, PoolLocks
-from sharing_affinity.engine.adoption.effects import SEPARATE, way_apart
+from sharing_affinity.engine.adoption.effects import SEPARATE
 
 MIXED: Final = "mixed"
 
@@ -40,17 +39,13 @@ def _mixed(snapshot: Snapshot, *, in_required_key: bool) -> Iterator[Finding]:
         if not names or required.isdisjoint(keys) == in_required_key:
             continue
         found = f"{len(names)} of {len(devices)} devices are mixed in key {', '.join(keys)}: {some(names)}"
-        if closed := sum(bool(several(devices[name].keys)) for name in names):
-            found += f". {closed} device(s) take no new pod until one value is left"
         remedy = _way_apart([devices[name] for name in names])
         yield Finding(MIXED, WARNING, f"driver {driver}: {found}", remedy, driver_ref(driver))
 
 
 def _way_apart(mixed: Sequence[DeviceLock]) -> str:
     remedy = SEPARATE
-    if keys := {key for device in mixed for key in several(device.keys)}:
-        remedy = way_apart(keys)
-    elif any(device.keys and one.key not in dict(device.keys) for device in mixed for one in device.mixed):
+    if any(device.keys and one.key not in dict(device.keys) for device in mixed for one in device.mixed):
         remedy += ", while the operator runs with --clean-reserve=0"
     values = {(claim, one.key, one.value) for device in mixed for one in device.mixed for claim in one.claims}
     shared = {claim for (claim, _), count in Counter(one[:2] for one in values).items() if count > 1}

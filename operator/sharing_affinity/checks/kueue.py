@@ -20,7 +20,7 @@ from sharing_affinity.checks.autoscaling.autoscalers import labels
 from sharing_affinity.checks.autoscaling.scaling import by_node
 from sharing_affinity.checks.findings import UNKNOWN, WARNING, Finding
 from sharing_affinity.checks.snapshot import Json, Snapshot
-from sharing_affinity.engine.types import LockPreemption
+from sharing_affinity.engine.types import closes_any_device
 from sharing_affinity.nodes.domains import HOSTNAME
 
 CHECK: Final = "Kueue"
@@ -53,7 +53,7 @@ def conflicts(snapshot: Snapshot) -> Iterator[Finding]:
     yield from held_quota(
         waiters := waiting(raw for raw in objects["Pod"] if not raw["spec"].get("nodeName"))
     )
-    if snapshot.inventory.options.lock_preemption is not LockPreemption.OFF:
+    if closes_any_device(snapshot.inventory.options):
         yield from priorities(waiters, objects["Workload"])
 
 

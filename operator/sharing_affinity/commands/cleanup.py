@@ -25,7 +25,7 @@ from sharing_affinity.api.dra.cordons import DeviceName, cordoned_device
 from sharing_affinity.api.dra.taints import parse_taint_rule
 from sharing_affinity.api.sharing import extended_resources, placeholders
 from sharing_affinity.api.sharing.policy_parameter import NAME as PARAMETER
-from sharing_affinity.api.stored import marks, moves
+from sharing_affinity.api.stored import marks, moves, scale_down
 from sharing_affinity.api.stored.record import decode, matches
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.drain.holders import claim_names
@@ -69,6 +69,7 @@ class Action(StrEnum):
     DISOWN = "remove the annotation; allocation and finalizer stay with the pods that use them"
     CONDITIONS = "take the operator's conditions off"
     UNMARK = "remove the mark that was set to wake the pod"
+    UNANNOTATE = "undo the annotation that keeps an autoscaler from removing its node"
     RESTORE = "give it back to its ReplicaSet, which then removes the pod that rebalance has started"
     DELETE = "delete"
     OPEN = "delete: its devices become open to every scheduler, which mixes the settings of waiting pods"
@@ -146,6 +147,7 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
         if names.RECORD_ANNOTATION in (claim["metadata"].get("annotations") or {})
     ]
     found += [_leftover(pod, Action.RESTORE) for pod in objects["Pod"] if _is_released(pod)]
+    found += [_leftover(pod, Action.UNANNOTATE) for pod in objects["Pod"] if _keeping_node(pod).ours]
     found += [_leftover(pod, Action.UNMARK) for pod in objects["Pod"] if marks.unmarking(pod)]
     found += [_leftover(pod, Action.CONDITIONS) for pod in objects["Pod"] if any(_ours_on_pod(pod))]
     found += [
@@ -273,6 +275,9 @@ class Remover:
             case Action.RESTORE:
                 await new_pod_first.undo(Owner.of(self._client, parse_pod(leftover.raw)))
                 return ""
+            case Action.UNANNOTATE:
+                await self._unannotate(meta["namespace"], meta["name"])
+                return ""
             case Action.UNMARK:
                 path, patch = (
                     PODS.item(meta["namespace"], meta["name"], "status"),
@@ -308,6 +313,15 @@ class Remover:
                     await self._client.request("PATCH", path, body=body, content_type=MERGE_PATCH)
                 await self._client.request("DELETE", path, body={"preconditions": {"uid": meta["uid"]}})
                 return ""
+
+    async def _unannotate(self, namespace: str, name: str) -> None:
+        """Read the pod again, because an earlier step may have changed it."""
+        await self._pacer.wait()
+        raw = await self._client.request("GET", PODS.item(namespace, name))
+        body = scale_down.patch(_keeping_node(raw), "", raw["metadata"]["resourceVersion"])
+        await self._client.request(
+            "PATCH", PODS.item(namespace, name, "status"), body=body, content_type=MERGE_PATCH
+        )
 
     async def _take_conditions_off(self, leftover: Leftover) -> None:
         meta = leftover.raw["metadata"]
@@ -376,6 +390,10 @@ def _used_claims(pods: Iterable[Mapping[str, Any]]) -> Iterator[tuple[str, str]]
     kubelet may still use the claim."""
     for pod in pods:
         yield from ((pod["metadata"]["namespace"], name) for name in claim_names(pod))
+
+
+def _keeping_node(pod: Mapping[str, Any]) -> scale_down.Annotations:
+    return scale_down.read(pod["metadata"].get("annotations") or {})
 
 
 def _is_released(raw: dict[str, Any]) -> bool:

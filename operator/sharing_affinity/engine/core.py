@@ -30,6 +30,7 @@ from sharing_affinity.engine.features.drains import Drains, DrainSearch
 from sharing_affinity.engine.features.moves.unfinished import UnfinishedMoves
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.fleet import Fleet, fleet_of
+from sharing_affinity.engine.features.node_groups.kept_nodes import KeptNodes
 from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
 from sharing_affinity.engine.features.node_groups.planning.requests import request_for
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
@@ -120,7 +121,9 @@ class Engine:
         self._state.routes[NODE_GROUP_KIND] = self._node_groups.route
         self._node_planner = NodePlanner(handle, self._node_groups)
         self.unfinished_moves = UnfinishedMoves(handle)
-        self._releases = Releases(self._state)
+        self.failures = self._state.failures
+        self.kept_nodes = KeptNodes(handle, self._node_groups)
+        self._releases = Releases(self._state, self._placer.misfit)
         self._note = self._state.note
 
     @property
@@ -312,6 +315,7 @@ class Engine:
             self._state.switch(self._preemption, on=True)  # only to remove these plans
         for feature in self._state.features:
             feature.new_leader(now)
+        self._state.inherit_refusals()
         self._state.pending.take_over(now)
 
     def plans(self) -> tuple[Preempting, ...]:

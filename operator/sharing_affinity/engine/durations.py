@@ -59,6 +59,8 @@ refusal by kube-scheduler counts as its answer."""
 LARGE_POD_MEMORY: Final = 25 * 3600.0
 """The last node with room for a pod with several devices is spared this long after such a pod has ended.
 That covers a nightly Job."""
+FAILURE_MEMORY: Final = 900.0
+"""A device is avoided this long after pods have failed on it. That outlasts the longest back-off of a Job."""
 
 # Reading controllers and templates, which are not watched
 WORKLOAD_READ_FRESH: Final = 5.0

@@ -67,6 +67,7 @@ class Handle:
 
         # Pods and workloads
         self.claims_of, self.open_claims, self.is_served = state.claims_of, state.open_claims, state.is_served
+        self.priority_classes: Collection[str] = state.surroundings.priority_classes
         self.terminating, self.groups = state.terminating, state.groups
         self.budgets, self.services = state.surroundings.budgets, state.surroundings.services
         self.workload_objects, self.workloads = state.workload_objects, state.workloads

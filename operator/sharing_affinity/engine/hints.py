@@ -12,6 +12,7 @@ again because an unrelated pod has ended.
 | locked to the same values, but without enough capacity | `shrunk`: a device lost one of several holders |
 | only joins locks | `locked`: a device got its first holder; `shrunk` |
 | its namespace is at its lock limit | `left`: a device that counts lost a holder; `locked`, `shrunk` |
+| the mixed device of its workload has no room | `left`, and `room_on` its node |
 | insufficient resources on a node | `room_on` that node |
 | inter-pod affinity or topology spread | `neighbours`: the pods of a namespace changed |
 | its gang cannot start | `pod_group`, `members`, and the hints of all members |
@@ -89,7 +90,7 @@ def shrunk(driver: str, keys: KeyMap) -> Hint:
 
 
 def left(device: tuple[str, str, str]) -> Hint:
-    """A device of a driver with lock limits lost a holder, or a plan."""
+    """A device lost a holder, or a plan."""
     return ("left", device)
 
 

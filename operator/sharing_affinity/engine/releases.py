@@ -36,6 +36,7 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Allocation, Claim, Pod
+from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.stored.marks import is_only_guard, without_guard
 from sharing_affinity.engine import hints
@@ -62,8 +63,9 @@ def is_own(claim: Claim) -> bool:
 class Releases:
     """Finds the steps. Most idle claims only wait for their bind, and are examined once."""
 
-    def __init__(self, state: ClusterState) -> None:
-        self._state = state
+    def __init__(self, state: ClusterState, misfit: Callable[[PodKey], Finding | None]) -> None:
+        """``misfit`` says why a pod cannot run on the node of its claims."""
+        self._state, self._misfit = state, misfit
         self._fine: dict[ClaimKey, _Fine] = {}
         self._wanted: dict[ClaimKey, tuple[str, float]] = {}
         """The last reason to free each allocation, and when it was first found."""
@@ -92,8 +94,16 @@ class Releases:
         if key not in self._wanted or self._wanted[key][0] != reason:
             self._wanted[key] = reason, now
         return now < self._wanted[key][1] + LONGEST * state.options.cool_down and any(
-            _can_follow(state, pod) and state.may_be_binding(pod) for pod in state.waiting_pods(claim)
+            _can_follow(state, pod) and self._may_be_binding(pod) for pod in state.waiting_pods(claim)
         )
+
+    def _may_be_binding(self, pod: Pod) -> bool:
+        """A refusal is proof only while its cause lasts: kube-scheduler tries a pod again without a trace."""
+        state = self._state
+        if state.may_be_binding(pod):
+            return True
+        may_pass = pod.refusal is not None and pod.refusal.may_pass
+        return may_pass and state.pinned_node(pod) in state.nodes and self._misfit(pod.key) is None
 
 
 class _Fine(NamedTuple):

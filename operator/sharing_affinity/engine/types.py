@@ -42,9 +42,11 @@ class ScoringStrategy(StrEnum):
 
 
 class LockPreemption(StrEnum):
-    """What the operator does for a pod that waits for a lock. Each value includes those before."""
+    """What the operator does for a pod that waits for a lock."""
 
     OFF = "off"
+    JOBS = "jobs"
+    """Close a device whose pods all end by themselves, and only to pods of lower priority."""
     CLOSE = "close"
     EVICT = "evict"
 
@@ -89,7 +91,7 @@ class Options:
     """Give every placement its `Placed.ranking`. This searches all nodes."""
     kubernetes_version: KubernetesVersion = DEFAULT_VERSION
     """Allocate as the kube-scheduler of this version does."""
-    lock_preemption: LockPreemption = LockPreemption.OFF
+    lock_preemption: LockPreemption = LockPreemption.JOBS
     close_after: float = 60.0
     """Seconds until a closed device also keeps out younger pods of the waiter's priority."""
     reopen_after: float = 300.0
@@ -111,6 +113,10 @@ class Options:
 
 def makes_plans(options: Options) -> bool:
     return options.repack or options.lock_preemption != LockPreemption.OFF
+
+
+def closes_any_device(options: Options) -> bool:
+    return options.lock_preemption in (LockPreemption.CLOSE, LockPreemption.EVICT)
 
 
 def uses_evictions(options: Options) -> bool:

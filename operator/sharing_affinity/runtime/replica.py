@@ -40,6 +40,8 @@ from sharing_affinity.process.probes import Probes
 from sharing_affinity.runtime import (
     audit,
     deletion_costs,
+    ended_pods,
+    kept_nodes,
     mixed_keys,
     plan_rights,
     preflight,
@@ -138,12 +140,12 @@ class Replica:
         else:
             self.elector = Alone()
         self.feeds: list[Reflector] = []
+        self.held_back: dict[str, str] = {}
+        """Why adoptions do not begin, by the UID of their object. kopf's thread writes this."""
         self._missing_rights: set[str] = set()
         self.claims = ClaimsClient(self.login, lease=self.elector, feeds=self.feeds, failed=self.failed)
-        pacer = Pacer(settings.qps, settings.burst)
-        self._views_pacer = views_pacer = Pacer(
-            max(1.0, settings.qps / 10), max(5, settings.burst // 10), first=pacer
-        )
+        self._pacer = pacer = Pacer(settings.qps, settings.burst)
+        self._views_pacer = views_pacer = self._spare_pacer()
         self.recorder = Recorder(
             self.client,
             pacer=views_pacer,
@@ -208,6 +210,10 @@ class Replica:
             if settings.http
             else None
         )
+
+    def _spare_pacer(self) -> Pacer:
+        """Make a small rate limit for requests that let the writes of claims go first."""
+        return Pacer(max(1.0, self.settings.qps / 10), max(5, self.settings.burst // 10), first=self._pacer)
 
     def _lead_changed(self) -> None:
         self.controller.poke()
@@ -298,6 +304,12 @@ class Replica:
         pacer = Pacer(self.settings.qps / 2, self.settings.burst)
         self._run(workload_reads.run(self.client, self.controller, pacer, self.metrics), "workloads")
         self._run(deletion_costs.run(self.client, self.controller, self._views_pacer), "deletion costs")
+        self._run(
+            ended_pods.run(self.client, self.controller, self.elector, self._spare_pacer()), "ended pods"
+        )
+        self._run(
+            kept_nodes.run(self.client, self.controller, self.elector, self._spare_pacer()), "kept nodes"
+        )
         self._run(self.recorder.run(), "events")
         self._run(self.views.run(), "views")
         self._run(self.conditions.run(), "conditions")
@@ -320,6 +332,7 @@ class Replica:
             rules_served=self.rules_fence,
             failing=self.metrics.failing_drivers.set,
             mixed=self.metrics.with_mixed_pods.show,
+            held_back=self.held_back,
             now=self.controller.now,
             wall=_now,
             revisions=self.controller.revisions,

@@ -46,10 +46,7 @@ def test_the_steps_separate_the_tiers(tmp_path):
             eventually("the metric", lambda: operator.metric("devices_with_mixed_pods") == 1)
             assert operator.metric("mixed_devices") == 0
             assert "1 of 4 devices are mixed" in reader.execute(["sharing-affinity", "doctor"]).stdout
-            (require,) = steps(PAGE["Require the key"])
-            too_early = reader.execute(["bash", "-c", require.text.replace("2m", "1s")])
-            assert (too_early.returncode, "configured" in too_early.stdout) == (1, False)
-            reader.follow(PAGE["Separate running pods"] + PAGE["Require the key"] + PAGE["Watch"])
+            reader.follow(PAGE["Separate running pods"] + PAGE["Watch"])
             eventually("the metric", lambda: operator.metric("devices_with_mixed_pods") == 0)
 
 
@@ -71,7 +68,6 @@ def test_a_crowded_cluster_keeps_all_replicas(tmp_path):
             replaced = pods_of(reader, "reports")
             assert others < replaced
             assert on_mixed not in replaced
-            reader.follow(PAGE["Require the key"])
 
         assert not history.problem
         assert [fewest_replicas(history, name, 7) for name in TIERS] == [3, 4]

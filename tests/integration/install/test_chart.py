@@ -60,7 +60,9 @@ def rendered(
     helm: str, *flags: str, namespace: str = chart.NAMESPACE, source: Path = CHART
 ) -> dict[Key, Json]:
     command = ["template", "sharing-affinity", str(source), "--namespace", namespace]
-    found = by_key(run(helm, *command, "--kube-version", "1.37.0", *flags))
+    found = by_key(run(helm, *command, "--kube-version", "1.37.0", "--no-hooks", *flags))
+    # Only Helm needs this policy: `test_helm_removes_nothing_while_a_driver_is_adopted` shows what for.
+    found = {key: document for key, document in found.items() if key[2] != "sharing-affinity-helm-release"}
     for (kind, _, _), document in found.items():
         if kind == "CustomResourceDefinition":
             # Only Helm needs it: `test_install_upgrade_uninstall` shows what for.
@@ -90,9 +92,16 @@ def test_a_part_can_be_left_out(helm: str, kubectl: str, home: None, value: str,
     assert rendered(helm, "--set", f"{value}=false") == wanted
 
 
+@pytest.mark.parametrize("value", ["off", '"off"'])
+def test_lock_preemption_can_be_turned_off(helm: str, home: None, tmp_path: Path, value: str) -> None:
+    (tmp_path / "values.yaml").write_text(f"operator:\n  lockPreemption: {value}\n")
+    found = rendered(helm, "--values", str(tmp_path / "values.yaml"))
+    assert pod_of(found, "operator")["spec"]["containers"][0]["args"] == ["run", "--lock-preemption=off"]
+
+
 @pytest.mark.parametrize(
     ("value", "overlay"),
-    [("off", "default"), ('"off"', "default"), ("null", "default"), ("close", "close"), ("evict", "evict")],
+    [("jobs", "default"), ("null", "default"), ("close", "close"), ("evict", "evict")],
 )
 def test_lock_preemption(
     helm: str, kubectl: str, home: None, tmp_path: Path, value: str, overlay: str
@@ -332,7 +341,8 @@ def test_the_values_of_an_early_chart_are_enough(helm: str, home: None, tmp_path
     shutil.copytree(CHART, tmp_path / "chart")
     shutil.copy(ROOT / "tests/data/early_chart_values.yaml", tmp_path / "chart/values.yaml")
     requests = "--set=operator.resources.requests.cpu=100m,operator.resources.requests.memory=128Mi"
-    assert rendered(helm, source=tmp_path / "chart") == rendered(helm, requests)
+    limit = "--set=operator.resources.limits.memory=512Mi"
+    assert rendered(helm, source=tmp_path / "chart") == rendered(helm, requests, limit)
 
 
 def test_a_mistyped_value_is_refused(helm: str, home: None) -> None:
@@ -420,6 +430,38 @@ def test_install_upgrade_uninstall(helm: str, home: None, own_control_plane: Clu
     # Slices would go with their definition.
     assert len(own_control_plane.request("GET", webhook.SLICES)["items"]) == 1
     call("install", str(CHART))
+
+
+def test_helm_removes_nothing_while_a_driver_is_adopted(
+    helm: str, home: None, own_control_plane: Cluster
+) -> None:
+    cluster = own_control_plane
+    release = ("sharing-affinity", "--kubeconfig", str(cluster.kubeconfig), "--namespace", chart.NAMESPACE)
+    cluster.kubectl("delete", "-k", str(ROOT / "crds"))
+    run(helm, "install", *release, str(CHART), "--create-namespace", "--set=webhook.enabled=false")
+    driver = {"metadata": {"name": "gpu.example.com"}, "spec": {"sharingAffinity": []}}
+    with operator.running(cluster.service_account_kubeconfig(operator.SYSTEM, operator.ACCOUNT)):
+        cluster.apply(
+            {"apiVersion": "sharingaffinity.dev/v1alpha1", "kind": "SharingAffinityDriver", **driver}
+        )
+        path = f"/apis/apps/v1/namespaces/{chart.NAMESPACE}/deployments/sharing-affinity-operator?dryRun=All"
+        wait_for("the refusal", lambda: is_refused(cluster, path))
+    remedy = "`kubectl delete sharingaffinitydriver gpu.example.com`"
+    assert remedy in run(helm, "uninstall", *release, check=False)
+    assert is_refused(cluster, path)
+    run(helm, "upgrade", *release, str(CHART), "--reuse-values")
+    cluster.kubectl(*remedy.strip("`").split()[1:])
+    wait_for("the end of the refusal", lambda: not is_refused(cluster, path))
+    run(helm, "uninstall", *release)
+    assert "sharing-affinity" not in cluster.kubectl("get", "deployments,configmaps", "-n", chart.NAMESPACE)
+
+
+def is_refused(cluster: Cluster, path: str) -> bool:
+    try:
+        cluster.request("DELETE", path)
+    except ApiError as error:
+        return "sharing-affinity-in-use" in str(error)
+    return False
 
 
 def test_helm_takes_over_from_kubectl(helm: str, home: None, own_control_plane: Cluster) -> None:

@@ -152,7 +152,7 @@ def test_an_edited_record_opens_the_device_to_no_other_namespace() -> None:
     w.start("holder", "A", namespace=RED)
     w.show(with_record_keys(w.objects["ResourceClaim", RED, "holder"], {NAMESPACE_KEY: BLUE, "subnet": "A"}))
     assert w.start("blue", "A", namespace=BLUE) == []
-    assert locks(w) == {"eth1": "Unreconstructable"}
+    assert locks(w) == {"eth1": f"@namespace={RED},subnet=A"}
 
 
 @pytest.mark.parametrize("keys", [{"subnet": "A"}, {NAMESPACE_KEY: BLUE, "subnet": "A"}])
@@ -176,7 +176,7 @@ def test_turning_it_on_closes_a_shared_device_without_an_alarm_until_one_namespa
     assert not w.engine.releases(w.now)
     status = pool_status(*w.engine.lock_table())
     assert (status["counts"]["locked"], status["counts"]["blocked"]) == (1, 0)
-    assert "until one namespace is left" in status["devices"][0]["message"]
+    assert "takes no other workload" in status["devices"][0]["message"]
     assert replay(w.engine.inventory(), [], {o.DRIVER}).effects == ()
 
     w.end("blue", BLUE)
@@ -275,20 +275,13 @@ def test_planned_nodes_keep_namespaces_apart(driver: Json, nodes: int) -> None:
     assert all(isinstance(answer, Placed) for answer in w.answers.values())
 
 
-@pytest.mark.parametrize(("devices", "waiting"), [(2, []), (1, [f"pod {BLUE}/blue", f"pod {RED}/red"])])
-def test_preflight_lists_shared_devices_and_the_pods_without_a_successor(
-    devices: int, waiting: list[str]
-) -> None:
+@pytest.mark.parametrize("devices", [2, 1])
+def test_preflight_lists_shared_devices_and_finds_that_their_pods_can_return(devices: int) -> None:
     w = shared_before(devices)
     w.show(OFF)
-    blue = w.objects["ResourceClaim", BLUE, "blue"]
-    w.show({**blue, "metadata": {**blue["metadata"], "creationTimestamp": "2026-06-01T00:00:00Z"}})
     found = list(findings(w.objects.values(), Proposal((o.DRIVER,), (ON,)), Options(), "default"))
     assert any(f.verdict == "warning" and "mixed in key @namespace: node-a/eth1" in f.found for f in found)
-    wrong = [f.found.partition(": ") for f in found if f.verdict == "wrong" and f.check != "mixed"]
-    assert sum(f.verdict == "warning" and f.check == "workloads" for f in found) == 2 - len(waiting)
-    assert [subject for subject, _, _ in wrong] == waiting
-    assert all("several values of key @namespace" in problem for _, _, problem in wrong)
+    assert [f.verdict for f in found if f.check == "workloads"] == ["ok"]
 
 
 def test_a_plan_of_extractors_shows_the_field(capsys: pytest.CaptureFixture[str]) -> None:

@@ -13,7 +13,6 @@ from sharing_affinity.engine import Options
 
 NICS = {"karpenter.sh/nodepool": "nics"}
 KARPENTER = deployment("public.ecr.aws/karpenter/controller:1.14.1")
-SIMULATING = deployment("public.ecr.aws/karpenter/controller:1.14.1", args=["--ignore-dra-requests=false"])
 CLUSTER_AUTOSCALER = deployment("registry.k8s.io/autoscaling/cluster-autoscaler:v1.37.0")
 TAINTED = [o.device_slice(), o.metadata_slice()]
 BARE = [o.device(fence=False)]
@@ -51,29 +50,6 @@ def verdict(findings, words):
 
 
 @pytest.mark.parametrize(
-    ("container", "expected"),
-    [
-        ({}, False),
-        ({"args": ["-ignore-dra-requests=false"]}, True),
-        ({"command": ["/controller", "--ignore-dra-requests=false"]}, True),
-        ({"args": ["--ignore-dra-requests=false", "--ignore-dra-requests"]}, False),
-        ({"args": ["--ignore-dra-requests=$(DRA)"]}, None),
-        ({"env": [{"name": "IGNORE_DRA_REQUESTS", "value": "False"}]}, True),
-        ({"env": [{"name": "IGNORE_DRA_REQUESTS", "value": "no"}]}, False),
-        (
-            {"env": [{"name": "IGNORE_DRA_REQUESTS", "value": "0"}], "args": ["--ignore-dra-requests=true"]},
-            False,
-        ),
-        ({"env": [{"name": "IGNORE_DRA_REQUESTS", "valueFrom": {}}]}, None),
-        ({"envFrom": [{"configMapRef": {"name": "settings"}}]}, None),
-    ],
-)
-def test_karpenters_setting(container, expected):
-    program = deployment("mirror.example.com/karpenter/controller@sha256:1", **container)
-    assert autoscalers.detect([], [], [program], False).simulates_claims is expected
-
-
-@pytest.mark.parametrize(
     ("program", "expected"),
     [
         (CLUSTER_AUTOSCALER, {"ClusterAutoscaler"}),
@@ -87,23 +63,10 @@ def test_autoscalers_are_found_by_their_deployments(program, expected):
     assert autoscalers.detect([], [], [program], False).found == expected
 
 
-@pytest.mark.parametrize(
-    ("program", "node_pool", "strands"),
-    [
-        (KARPENTER, pool(), None),
-        (SIMULATING, pool(), "wrong"),
-        (SIMULATING, pool(disruption={"consolidationPolicy": "Balanced"}), "wrong"),
-        (SIMULATING, pool(disruption={"consolidationPolicy": "WhenEmpty"}), None),
-        (SIMULATING, pool(disruption={"consolidateAfter": "Never"}), None),
-        (SIMULATING, None, "unknown"),
-        (None, pool(), "unknown"),
-        (None, pool(disruption={"consolidationPolicy": "WhenEmpty"}), None),
-    ],
-)
-def test_karpenter_without_a_group(program, node_pool, strands):
-    findings = judged(o.node(labels=NICS), TAINTED, program, node_pools=node_pool and [node_pool])
-    assert verdict(findings, "remove node node-a and strand") == strands
-    assert verdict(findings, "Karpenter adds no node") == "warning"
+@pytest.mark.parametrize("program", [KARPENTER, None])
+def test_karpenter_without_a_group_adds_no_node(program):
+    findings = judged(o.node(labels=NICS), TAINTED, program, node_pools=[pool()])
+    assert (len(findings), verdict(findings, "Karpenter adds no node")) == (1, "warning")
 
 
 @pytest.mark.parametrize(
@@ -118,8 +81,8 @@ def test_karpenter_without_a_group(program, node_pool, strands):
     ids=["ready", "paused", "not permitted", "changed", "other nodes"],
 )
 def test_only_a_working_group_protects(stored, protects):
-    findings = judged(o.node(labels=NICS), TAINTED, SIMULATING, stored, node_pools=[pool()])
-    assert set(findings.values()) == ({"ok"} if protects else {"wrong", "warning"})
+    findings = judged(o.node(labels=NICS), TAINTED, KARPENTER, stored, node_pools=[pool()])
+    assert set(findings.values()) == ({"ok"} if protects else {"warning"})
 
 
 @pytest.mark.parametrize(
@@ -127,7 +90,7 @@ def test_only_a_working_group_protects(stored, protects):
     [
         (TAINTED, False, None),
         ([*TAINTED, o.fence_rule()], False, None),
-        (RULED, False, "ignores DeviceTaintRules"),
+        (RULED, False, None),
         (RULED, True, None),
         (COUNTED, False, "even when empty"),
         (COUNTED, True, "even when empty"),
@@ -144,8 +107,8 @@ def test_the_fences_with_cluster_autoscaler(published, covered, problem):
 
 
 def test_nodes_that_no_autoscaler_removes():
-    assert set(judged(o.node(), RULED, SIMULATING, node_pools=[pool()]).values()) == {"ok"}
-    static = judged(o.node(labels=NICS), TAINTED, SIMULATING, node_pools=[pool(replicas=2)])
+    assert set(judged(o.node(), RULED, KARPENTER, node_pools=[pool()]).values()) == {"ok"}
+    static = judged(o.node(labels=NICS), TAINTED, KARPENTER, node_pools=[pool(replicas=2)])
     assert set(static.values()) == {"ok"}
     kept = o.node()
     kept["metadata"]["annotations"] = {"cluster-autoscaler.kubernetes.io/scale-down-disabled": "true"}
@@ -155,9 +118,9 @@ def test_nodes_that_no_autoscaler_removes():
 def test_before_the_first_shared_device():
     ordinary = [o.device_slice(BARE)]
     assert (
-        verdict(judged(o.node(labels=NICS), ordinary, SIMULATING), "will not add the first node") == "warning"
+        verdict(judged(o.node(labels=NICS), ordinary, KARPENTER), "will not add the first node") == "warning"
     )
-    assert set(judged(o.node(labels=NICS), ordinary, SIMULATING, group()).values()) == {"ok"}
+    assert set(judged(o.node(labels=NICS), ordinary, KARPENTER, group()).values()) == {"ok"}
 
 
 def checked(*groups, nodes=(), node_pools=(NODE_POOL,), classes=("nic.example.com",)):
@@ -225,7 +188,7 @@ def before_adoption(nodes, *proposed, more=()):
         ([{"pool": "nics", "rack": rack} for rack in "12"], {"nics": 2}),
     ],
 )
-def test_preflight_fails_until_the_groups_that_it_prints_are_added(cli, labels, groups):
+def test_preflight_warns_until_the_groups_that_it_prints_are_added(cli, labels, groups):
     taints = [
         {"key": key, "effect": "NoSchedule"}
         for key in ("example.com/nic", "node.kubernetes.io/unschedulable")
@@ -234,7 +197,6 @@ def test_preflight_fails_until_the_groups_that_it_prints_are_added(cli, labels, 
     found = before_adoption(nodes, o.affinity_driver())
     assert {code: one.verdict for code, one in found.items()} == {
         "NoScaleUp": "warning",
-        "UnsafeScaleDown": "wrong",
     }
     drafts = found["NoScaleUp"].manifests
     assert {raw["metadata"]["name"]: raw["spec"]["maxNodes"] for raw in drafts} == groups
@@ -295,7 +257,7 @@ def test_taints_that_keep_no_node_from_coming_need_no_toleration():
 def test_only_an_adoption_with_locks_needs_a_group():
     preferred = {"name": "tier", "podLabel": "tier", "preferred": True}
     assert before_adoption([o.node()], o.affinity_driver([preferred], allocationPolicy="Spread")) == {}
-    assert "UnsafeScaleDown" in before_adoption([o.node()], o.affinity_driver([], shareWithin="Namespace"))
+    assert "NoScaleUp" in before_adoption([o.node()], o.affinity_driver([], shareWithin="Namespace"))
 
 
 def test_a_lock_limit_needs_a_quota_beside_cluster_autoscaler():

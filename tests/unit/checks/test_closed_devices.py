@@ -67,20 +67,14 @@ def test_the_advice_for_a_device_that_stored_labels_close_works(tmp_path, capsys
     w, cli = relabelled(preferred(TIER)), Cli(tmp_path, capsys)
     w.show(o.affinity_driver([TIER]))
     assert (w.start("replica", None, labels=ONLINE), separated(w)) == ([], False)
-    assert "the key preferred, and separate the pods" in printed(w, cli, "explain", "pod", "replica")
+    assert "separate the pods" in printed(w, cli, "explain", "pod", "replica")
     assert "1 mixed" in printed(w, cli, "locks")
-    assert "1 device(s) take no new pod" in doctor(w)["MixedDevices"].found
-    assert doctor(w)["MixedDevices"].remedy.startswith("set preferred: true for key tier")
+    assert "run `sharing-affinity rebalance`" in doctor(w)["MixedDevices"].remedy
 
-    w.show(o.affinity_driver([preferred(TIER)]))
-    w.wait(12)
-    assert (w.devices("replica"), separated(w)) == (["eth1"], False)
-    assert "run `sharing-affinity rebalance`" in doctor(w)["MixedPreferences"].remedy
     w.end("late")
-    assert (separated(w), doctor(w)) == (True, {})
+    w.wait(12)
+    assert (w.devices("replica"), separated(w), doctor(w)) == (["eth1"], True, {})
     assert "no device is mixed" in preflight(w, TIER)
-    w.show(o.affinity_driver([TIER]))
-    assert (w.start("next", None, labels=ONLINE), separated(w)) == (["eth1"], True)
 
 
 def test_a_key_whose_pods_differ_hides_no_key_whose_stored_labels_differ():

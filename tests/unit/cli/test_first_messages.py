@@ -8,7 +8,6 @@ import yaml
 from harness.engine.rollouts import Rolling
 
 from affinity_driver import cli as driver_cli
-from sharing_affinity.simulator.api_server import admission
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 
@@ -61,29 +60,3 @@ def test_only_a_running_pod_is_called_running(cli, phase, down, word, summary):
     assert cli.run("explain", "pod", "web", "-f", file)[1].startswith(line)
     assert cli.run("explain", "-l", "app=web", "-f", file)[1].startswith(f"{summary}\n\n{line}")
     assert cli.answer("explain", "pod", "web", "-f", file)["reason"] == "AlreadyAllocated"
-
-
-@pytest.mark.parametrize("kind", ["Deployment", "CustomResourceDefinition", "SharingAffinityDriver"])
-def test_a_removal_warns_only_for_adopted_drivers(kind):
-    (spec,) = (p["spec"] for p in admission.policies() if p["metadata"]["name"] == "sharing-affinity-removal")
-
-    def warns(owner):
-        content = {
-            "request": {"kind": {"kind": kind}, "operation": "DELETE", "options": {}},
-            "params": {
-                "metadata": {"ownerReferences": [{"kind": "CustomResourceDefinition"}, {"kind": owner}]}
-            },
-            "object": None,
-            "oldObject": {},
-            "variables": {},
-        }
-
-        def value(entry):
-            return admission._ENVIRONMENT.compile(entry["expression"]).evaluate(content)
-
-        for variable in spec["variables"]:
-            content["variables"][variable["name"]] = value(variable)
-        return not all(map(value, spec["validations"]))
-
-    assert warns("SharingAffinityDriver")
-    assert warns("SharingAffinitySlice") == (kind == "SharingAffinityDriver")

@@ -75,7 +75,7 @@ def test_the_table_is_sorted_whatever_order_the_driver_publishes(cli):
 def test_a_lock_is_left_out_only_if_it_repeats_the_label(cli):
     lines = shown(cli, [*BUSY, KEY], "-L", TIER)
     assert "LOCK" not in lines[0]
-    assert "1 device(s) take no new claim while they have several values of key tier" in lines
+    assert "1 device(s) have several values of key tier, and take no other workload" in lines
     assert "tier=none █░░░ 1/4 <none>" in shown(cli, [*node(), *replica("a", ""), KEY], "-L", TIER)[1]
 
 

@@ -169,3 +169,30 @@ def test_a_pod_is_not_misplaced_because_the_watch_of_claims_is_behind():
     world.show(o.allocated(o.claim("pod", "a"), "eth1", pool="n2"))
     world.wait(60)
     assert misplaced(world) == []
+
+
+@pytest.mark.parametrize(
+    ("reason", "message"),
+    [("Unschedulable", "0/1 nodes are available: 1 Insufficient cpu."), ("SchedulerError", "504 Timeout")],
+)
+def test_a_refusal_whose_cause_has_ended_does_not_free_the_claim_of_a_lost_device(reason, message):
+    world = Behind(*nodes("n1"))
+    plain(world)
+    condition = {"type": "PodScheduled", "status": "False", "reason": reason, "message": message}
+    world.change(("default", "pod"), "status", conditions=[condition])
+    world.show(o.device_slice([], pool="n1"), *nodes("n2"))
+    world.wait(296)
+    assert world.node_of("pod") == "n1"
+    world.wait(360)
+    assert world.node_of("pod") == "n2"
+
+
+def test_a_new_process_accepts_the_stored_refusal_of_a_pod_whose_device_is_needed():
+    world = Behind(*nodes("n1"))
+    plain(world)
+    world.refuse_with("pod", NOT_THERE)
+    world.wait(10)
+    world.fail_over()
+    assert not world.start("waiter", "b")
+    world.wait(170)
+    assert world.devices("waiter")

@@ -235,7 +235,8 @@ async def test_a_new_fence_waits_for_the_lists_but_not_for_ever(seconds, message
     async with in_background(loops.controller.run()):
         await loops.show(*adopted())
         asyncio.get_running_loop().call_later(seconds, setattr, feed.status, "synced", True)
-        assert message in await loops.others.show(o.DRIVER, "uid", 1)
+        outlook = await loops.others.show(o.DRIVER, "uid", 1)
+        assert message in others_affected.condition(outlook)["message"]
         assert loops.controller.now() - START == pytest.approx(min(seconds, others_affected.LIMIT), abs=1)
     assert calls["replay"] == (seconds < others_affected.LIMIT)
 

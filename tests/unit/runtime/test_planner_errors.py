@@ -57,14 +57,15 @@ async def test_node_groups_try_again(owner, method, monkeypatch):
 
 @pytest.mark.real_time
 @pytest.mark.parametrize(("owner", "name"), [(others_affected, "replay"), (Engine, "inventory")])
-async def test_a_failed_forecast_does_not_keep_a_driver_from_being_fenced(owner, name, monkeypatch):
+async def test_a_failed_forecast_is_counted_and_reported_as_incomplete(owner, name, monkeypatch):
     metrics, tested = Metrics(), controller()
     monkeypatch.setattr(owner, name, Mock(side_effect=KeyError("bug")))
     monkeypatch.setattr(others_affected.snapshot, "read", AsyncMock(return_value=[]))
     client = AsyncMock(**{"request.return_value": {}})
     fences = Fences(client, tested.ask, tested.now, lambda: True, TAINT_RULES, metrics)
     async with in_background(tested.run()):
-        assert "did not finish" in await fences.others.show("nic.example.com", "uid", 1)
+        outlook = await fences.others.show("nic.example.com", "uid", 1, is_first=True)
+    assert (outlook.complete, outlook.stranded) == (False, ())
     assert errors(metrics, "adoption") == 1
 
 

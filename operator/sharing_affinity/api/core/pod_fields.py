@@ -16,7 +16,7 @@ from sharing_affinity.api.core.pods import MAY_MOVE
 from sharing_affinity.api.core.replicas import DELETION_COST, INDEX_FAILURES
 from sharing_affinity.api.core.storage import SOURCES
 from sharing_affinity.api.parsing.reader import Fields
-from sharing_affinity.api.stored import evictions, moves
+from sharing_affinity.api.stored import evictions, moves, scale_down
 
 
 def _whole(*fields: str) -> dict[str, Fields | None]:
@@ -38,7 +38,7 @@ POD_FIELDS: Final[Fields] = {
         **_whole("name", "namespace", "uid", "resourceVersion", "generation"),
         **_whole("creationTimestamp", "deletionTimestamp", "labels"),
         "annotations": {
-            **_whole(*MAY_MOVE, SAFE_VOLUMES, moves.ANNOTATION, evictions.ANNOTATION),
+            **_whole(*MAY_MOVE, SAFE_VOLUMES, moves.ANNOTATION, evictions.ANNOTATION, scale_down.ANNOTATION),
             **_whole(names.DELETE_BY_DEVICE_ANNOTATION, DELETION_COST, INDEX_FAILURES),
         },
         "ownerReferences": _whole("apiVersion", "kind", "name", "uid", "controller"),
@@ -61,7 +61,7 @@ POD_FIELDS: Final[Fields] = {
         **_whole("phase", "nominatedNodeName", "startTime", "resourceClaimStatuses"),
         **_whole("resources", "allocatedResources", "extraNodeAllocatableResources"),
         "extendedResourceClaimStatus": _whole("resourceClaimName"),
-        "containerStatuses": _SIZE,
+        "containerStatuses": {**_SIZE, "state": {"waiting": _whole("reason")}},
         "initContainerStatuses": {
             **_SIZE,
             "ready": None,

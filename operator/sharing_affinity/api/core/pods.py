@@ -41,7 +41,7 @@ from sharing_affinity.api.parsing.meta import ObjectMeta, read_labels, read_meta
 from sharing_affinity.api.parsing.reader import Fields, Reader, once, parse_time, shared
 from sharing_affinity.api.parsing.selectors import NodeSelector, read_node_selector
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, PREEMPTION
-from sharing_affinity.api.stored import moves
+from sharing_affinity.api.stored import moves, scale_down
 from sharing_affinity.api.stored.marks import GAVE_WAY
 from sharing_affinity.api.stored.plans import StoredPlan, read_plan
 
@@ -49,7 +49,7 @@ _REPLICATING: Final = {("apps/v1", "ReplicaSet"), ("apps/v1", "StatefulSet"), ("
 _BUILT_IN: Final = ("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "ReplicationController", "Job")
 MAY_MOVE: Final = {
     names.DO_NOT_MOVE_ANNOTATION: "false",
-    "karpenter.sh/do-not-disrupt": "false",
+    scale_down.DO_NOT_DISRUPT: "false",
     SAFE_TO_EVICT: "true",
 }
 """The annotations by which a pod opts out of being moved, each with the one value that does not."""
@@ -150,6 +150,10 @@ class Pod:
     """Kind and name of the topmost controller, if the engine knows more than `controller` says."""
     move: moves.OpenMove | None = None
     """The move for which the pod was released from its ReplicaSet."""
+    crash_loops: bool = False
+    """Whether a container of a pod with claims is in CrashLoopBackOff."""
+    keeps_node: scale_down.Annotations = scale_down.NONE
+    """What a bound pod with claims tells autoscalers."""
 
     @property
     def key(self) -> tuple[str, str]:
@@ -178,7 +182,7 @@ def parse_pod(raw: object) -> Pod:
     labels, node = read_labels(metadata), sys.intern(spec.text("nodeName"))
     common = _read_common(_common_part(metadata, spec, status, resizes))
     resources, affinity = common.resources, _read_affinity(spec, labels)
-    annotations = metadata.obj("annotations").data if common.owner_uid else {}
+    annotations = metadata.obj("annotations").data
     volumes, storage = _volumes(spec)
     claims = _pod_claims(spec, status, unsupported)
     # Before the bind, kube-scheduler may still replace its claim, and nobody else may allocate it.
@@ -223,12 +227,14 @@ def parse_pod(raw: object) -> Pod:
         ready=ready,
         evicted=evicted,
         owner_uid=common.owner_uid,
-        stays=bool(annotations) and forbids_moves(annotations),
+        stays=bool(annotations and common.owner_uid) and forbids_moves(scale_down.of_owner(annotations)),
         replica=NO_REPLICA if common.containers is None else read_replica(root, common.containers),
         starting_since=_starting_since(status) if node and phase == "Pending" else None,
         finished_at=_finished_at(status) if phase in ("Succeeded", "Failed") else None,
         top=common.top,
         move=moves.read(metadata) if moves.LABEL in labels else None,
+        crash_loops=bool(claims) and not ready and _crash_loops(status),
+        keeps_node=scale_down.read(annotations) if node and claims and annotations else scale_down.NONE,
     )
 
 
@@ -486,7 +492,7 @@ def _conditions(
         if kind == "PodScheduled":
             scheduled = condition.text("status") == "True"
             message = "" if scheduled else condition.text("message")
-            refusal = read_refusal(message) if message and message != GAVE_WAY else None
+            refusal = read_refusal(message, reason) if message and message != GAVE_WAY else None
         elif kind == PREEMPTION:
             plan = read_plan(condition)
         elif kind == CLAIMS_ALLOCATED:
@@ -498,6 +504,11 @@ def _conditions(
         elif kind == RESIZE_PENDING:
             resizes.append({"type": kind, "reason": reason})
     return scheduled, refusal, plan, told, ready, evicted, resizes
+
+
+def _crash_loops(status: Reader) -> bool:
+    waiting = (one.obj("state").obj("waiting") for one in status.each("containerStatuses"))
+    return any(one.text("reason") == "CrashLoopBackOff" for one in waiting)
 
 
 def _starting_since(status: Reader) -> float | None:

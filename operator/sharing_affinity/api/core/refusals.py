@@ -13,6 +13,15 @@ from sharing_affinity.api.parsing.frozen import constructor
 
 FOR_CLAIMS: Final = ("cannot allocate all claims", "resourceclaim")
 """Words of kube-scheduler if claims are among the reasons why it could not place a pod."""
+_OF_KNOWN_FILTERS: Final = (
+    "Insufficient ",
+    "Too many pods",
+    "free ports",
+    "affinity rules",
+    "topology spread",
+    "volume",
+)
+"""Words of the filters that the operator has too, and whose result changes with other pods."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,12 +41,14 @@ class Refusal:
     """kube-scheduler has cleared the allocation of a claim in this attempt."""
     unavailable: bool = False
     """A node was refused because a claim is allocated for another one."""
+    may_pass: bool = False
+    """The cause is an error, or one whose end the operator can see."""
 
 
 _new_refusal: Final = constructor(Refusal)
 
 
-def read_refusal(message: str) -> Refusal:
+def read_refusal(message: str, reason: str = "") -> Refusal:
     """Read a message. Its part about preemption describes nodes without their victims, and does not count."""
     reasons = message.partition("preemption: ")[0]
     return _new_refusal(
@@ -48,4 +59,5 @@ def read_refusal(message: str) -> Refusal:
         unallocated=FOR_CLAIMS[0] in reasons,
         deallocated="deallocation of ResourceClaim completed" in reasons,
         unavailable=FOR_CLAIMS[1] in reasons,
+        may_pass=reason == "SchedulerError" or any(words in reasons for words in _OF_KNOWN_FILTERS),
     )

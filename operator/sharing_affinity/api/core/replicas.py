@@ -9,7 +9,7 @@ from sharing_affinity.api.core.local_data import LocalData, read_local_data
 from sharing_affinity.api.core.resources import Amounts, stated_requests
 from sharing_affinity.api.names import DELETE_BY_DEVICE_ANNOTATION
 from sharing_affinity.api.parsing.reader import Fields, Reader, once, shared
-from sharing_affinity.api.stored import evictions
+from sharing_affinity.api.stored import evictions, scale_down
 
 
 class Container(NamedTuple):
@@ -50,7 +50,7 @@ def read_replica(pod: Reader, containers: tuple[Container, ...] | None = None) -
         annotations.get(DELETE_BY_DEVICE_ANNOTATION) == "true",
         annotated_number(annotations[DELETION_COST]) if DELETION_COST in annotations else None,
         annotated_number(annotations[INDEX_FAILURES]) if INDEX_FAILURES in annotations else 0,
-        read_local_data(pod.obj("spec"), annotations),
+        read_local_data(pod.obj("spec"), scale_down.of_owner(annotations)),
         evictions.read(annotations[evictions.ANNOTATION]) if evictions.ANNOTATION in annotations else None,
     )
 

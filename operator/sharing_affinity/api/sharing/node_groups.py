@@ -11,11 +11,12 @@ from sharing_affinity.api import names
 from sharing_affinity.api.core.nodes import PodToleration, read_tolerations
 from sharing_affinity.api.parsing.meta import ObjectMeta, read_meta
 from sharing_affinity.api.parsing.reader import Reader
-from sharing_affinity.api.reasons import GroupReason
+from sharing_affinity.api.reasons import READY, GroupReason
 
 STARTUP_TIMEOUT: Final = 900
+KARPENTER_POOL_LABEL: Final = "karpenter.sh/nodepool"
 _LOWEST_PRIORITY: Final = -(1 << 31)
-_EXPENDABLE_BELOW: Final = -10
+EXPENDABLE_BELOW: Final = -10
 """The default of Cluster Autoscaler's --expendable-pods-priority-cutoff."""
 _FIELDS: Final = (
     "autoscaler", "deviceClassNames", "nodeSelector", "tolerations", "maxNodes", "startupTimeoutSeconds",
@@ -62,6 +63,8 @@ class NodeGroup:
     """Whether the autoscaler may remove a node whose holders have room elsewhere."""
     released_node: str = ""
     """From the status: the node with holders that the autoscaler may remove now."""
+    is_working: bool = False
+    """From the status: the operator creates the group's keep pods. A pause stops only the ask pods."""
 
     @property
     def name(self) -> str:
@@ -72,6 +75,11 @@ class NodeGroup:
         """Whether ask pods have requests. Karpenter chooses the instance type by them. Cluster Autoscaler
         also scales for the waiting pods themselves, and would count the requests twice."""
         return self.autoscaler is Autoscaler.KARPENTER
+
+
+def _says_working(condition: Reader) -> bool:
+    is_true, is_paused = condition.text("status") == "True", condition.text("reason") == GroupReason.PAUSED
+    return condition.text("type") == READY and (is_true or is_paused)
 
 
 def parse_node_group(raw: object) -> NodeGroup:
@@ -85,7 +93,8 @@ def parse_node_group(raw: object) -> NodeGroup:
         raise spec.fail("nodeSelector", "is missing")
     generation = root.obj("metadata").integer("generation")
     pause = Pause(status.integer("failures"), status.time("pausedUntil") or 0.0)
-    cutoff = _LOWEST_PRIORITY if autoscaler == Autoscaler.KARPENTER else _EXPENDABLE_BELOW
+    is_current = status.integer("observedGeneration") == generation
+    cutoff = _LOWEST_PRIORITY if autoscaler == Autoscaler.KARPENTER else EXPENDABLE_BELOW
     return NodeGroup(
         meta=read_meta(root),
         generation=generation,
@@ -95,11 +104,12 @@ def parse_node_group(raw: object) -> NodeGroup:
         tolerations=read_tolerations(spec),
         max_nodes=spec.integer("maxNodes", None),
         startup_timeout=spec.integer("startupTimeoutSeconds", STARTUP_TIMEOUT),
-        pause=pause if status.integer("observedGeneration") == generation else Pause(),
+        pause=pause if is_current else Pause(),
         unsupported=spec.unknown(*_FIELDS),
         priority_cutoff=spec.integer("priorityCutoff", cutoff),
         consolidates=spec.flag("consolidate"),
         released_node=status.text("releasedNode"),
+        is_working=is_current and any(map(_says_working, status.each("conditions"))),
         asked_nodes=status.integer("askedNodes"),
         limited=any(one.text("reason") == GroupReason.AT_MAXIMUM for one in status.each("conditions")),
         overdue=any(one.text("reason") == GroupReason.OVERDUE for one in status.each("conditions")),

@@ -8,13 +8,13 @@ from typing import Final
 
 from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import names
-from sharing_affinity.api.sharing.node_groups import Autoscaler
+from sharing_affinity.api.sharing.node_groups import KARPENTER_POOL_LABEL, Autoscaler
 from sharing_affinity.checks.autoscaling import autoscalers, taints
-from sharing_affinity.checks.autoscaling.autoscalers import POOL_LABEL, labels
+from sharing_affinity.checks.autoscaling.autoscalers import labels
 from sharing_affinity.checks.snapshot import Json, Snapshot, selected
 
 _MACHINES: Final = (
-    POOL_LABEL,
+    KARPENTER_POOL_LABEL,
     "cloud.google.com/gke-nodepool",
     "eks.amazonaws.com/nodegroup",
     "kubernetes.azure.com/agentpool",

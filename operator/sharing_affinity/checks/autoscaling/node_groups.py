@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from itertools import combinations
 from typing import Any, Final
 
 from sharing_affinity.api import BadObject, names
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.parsing.raw_objects import valid
 from sharing_affinity.api.reasons import READY, GroupReason
-from sharing_affinity.api.sharing.node_groups import Autoscaler, NodeGroup, parse_node_group
+from sharing_affinity.api.sharing.node_groups import (
+    KARPENTER_POOL_LABEL,
+    Autoscaler,
+    NodeGroup,
+    parse_node_group,
+)
 from sharing_affinity.checks.autoscaling import autoscalers, taints
-from sharing_affinity.checks.autoscaling.autoscalers import POOL_LABEL, Autoscalers, labels
+from sharing_affinity.checks.autoscaling.autoscalers import Autoscalers, labels
 from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding
 from sharing_affinity.checks.snapshot import Json, Snapshot, ref_of
 from sharing_affinity.process.command_errors import suggestion
@@ -28,11 +33,8 @@ def selects(group: NodeGroup, node: Json) -> bool:
 
 
 def working(stored: Sequence[Json]) -> Iterator[NodeGroup]:
-    """Yield the groups whose keep pods the operator creates. A pause stops only the ask pods."""
-    for raw in stored:
-        if (ready := _ready(raw)) and (ready["status"] == "True" or ready["reason"] == GroupReason.PAUSED):
-            with suppress(BadObject):
-                yield parse_node_group(raw)
+    """Yield the groups whose keep pods the operator creates."""
+    return (group for group in valid(parse_node_group, stored) if group.is_working)
 
 
 def broken(snapshot: Snapshot) -> Iterator[Finding]:
@@ -104,8 +106,8 @@ def _classes(group: NodeGroup, classes: Sequence[str] | None) -> Iterator[_Probl
 
 def _autoscaler(group: NodeGroup, nodes: Sequence[Json], autoscalers: Autoscalers) -> Iterator[_Problem]:
     own = [node for node in nodes if selects(group, node)]
-    pool, pools = group.node_selector.get(POOL_LABEL), autoscalers.node_pools
-    by_karpenter = pool is not None or any(POOL_LABEL in labels(node) for node in own)
+    pool, pools = group.node_selector.get(KARPENTER_POOL_LABEL), autoscalers.node_pools
+    by_karpenter = pool is not None or any(KARPENTER_POOL_LABEL in labels(node) for node in own)
     if group.autoscaler is Autoscaler.CLUSTER_AUTOSCALER and by_karpenter:
         yield WRONG, "names ClusterAutoscaler, but selects nodes of Karpenter", "correct spec.autoscaler"
     elif pool is not None and pools is not None and pool not in pools:

@@ -1,7 +1,6 @@
 """Finds nodes with locks that an autoscaler adds or removes wrongly.
 
-No autoscaler sees locks. Without a node group, none adds a node for a pod that waits for one, and some remove
-a node because its pod seems to fit on a device with another lock.
+No autoscaler sees locks. Without a node group, none adds a node for a pod that waits for one.
 """
 
 from __future__ import annotations
@@ -17,9 +16,9 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.api.parsing.raw_objects import valid
 from sharing_affinity.api.sharing.node_groups import Autoscaler, parse_node_group
 from sharing_affinity.checks.autoscaling import autoscalers, first_groups
-from sharing_affinity.checks.autoscaling.autoscalers import KEEPS_NODE, TITLES
+from sharing_affinity.checks.autoscaling.autoscalers import SCALE_DOWN_DISABLED, TITLES
 from sharing_affinity.checks.autoscaling.node_groups import selects, working
-from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding, driver_ref
+from sharing_affinity.checks.findings import OK, WARNING, WRONG, Finding, driver_ref
 from sharing_affinity.checks.snapshot import Json, Snapshot, ref_of
 
 CHECK: Final = "autoscaler"
@@ -35,13 +34,12 @@ _CLAIM_QUOTAS: Final = (
 
 
 class _Node(NamedTuple):
-    """A node with locks that an autoscaler manages. ``is_kept``: an annotation forbids its removal."""
+    """A node with locks that an autoscaler manages."""
 
     raw: Json
     autoscaler: Autoscaler
     pools: list[Pool]
     has_group: bool
-    is_kept: bool
 
 
 def without_scale_up(snapshot: Snapshot) -> Iterator[Finding]:
@@ -63,25 +61,6 @@ def without_scale_up(snapshot: Snapshot) -> Iterator[Finding]:
     else:
         remedy = f"create a {names.NODE_GROUP_KIND} (docs/tasks/autoscaling.md)"
         yield Finding(CHECK, WARNING, f"{present} will not add the first node with shared devices", remedy)
-
-
-def unsafe_scale_down(snapshot: Snapshot) -> Iterator[Finding]:
-    present, by_rule = autoscalers.of(snapshot), []
-    consolidated: dict[bool, list[_Node]] = {True: [], False: []}
-    for node in (node for node in _managed(snapshot) if not (node.has_group or node.is_kept)):
-        if node.autoscaler is Autoscaler.CLUSTER_AUTOSCALER:
-            by_rule += [node] if any(map(_needs_rule, node.pools)) and not _is_incomplete(node) else []
-        elif False not in (conditions := (present.simulates_claims, present.consolidates(node.raw))):
-            consolidated[all(conditions)].append(node)
-    strands = "it can remove {} and strand the pods"
-    remedy = f"{_ADD_GROUP}, or set consolidationPolicy: WhenEmpty in the NodePool"
-    found = f"Karpenter has --ignore-dra-requests=false and consolidates, so {strands}"
-    yield from _on(consolidated[True], WRONG, found, remedy)
-    found = f"Karpenter's settings were not found. With --ignore-dra-requests=false, {strands}"
-    yield from _on(consolidated[False], UNKNOWN, found, remedy)
-    annotation = KEEPS_NODE[Autoscaler.CLUSTER_AUTOSCALER]
-    remedy = f"{_ADD_GROUP}. Annotate nodes that it does not manage with {annotation}=true"
-    yield from _on(by_rule, WRONG, f"Cluster Autoscaler ignores DeviceTaintRules, so {strands}", remedy)
 
 
 def without_scale_down(snapshot: Snapshot) -> Iterator[Finding]:
@@ -134,10 +113,10 @@ def _managed(snapshot: Snapshot) -> list[_Node]:
     found = []
     for raw in snapshot.objects["Node"]:
         if (pools := locked.get(raw["metadata"]["name"])) and (autoscaler := present.manager(raw)):
-            is_kept = (raw["metadata"].get("annotations") or {}).get(KEEPS_NODE[autoscaler]) == "true"
+            is_kept = (raw["metadata"].get("annotations") or {}).get(SCALE_DOWN_DISABLED) == "true"
             if is_kept and autoscaler is Autoscaler.CLUSTER_AUTOSCALER:
-                continue  # the remedies advise this for nodes that it does not manage
-            found.append(_Node(raw, autoscaler, pools, any(selects(one, raw) for one in groups), is_kept))
+                continue  # people set this on nodes that it does not manage
+            found.append(_Node(raw, autoscaler, pools, any(selects(one, raw) for one in groups)))
     return sorted(found, key=lambda node: ref_of(node.raw))
 
 

@@ -15,10 +15,10 @@ def add_mode(parser: argparse._ActionsContainer) -> None:
     """Add the flags that matter also where time stands still."""
     parser.add_argument(
         "--lock-preemption",
-        choices=("off", "close", "evict"),
+        choices=("off", "jobs", "close", "evict"),
         metavar="MODE",
-        help="for a pod that waits for a lock: off; close a device to pods of lower priority; or also evict "
-        "its holders (default: off)",
+        help="for a pod that waits for a lock. jobs: close a device whose pods all end by themselves to pods "
+        "of lower priority; close: close any device; evict: also evict its holders; off (default: jobs)",
     )
     parser.add_argument(
         "--closed-share",

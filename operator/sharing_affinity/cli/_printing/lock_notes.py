@@ -23,7 +23,7 @@ def lines(pools: Sequence[PoolLocks], rows: Sequence[Row], *, wide: bool) -> Ite
     if withdrawn := sum(row.lock.reason == WITHDRAWN for row in rows):
         yield f"{withdrawn} device(s) are in use, but no longer published; their claims keep them"
     for key, count in sorted(Counter(key for row in rows for key in several(row.lock.keys)).items()):
-        yield f"{count} device(s) take no new claim while they have several values of key {key}"
+        yield f"{count} device(s) have several values of key {key}, and take no other workload"
     for row in rows:
         yield from _of_device(row)
     for pool in pools:

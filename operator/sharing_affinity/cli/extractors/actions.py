@@ -271,7 +271,8 @@ async def _changes(
     scopes = (now.by_namespace, now.by_namespace if by_namespace is None else by_namespace)
     reads_labels = any(map(label_keys, (*before.values(), *after.values())))
     pods = await holder_pods.read_all(ClusterReader(client)) if reads_labels else ()
-    return impact(driver, devices, before, after, now.claims, CelEvaluator(), scopes, pods)
+    adopted = {name for name, pool in now.pools.items() if pool.declared is not None and not pool.metadata}
+    return impact(driver, devices, before, after, now.claims, CelEvaluator(), scopes, pods, adopted)
 
 
 ACTIONS = {"plan": _plan, "apply": _apply, "hold": _hold, "status": _status}

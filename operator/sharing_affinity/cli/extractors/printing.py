@@ -34,9 +34,13 @@ def show(changes: Iterable[PoolChange], stranded: Sequence[StrandedClaim]) -> No
         print("".join(_problems(change)), end="")
         for device in change.devices:
             if device.after.spans_namespaces:
-                print(f"  device {device.device}: its pods stay; no new claim until one namespace is left")
+                print(
+                    f"  device {device.device}: its pods stay; no other workload until one namespace is left"
+                )
             elif several := ", ".join(device.after.several):
-                print(f"  device {device.device}: its pods stay; no new claim until one {several} is left")
+                print(
+                    f"  device {device.device}: its pods stay; no other workload until one {several} is left"
+                )
     if any(change.breaks for change in changes):
         print(f"\n{REMEDY}")
     if stranded:

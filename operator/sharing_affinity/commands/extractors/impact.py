@@ -7,7 +7,7 @@ gets it until they are gone. The rules for holders and locks are the operator's 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from sharing_affinity.affinity.extraction import (
@@ -96,9 +96,10 @@ def impact(
     evaluator: Evaluator,
     by_namespace: tuple[bool, bool] = (False, False),
     pods: Iterable[Pod] = (),
+    adopted: Collection[str] = (),
 ) -> tuple[PoolChange, ...]:
     """The change of each pool in ``pools`` (name to devices), idle pools first. ``by_namespace``: whether the
-    namespace is a key, before and after."""
+    namespace is a key, before and after. The ``adopted`` pools have no extractors of their own."""
     results: dict[tuple[str, str], list[tuple[Claim, AllocationResult, Labels]]] = {}
     claims = sorted(claims, key=lambda claim: claim.key)
     labels = labels_by_claim(claims, pods)
@@ -110,7 +111,8 @@ def impact(
 
     def occupancy(pool: str, device: str, extractors: Extractors, separated: bool) -> Occupancy:
         managed = bool(extractors or before[pool])
-        holds = (_hold(*held, extractors, evaluator, managed) for held in results.get((pool, device), ()))
+        held = results.get((pool, device), ())
+        holds = (_hold(*one, extractors, evaluator, managed, pool in adopted) for one in held)
         return derive(map(_with_namespace, holds) if separated else holds)
 
     changes = []
@@ -160,6 +162,7 @@ def _hold(
     extractors: Extractors,
     evaluator: Evaluator,
     managed: bool,
+    is_adopted: bool,
 ) -> Hold:
     allocation, record = claim.allocation, claim.record
     assert allocation is not None
@@ -170,7 +173,8 @@ def _hold(
     labels = holder_labels(claim, label_keys(extractors), of_pod)
     inputs = key_inputs(claim, result.driver, result.request, Allocated(allocation, labels))
     of_labels = tuple(label_keys(one for one in extractors if not one.preferred))
-    outcome = holder_keys(extract(extractors, inputs.configs, evaluator, inputs.labels), recorded, of_labels)
+    extraction = extract(extractors, inputs.configs, evaluator, inputs.labels)
+    outcome = holder_keys(extraction, recorded, of_labels, is_adopted=is_adopted)
     held = claim.meta.uid, *claim.key, result.request, result.share_id, result.consumed
     return Hold(*held, *_keys(outcome), label_keys=of_labels)
 

@@ -56,9 +56,7 @@ def findings(
         claims = parse_templates(templates)
         outlook = replay(inventory, claims, drivers, controllers=controllers)
         if any(one.lock_limits for one in proposed):
-            uses = (use for name in drivers for use in after.engine.limit_uses(name, after.now))
-            above = {use.namespace for use in uses if use.devices > use.limit}
-            beyond = lock_limits.replay(inventory, claims, drivers, controllers, above)
+            beyond = lock_limits.replay(inventory, claims, drivers, controllers)
             outlook = _both(outlook, Outlook(tuple(beyond)))
     if before:
         # The operator writes its own templates again when their class changes.

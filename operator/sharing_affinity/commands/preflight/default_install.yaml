@@ -53,7 +53,7 @@ spec:
           periodSeconds: 5
           timeoutSeconds: 5
         resources:
-          limits: {memory: 512Mi}
+          limits: {memory: 1Gi}
           requests: {cpu: 200m, memory: 256Mi}
         securityContext:
           allowPrivilegeEscalation: false

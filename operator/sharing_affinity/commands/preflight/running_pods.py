@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from sharing_affinity.affinity.locks import several
 from sharing_affinity.api import AffinityDriver, Pod
 from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks.devices import MIXED
-from sharing_affinity.checks.findings import OK, WARNING, WRONG, Finding
+from sharing_affinity.checks.findings import OK, WARNING, Finding
 from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.engine import DeviceState
 from sharing_affinity.engine.adoption import replacements
@@ -33,13 +32,11 @@ def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Ite
         fits = f"driver {name}: the pods fit when kept apart: they need {needed} of {len(devices)} devices"
         yield Finding(MIXED, OK, fits)
         return
-    is_stricter = driver.by_namespace > today.by_namespace or not {*driver.required} <= {*today.required}
     yield Finding(
         MIXED,
-        WRONG if is_stricter and any(several(device.keys) for device in devices) else WARNING,
+        WARNING,
         f"driver {name}: the pods do not fit when kept apart: no room is left for {some(waiting)}",
-        "remove cordons and lock limits that are in the way, add devices, or use fewer values. "
-        "A key with preferred: true lets no pod wait",
+        "devices stay mixed until you remove cordons and lock limits, add devices, or use fewer values",
     )
 
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from sharing_affinity.api.findings import Cause, Finding, Variant
-from sharing_affinity.api.keys import NAMESPACE_KEY, cut, some
+from sharing_affinity.api.keys import cut, some
 
 _NAMES: Final = 10
 _LENGTH: Final = 8000
@@ -89,15 +89,6 @@ def mixed_holders(odd: Collection[str], without_default: Collection[str]) -> Obs
     if without_default:
         remedy = f"give key {some(sorted(without_default))} a default for the pods without its label"
     return Obstacle("its holders have different or unknown keys, so it would accept no new claim", remedy)
-
-
-def way_apart(keys: Collection[str]) -> str:
-    """Say how to require keys in which the pods on a device differ, without losing a replica."""
-    if NAMESPACE_KEY in keys:
-        return f"separate the namespaces with a preferred label before you set shareWithin ({_STEPS})"
-    return (
-        f"set preferred: true for key {some(sorted(keys))}, and require it when no device is mixed ({_STEPS})"
-    )
 
 
 def after_change(classes: str, obstacle: Obstacle) -> Obstacle:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Final
 
 from sharing_affinity.api import Claim
@@ -10,6 +10,7 @@ from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle
 from sharing_affinity.engine.adoption.replay import Replay, known_objects, of_decision
 from sharing_affinity.engine.adoption.trial import Trial
+from sharing_affinity.engine.reports.capacity import limit_uses
 from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.engine.workloads.objects import Answers
 
@@ -24,11 +25,13 @@ def replay(
     templates: Iterable[Claim],
     drivers: Collection[str],
     controllers: Answers | None,
-    namespaces: Collection[str],
+    more: Callable[[], bool] = lambda: True,
 ) -> list[Effect]:
-    """Find the pods of these namespaces that would wait."""
-    trial = Trial(inventory, drivers, lambda: True)
+    """Find the pods of these namespaces that would wait. Raises `OutOfTime` when ``more()`` is false."""
+    trial = Trial(inventory, drivers, more)
     trial.take_holders(inventory)
+    uses = (use for driver in drivers for use in limit_uses(trial.state, driver, 0.0))
+    namespaces = {use.namespace for use in uses if use.devices > use.limit}
     return list(_Restart(trial, inventory, known_objects(templates, controllers), drivers).of(namespaces))
 
 

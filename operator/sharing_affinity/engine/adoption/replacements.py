@@ -6,10 +6,11 @@ mixed? Resources of nodes and rules between pods count, because a replacement ma
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import AffinityDriver, Claim, Pod, names
 from sharing_affinity.api.apps.controllers import Controller, Ref, workload_of
 from sharing_affinity.api.core.pods import PodClaim
@@ -19,13 +20,13 @@ from sharing_affinity.engine.adoption import effects
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle
 from sharing_affinity.engine.adoption.replay import Replay
 from sharing_affinity.engine.adoption.trial import Entry, Trial
+from sharing_affinity.engine.placement.candidates.mixed_devices import open_to, values_of
 from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import Unplaced
 from sharing_affinity.engine.workloads.objects import WorkloadObjects
 
 _OF_LOCKS: Final = (Cause.LOCKED, Cause.UNKNOWN_LOCK)
-_COMPETES: Final = "its device would take no new pod, so a replacement waits once the other devices are taken"
 _NO_SURGE: Final = Obstacle(
     "its next rollout would stop, because a further pod would find no device, and no old one may go first",
     "set maxUnavailable to 1, or add a clean device",
@@ -40,30 +41,27 @@ class Apart(NamedTuple):
 
 
 def unreplaceable(
-    inventory: Inventory, known: WorkloadObjects, today: Collection[AffinityDriver]
+    inventory: Inventory,
+    known: WorkloadObjects,
+    today: Collection[AffinityDriver],
+    more: Callable[[], bool] = lambda: True,
 ) -> tuple[list[Effect], list[Effect]]:
     """Find the pods whose replacement would wait only after the change.
 
-    The second list has lesser effects: a lock refuses it already ``today``, only a surge pod would wait, or
-    it competes with other replacements for the room outside of mixed devices.
+    The second list has lesser effects: a lock refuses it already ``today``, or only a surge pod would wait.
+    Raises `OutOfTime` when ``more()`` is false.
     """
     drivers = {driver.meta.name for driver in today}
-    after = _Replacements(inventory, known, drivers)
+    after = _Replacements(inventory, known, drivers, more)
     refused = [(pod, refusal) for pod in after.running if (refusal := after.refusal(pod))]
     named = {workload_of(pod) for pod, _ in refused}
     stopped = [
         (ref, pod) for ref, pod in after.surging() if ref not in named and after.refusal(pod, surges=True)
     ]
-    waiting = {pod.key for pod, _ in refused}
-    lesser = [
-        Effect("pod", "/".join(pod.key), Obstacle(_COMPETES, effects.way_apart(keys)))
-        for pod in after.running
-        if pod.key not in waiting and (keys := after.several(pod))
-    ]
     if not (refused or stopped):
-        return [], lesser
-    before = _Replacements(_with(inventory, today), known, drivers)
-    new = []
+        return [], []
+    before = _Replacements(_with(inventory, today), known, drivers, more)
+    new, lesser = [], []
     for pod, refusal in refused:
         obstacle = after.obstacle(pod, refusal)
         if (earlier := before.refusal(pod)) is None:
@@ -82,7 +80,7 @@ def apart(inventory: Inventory, known: WorkloadObjects, name: str) -> Apart:
     driver = inventory.drivers[name]
     strict = (replace(one, preferred=False, default=one.default or "(none)") for one in driver.extractors)
     driver = replace(driver, extractors=tuple(strict), spreads=False)
-    return _Replacements(_with(inventory, [driver]), known, {name}).packed()
+    return _Replacements(_with(inventory, [driver]), known, {name}, lambda: True).packed()
 
 
 def _with(inventory: Inventory, drivers: Iterable[AffinityDriver]) -> Inventory:
@@ -94,8 +92,10 @@ def _with(inventory: Inventory, drivers: Iterable[AffinityDriver]) -> Inventory:
 class _Replacements(Replay):
     """``running`` has the successors of the pods that hold devices of the drivers."""
 
-    def __init__(self, inventory: Inventory, known: WorkloadObjects, drivers: Collection[str]) -> None:
-        super().__init__(trial := Trial(inventory, drivers, lambda: True), inventory, known, drivers)
+    def __init__(
+        self, inventory: Inventory, known: WorkloadObjects, drivers: Collection[str], more: Callable[[], bool]
+    ) -> None:
+        super().__init__(trial := Trial(inventory, drivers, more), inventory, known, drivers)
         trial.take_holders(inventory)
         trial.take("Pod", (pod for pod in inventory.pods if pod.node_name))
         self._state = trial.state
@@ -128,23 +128,23 @@ class _Replacements(Replay):
         kept |= {entry.claim for entry in pod.claims if surges and not entry.generated}
         entries = [(replace(e, generated=e.claim not in kept), claim) for e, claim in self._entries(pod)]
         with WhatIf(self._state) as world:
+            open_to(pod, self._devices_to_return_to(pod), self._state, world)
             if not surges:
                 world.leave(pod, (one for one in self._old(pod) if one.meta.name not in kept))
             decision = self._trial.decide_copy(pod, entries, whole=True)
         return decision if isinstance(decision, Unplaced) else None
 
-    def several(self, pod: Pod) -> set[str]:
-        """Name the keys that have several values in the locks of a pod's devices."""
-        devices = self._state.devices_of(self._state.pods[pod.key])
-        return {key for device in devices for key in self._state.ledger.occupancy(device).several}
+    def _devices_to_return_to(self, pod: Pod) -> list[DeviceId]:
+        """List the mixed devices of a pod that its successor may get."""
+        state, old = self._state, self._state.pods[pod.key]
+        mixed = (one for one in state.devices_of(old) if state.ledger.occupancy(one).several)
+        pools = {one: state.pools[one[:2]] for one in mixed}
+        return [one for one, pool in pools.items() if values_of(pod, pool) == values_of(old, pool)]
 
     def obstacle(self, pod: Pod, refusal: Unplaced) -> Obstacle:
         """Say why a replacement does not get the place of its pod."""
         state, problem = self._state, "a new pod in its place would wait"
         old = state.pods[pod.key]
-        if keys := self.several(pod):
-            problem += f", because its device has several values of key {', '.join(sorted(keys))}"
-            return Obstacle(problem, effects.way_apart(keys))
         for label in state.pool_cache.key_labels:
             if old.labels.get(label) != pod.labels.get(label):
                 problem += f", because its pod template does not give it the same label {label}"

@@ -49,12 +49,14 @@ class Outlook:
     """``tried`` is the number of pods, and of workloads, claims and templates without a pod,
     that use the drivers.
     ``unconverted`` are the DeviceClasses that would no longer serve their extended resource, each with that
-    resource, and whether a device plugin offers it."""
+    resource, and whether a device plugin offers it.
+    ``stranded`` is for the result of :mod:`stranded`."""
 
     effects: tuple[Effect, ...] = ()
     tried: int = 0
     complete: bool = True
     unconverted: tuple[tuple[str, str, bool], ...] = ()
+    stranded: tuple[Effect, ...] = ()
 
 
 def controllers_to_read(pods: Iterable[Pod]) -> set[Ref]:

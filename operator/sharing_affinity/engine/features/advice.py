@@ -28,7 +28,7 @@ from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.relocation import Lock
 from sharing_affinity.engine.state.pod_groups import group_key
-from sharing_affinity.engine.types import LockPreemption, NodeVerdict, Options, makes_plans
+from sharing_affinity.engine.types import LockPreemption, NodeVerdict, Options, closes_any_device
 
 _HELD = (Cause.LOCKED, Cause.UNKNOWN_LOCK, Cause.NO_CAPACITY, Cause.IN_USE)
 
@@ -38,7 +38,7 @@ def own_group(pod: Pod, nodes: Iterable[NodeVerdict], options: Options) -> Findi
     held = (device.reason.cause in _HELD for node in nodes for device in node.devices)
     return (
         Cause.GROUP_WITHOUT_PLAN(group=pod.group)
-        if pod.group and makes_plans(options) and any(held)
+        if pod.group and (options.repack or closes_any_device(options)) and any(held)
         else None
     )
 
@@ -116,7 +116,8 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     expects_moves = closing and (state.options.repack or pod.key not in plans.by_pod)
     if expects_moves and (spread := _spread_out(state, planner, repacker)):
         return spread
-    if not closing or mode != LockPreemption.OFF or _is_one_exclusive(state, closing.devices):
+    is_closed = closes_any_device(state.options) or pod.key in plans.by_pod
+    if not closing or is_closed or _is_one_exclusive(state, closing.devices):
         return None
     held = ((device[0], state.ledger.occupancy(device)) for device in closing.devices)
     if all(one.shared and (driver, one.keys) in planner.locks for driver, one in held):

@@ -7,7 +7,8 @@ works in this order:
 2. Extract the affinity keys. An error in an extractor or a claim ends the attempt, so that the answer does
    not depend on the order of the search.
 3. Choose the node (:mod:`node_choice`), and its devices (`allocator/search.py`). If firstAvailable has
-   ordinary devices first, and these are free, the claim is left to kube-scheduler (:mod:`hand_over`).
+   ordinary devices first, and these are free, the claim is left to kube-scheduler (:mod:`hand_over`). A pod
+   without another place may return to the mixed device of its workload (:mod:`mixed_devices`).
 4. Return the allocations to write, or the reason for each node (:mod:`refusal`).
 
 A bound pod whose claim has lost its allocation is *repaired*: it gets devices on its own node, or waits. A
@@ -25,6 +26,7 @@ from math import inf
 from typing import Any, Final, TypeVar
 
 from sharing_affinity.affinity.extraction import ClaimError, Extracted, SliceError, Unsatisfied, field_problem
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.allocator import Abort, Solution
 from sharing_affinity.allocator.model import Chosen
@@ -36,8 +38,10 @@ from sharing_affinity.api.dra.pod_labels import NO_LABELS
 from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.keys import without, without_namespace
 from sharing_affinity.api.parsing.reader import format_time
+from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.hints import Hints
+from sharing_affinity.engine.placement.candidates import mixed_devices
 from sharing_affinity.engine.placement.candidates.moved_pods import Steering, steering_of
 from sharing_affinity.engine.placement.candidates.node_order import Choice, choose
 from sharing_affinity.engine.placement.claims.pod_claims import (
@@ -74,6 +78,7 @@ from sharing_affinity.nodes.node_fit import NodeFit
 T = TypeVar("T")
 DETAIL: Final = 32
 """Maximum number of nodes without room to examine for the diagnosis."""
+_PAUSED: Final = 4
 
 
 def _author_error(pool: Pool, claim: Claim, error: SliceError | ClaimError) -> Unplaced:
@@ -114,7 +119,7 @@ class Placer:
         self.turn_of: PodKey | None = None
         """The pod that has its turn in the queue. Only its decision can pause (:mod:`progress`)."""
         self._paused: dict[PodKey, Progress] = {}
-        """The last paused decision of each namespace."""
+        """The paused decisions, at most `_PAUSED` of each namespace."""
 
     def decide(self, key: PodKey, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> Decision:
         """See :meth:`Engine.decide`. The diagnosis covers ``detail`` nodes without room one by one."""
@@ -144,12 +149,17 @@ class Placer:
                 return self._decide(pod_claims, view, new_uuid, detail)
         except Paused:
             assert pod_claims.progress is not None
-            others = (other for other in paused if other[0] != key[0] and other in self._state.pending)
-            self._paused = {other: paused[other] for other in others} | {key: pod_claims.progress}
+            self._keep_paused(key, pod_claims.progress)
             return Unplaced(Reason.EXTRACTION_PENDING, retry_at=now)
         finally:
             steps = pod_claims.progress.tried if pod_claims.progress else 0
             self._state.debts.add(key[0], pod_claims.cost + debts.DEVICE * steps)
+
+    def _keep_paused(self, key: PodKey, progress: Progress) -> None:
+        """Keep the progress of a pod. At the limit, the earlier pods keep theirs, so that they finish."""
+        self._paused = {one: kept for one, kept in self._paused.items() if one in self._state.pending}
+        if sum(one[0] == key[0] for one in self._paused) < _PAUSED:
+            self._paused[key] = progress
 
     def attempt(self, key: PodKey, now: float, work: Callable[[Attempt], T], soon: bool = False) -> T | None:
         """Call ``work`` if a pod waits for the operator, and its keys have no error. Raises `NotReady`.
@@ -304,13 +314,19 @@ class Placer:
         if steering is not None and (decision := self._take_place(attempt, steering, new_uuid)):
             return decision
         choice = choose(state, self.reader, pod_claims, view.now)
+        mixed: dict[DeviceId, str] = {}
         try:
-            winner = node_choice.best_fitting(attempt, choice) or node_choice.best_preempting(attempt, choice)
+            winner = node_choice.best_fitting(attempt, choice)
+            if winner is None and (mixed := mixed_devices.devices_to_return_to(state, view)):
+                if decision := self._return(attempt, mixed, new_uuid):
+                    return decision
+                choice = choose(state, self.reader, pod_claims, view.now)  # the trial has changed the index
+            winner = winner or node_choice.best_preempting(attempt, choice)
         except Abort as abort:
             # Errors were found above, except for pools on nodes that the pod could not use.
             return _author_error(abort.pool, pod_claims.ours[abort.claim], abort.cause)
         if winner is None:
-            return refusal.not_accepted(attempt) or self._refuse(attempt, choice, detail)
+            return refusal.not_accepted(attempt) or self._refuse(attempt, choice, detail, mixed)
         if waiting := bind_order.wait(attempt, winner.node):
             return waiting
         placed = self._placement(attempt, winner.solution, winner.node, new_uuid)
@@ -319,9 +335,21 @@ class Placer:
             placed = replace(placed, ranking=explanation.ranking(attempt.again(), choice, winner))
         return replace(placed, victims=winner.victims) if winner.victims else placed
 
-    def _refuse(self, attempt: Attempt, choice: Choice, detail: int) -> Unplaced:
+    def _return(
+        self, attempt: Attempt, mixed: Mapping[DeviceId, str], new_uuid: Callable[[], str]
+    ) -> Decision | None:
+        """Give a pod a place on the node of one of its ``mixed`` devices. None: they have no room."""
+        places = [Destination(node, ()) for node in dict.fromkeys(mixed.values())]
+        with WhatIf(self._state) as world:
+            mixed_devices.open_to(attempt.pod, mixed, self._state, world)
+            return self._take_place(attempt, Steering(places, is_binding=False), new_uuid)
+
+    def _refuse(
+        self, attempt: Attempt, choice: Choice, detail: int, mixed: Mapping[DeviceId, str]
+    ) -> Unplaced:
         diagnosis = refusal.diagnose(attempt, choice, detail)
         retry_at, awaited = attempt.retry_at(), refusal.awaited(attempt)
+        awaited = awaited.union(map(hints.left, mixed), map(hints.room_on, mixed.values()))
         if detail:
             lasting = is_lasting(self._state, diagnosis, awaited)
             cordon = to_uncordon(attempt, diagnosis.nodes, detail)
@@ -332,7 +360,7 @@ class Placer:
     def _take_place(
         self, attempt: Attempt, steering: Steering, new_uuid: Callable[[], str]
     ) -> Decision | None:
-        """Give a pod a place that its move has for it. None: there is none, and the pod may go elsewhere."""
+        """Give a pod the first of some places that fits. None: none does, and the pod may go elsewhere."""
         awaited, retries = refusal.awaited(attempt), [steering.retry_at]
         for name, devices in steering.places:
             there = attempt.only_on(devices) if devices else attempt.again()

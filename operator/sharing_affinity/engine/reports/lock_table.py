@@ -96,9 +96,9 @@ def _device(
     if unknown and occupancy.holds:
         state, reason = DeviceState.UNKNOWN, unknown
     elif occupancy.spans_namespaces:
-        reason = "claims of several namespaces hold it; it takes no new claim until one namespace is left"
+        reason = "claims of several namespaces hold it; it takes no other workload"
     elif several := ", ".join(occupancy.several):
-        reason = f"its holders have several values of key {several}; it takes no new claim until one is left"
+        reason = f"its holders have several values of key {several}; it takes no other workload"
     elif cordoned and not reason:
         reason = "cordoned"
     rightful = next(iter(by_keys(cluster, occupancy)), ()) if occupancy.doubt else None

@@ -47,6 +47,13 @@ class Place(NamedTuple):
         return f"a pod of {workload_of(self.pod)} moves to it"
 
 
+class Departure(NamedTuple):
+    """A pod that has left a device, and the pods that it has shared the device with."""
+
+    pod: Pod
+    neighbours: tuple[Pod, ...]
+
+
 class Reservation:
     """A promise to ``owner``, which is a pod or a workload. Subclasses say which other pods it admits."""
 
@@ -80,6 +87,10 @@ class Reservation:
 
     def shares(self, view: View, device: DeviceId) -> Sequence[Hold]:
         """Return the parts of a device that are reserved, unless the pod of the view outranks the owner."""
+        return ()
+
+    def departures(self) -> Sequence[Departure]:
+        """Return the pods whose shares are reserved for their successors."""
         return ()
 
     def awaits_job_of(self, pod: Pod, now: float) -> bool:

@@ -57,6 +57,7 @@ from sharing_affinity.engine.state.devices.last_settings import LastSettings, Us
 from sharing_affinity.engine.state.devices.pool_cache import PoolCache
 from sharing_affinity.engine.state.devices.pools import PoolTracker
 from sharing_affinity.engine.state.devices.scarcity import Scarcity
+from sharing_affinity.engine.state.failures import Failures
 from sharing_affinity.engine.state.generated_claims import GeneratedClaims
 from sharing_affinity.engine.state.large_pods import LargePods
 from sharing_affinity.engine.state.never_started import never_started
@@ -118,6 +119,7 @@ class ClusterState:
         self.pods_of_claim = self._pods.pods_of_claim
         self.idle = self._pods.idle
         self.tried, self.may_be_binding = self._pods.tried, self._pods.may_be_binding
+        self.inherit_refusals = self._pods.inherit_refusals
         self.elsewhere = self._pods.elsewhere
         self.groups = self._pods.groups
         self.asleep = self._pods.asleep
@@ -137,6 +139,7 @@ class ClusterState:
         self._nodes.followers.append(self.fill.node_changed)
         self.usage.followers.append(self.fill.pod_counted)
         self.large_pods = LargePods(self.pods, self.claims)
+        self.failures = Failures()
 
         self.workload_objects = objects.WorkloadObjects(self.pods, weakly(self._owners_read))
         self._owners, self._pods_seen = self.workload_objects.owners, -inf
@@ -351,6 +354,8 @@ class ClusterState:
         if (claim := self.claims.get(key)) is not None and claim.allocation is not None:
             for feature in self.features:
                 feature.claim_releasing(claim, now)
+            for pod in self.users_of(key):  # this event may come before that of the pod
+                self.failures.may_have_ended(pod, self._affinity_devices_of(pod))
             if self.last_settings.by_pool:
                 self._note_settings(claim, now)
 
@@ -403,6 +408,8 @@ class ClusterState:
 
     def _pod_changed(self, before: Pod | None, pod: Pod | None, changes: Changes, now: float) -> Changes:
         self.workload_objects.follow(before, pod)
+        if before is not None and before.node_name and before.claims:
+            self._follow_failures(before, pod, now)
         if self.pool_cache.key_labels and _as_user(before) != _as_user(pod):
             claims = (claim for one in (before, pod) if one for claim in self.claims_of(one))
             changes |= self._claims.users_changed(claims)
@@ -418,6 +425,16 @@ class ClusterState:
             if (more := feature.pod_changed(before, pod, now)) is not None:
                 changes |= more
         return changes
+
+    def _follow_failures(self, before: Pod, pod: Pod | None, now: float) -> None:
+        if pod is None:
+            self.failures.may_have_ended(before, self._affinity_devices_of(before))
+        elif (pod.finished and not before.finished) or (pod.crash_loops and not before.crash_loops):
+            devices = () if pod.meta.deleting else self._affinity_devices_of(pod)
+            self.failures.note(pod.meta.namespace, devices, now, has_failed=pod.phase != "Succeeded")
+
+    def _affinity_devices_of(self, pod: Pod) -> list[DeviceId]:
+        return [one for one in self.devices_of(pod) if (pool := self.pools.get(one[:2])) and pool.affinity]
 
     def _refuse(self, problem: BadObject, event: Applied, now: float) -> Changes:
         """Remove an invalid object from the state, so that no decision uses its outdated content.

@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api import Claim, DeviceClass, Node, Pod
 from sharing_affinity.api.core.pods import with_parts_of
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.sharing.extended_resources import implicit_name
 from sharing_affinity.api.stored import marks
 from sharing_affinity.engine import durations, hints
@@ -52,6 +53,7 @@ class PodTracker:
         chosen their node at that time."""
         self.scheduler_seen = float("-inf")
         """When kube-scheduler last placed or refused a pod."""
+        self._watching_since = float("inf")
         self._scheduler_names = options.scheduler_names
         self._queued: dict[PodKey, float] = {}
         """Pods that wait only for their first turn in kube-scheduler, and since when. The oldest is first."""
@@ -73,6 +75,8 @@ class PodTracker:
     def apply(self, pod: Pod, now: float) -> Changes:
         before = self.pods.get(pod.key)
         changes = Changes()
+        if now < self._watching_since:
+            self._watching_since = now
         if before is not None and before.meta.uid != pod.meta.uid:
             changes = self._pod_gone(before, now)
             before = None
@@ -198,6 +202,20 @@ class PodTracker:
             self.tried[pod.key] = self._admits(self.pinned_node(pod), pod)
         if pod.refusal is not None and pod.refusal.deallocated:
             self.node_backoff.told[pod.key] = pod.meta.resource_version
+
+    def inherit_refusals(self) -> None:
+        """Accept the stored refusals of pods whose claims were allocated before this process began.
+
+        kube-scheduler does not write an equal refusal again, so a new process would wait for it in vain.
+        """
+        for claim in (self._claims[key] for key in self.idle):
+            since = parse_time(claim.allocation.timestamp) if claim.allocation else None
+            if since is None or since >= self._watching_since:
+                continue
+            for pod in self.waiting_pods(claim):
+                refusal = pod.refusal
+                if refusal and refusal.no_node and not refusal.unallocated and self.is_served(pod):
+                    self.tried.setdefault(pod.key, True)  # its node may have been lost since
 
     def may_be_binding(self, pod: Pod) -> bool:
         """Whether kube-scheduler may have chosen the node of a waiting pod's allocation (:mod:`revocable`).

@@ -6,8 +6,8 @@ before it binds the pod, and that conflicts with the deallocation.
 kube-scheduler may still have chosen the old node, and its requests may hang for minutes. It would then bind
 the pod there, whatever allocation the claim has by then. So one rule holds for every claim: **it stays with
 its node until kube-scheduler has refused each of its waiting pods, or for `LONGEST` cool-downs.** A refusal
-is proof, because a pod is in one scheduling cycle at a time. One cool-down has to pass as well, because
-kube-scheduler may see changes late.
+is proof while its cause lasts, because a pod is in one scheduling cycle at a time.
+One cool-down has to pass as well, because kube-scheduler may see changes late.
 
 For that time, the operator keeps the allocation (:mod:`releases`), and a guard keeps kube-scheduler from
 clearing it for one of several pods (:mod:`follow_ups`). A claim that had to give way can only return to its

@@ -7,31 +7,42 @@ there with what there has to be, for every event but a heartbeat.
 
 They run only while this replica leads; a new leader sees all objects again.
 
-A new fence waits for the report of :mod:`others_affected`, which needs the lists of all objects. That wait
-ends after 30 seconds, because a fence must not depend on advice.
+A new fence waits up to 30 seconds for the report of :mod:`others_affected`. An adoption is *held back* if it
+would strand running workloads, or if that is not known: kube-scheduler goes on serving the driver. That is
+possible only before the first fence. So no tenant can lift a fence, or prevent its repair.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping
+from enum import Enum, auto
 from random import Random
-from typing import Any
+from typing import Any, Final
 
 import kopf
 import structlog
 
 from sharing_affinity.api import fence_of, names
+from sharing_affinity.api.sharing import policy_parameter
 from sharing_affinity.engine import DriverStatus
+from sharing_affinity.engine.adoption.effects import summary
+from sharing_affinity.engine.adoption.replay import Outlook
 from sharing_affinity.kube import heartbeats, snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.kube.kinds import DRIVERS, Kind
+from sharing_affinity.kube.kinds import CLASSES, DRIVERS, Kind
 from sharing_affinity.process.pacing import backoff
 from sharing_affinity.process.revisions import Revisions
 from sharing_affinity.process.spare_time import SpareTime
 from sharing_affinity.runtime.reporting.metrics import Metrics
-from sharing_affinity.runtime.reporting.others_affected import Ask, OthersAffected
+from sharing_affinity.runtime.reporting.others_affected import Ask, OthersAffected, condition
+
+HELD_BACK_POLL: Final = 2.0
+"""Seconds between two reads of an object that is held back. Its handler gets no further event meanwhile."""
+HELD_BACK_SHARE: Final = 0.05
+MAX_HELD_BACK_PAUSE: Final = 300.0
+"""The share of its time in which the operator checks such an object again, and the longest pause."""
 
 log = structlog.get_logger("fence")
 
@@ -48,9 +59,36 @@ def _taints_all(rule: Mapping[str, Any], driver: str) -> bool:
     return (spec.get("deviceSelector"), taint) == (wanted["deviceSelector"], wanted["taint"])
 
 
+def _adopts_anyway(driver: Mapping[str, Any]) -> bool:
+    annotations = driver["metadata"].get("annotations") or {}
+    return annotations.get(names.ADOPT_ANYWAY_ANNOTATION) == "true"
+
+
+def _wishes(driver: Mapping[str, Any]) -> tuple[object, ...]:
+    """Return what the administrator has said with an object."""
+    metadata = driver["metadata"]
+    return metadata["uid"], metadata["generation"], _adopts_anyway(driver)
+
+
+def _reason_to_wait(outlook: Outlook) -> str:
+    if outlook.stranded:
+        return f"these workloads could not replace a pod. {summary(outlook.stranded)}"
+    if not outlook.complete:
+        return "the check of the workloads has not finished. Run `sharing-affinity preflight -f`."
+    return ""
+
+
+class _Outcome(Enum):
+    DONE = auto()
+    NOT_SEEN = auto()
+    """The engine has not seen the object as it is now."""
+    HELD_BACK = auto()
+
+
 class Fences:
     """What the handlers do. ``ask``, ``now``, ``blind`` and ``revisions`` are the controller's, ``leading``
-    is asked before each write. ``rules`` are DeviceTaintRules in the version that the server has."""
+    is asked before each write. ``rules`` are DeviceTaintRules in the version that the server has.
+    ``held_back`` gets the reason for each adoption that is held back, by the UID of its object."""
 
     def __init__(
         self,
@@ -64,9 +102,11 @@ class Fences:
         blind: Callable[[], list[str]] = list,
         revisions: Revisions | None = None,
         spare_time: SpareTime | None = None,
+        held_back: dict[str, str] | None = None,
     ) -> None:
         self._client, self._ask, self._leading, self.rules = client, ask, leading, rules
         self._now = now
+        self._held_back = {} if held_back is None else held_back
         self.others = OthersAffected(
             client, ask, now, leading, metrics, blind=blind, revisions=revisions, spare_time=spare_time
         )
@@ -78,7 +118,10 @@ class Fences:
             if not self._leading():
                 return
             try:
-                if await self._fence(name):
+                outcome = await self._fence(name)
+                while outcome is _Outcome.HELD_BACK and self._leading():
+                    outcome = await self._fence(name)
+                if outcome is _Outcome.DONE:
                     return
             except (ApiError, NoAnswerError) as error:
                 conflict = isinstance(error, ApiError) and error.status == 409
@@ -87,32 +130,62 @@ class Fences:
                     log.warning("driver not fenced, trying again", driver=name, problem=problem)
             await asyncio.sleep(pause)
 
-    async def _fence(self, name: str) -> bool:
+    async def _fence(self, name: str) -> _Outcome:
         # The rule first: one that `--cascade=orphan` has just set free must not get its deleted owner back.
         rule = await snapshot.get(self._client, self.rules.item("", names.fence_rule(name)))
         driver = await snapshot.get(self._client, DRIVERS.item("", name))
         if driver is None or "deletionTimestamp" in driver["metadata"]:
-            return True
+            return _Outcome.DONE
         status, stored = await self._status(name), driver["metadata"]
         if status is None or (status.uid, status.generation) != (stored["uid"], stored["generation"]):
-            return False  # the engine has not seen it yet
+            return _Outcome.NOT_SEEN
         if rule is not None and is_fence_of(rule, driver):
-            return True
+            return _Outcome.DONE
         if rule is None and not status.accepted:
-            return True  # without usable extractors the devices would be nobody's; a correction calls again
+            # Without usable extractors, the devices would be nobody's. A correction calls again.
+            return _Outcome.DONE
         body = {**fence_of(name, driver["metadata"]["uid"]), "apiVersion": self.rules.group_version}
         if rule is None:
-            affected = await self.others.show(name, status.uid, status.generation)
+            is_first = not (status.fenced or _adopts_anyway(driver) or await self._was_fenced(name))
+            began = self._now()
+            outlook = await self.others.show(name, status.uid, status.generation, is_first=is_first)
+            if is_first and (reason := _reason_to_wait(outlook)):
+                pause = min((self._now() - began) / HELD_BACK_SHARE, MAX_HELD_BACK_PAUSE)
+                await self._hold_back(driver, reason, pause)
+                return _Outcome.HELD_BACK
+            self._held_back.pop(status.uid, None)
             await self._write("POST", self.rules.path, body)
+            affected = condition(outlook)["message"]
             log.info("devices fenced", driver=name, rule=body["metadata"]["name"], affected=affected)
-            return True
+            return _Outcome.DONE
         # Without timeAdded, the fence is as young as this write. A rule that only lacks its owner had no gap.
         if _taints_all(rule, name):
             body["spec"] = rule["spec"]
         body["metadata"]["resourceVersion"] = rule["metadata"]["resourceVersion"]
         await self._write("PUT", self.rules.item("", names.fence_rule(name)), body)
         log.info("fence repaired", driver=name, rule=body["metadata"]["name"])
-        return True
+        return _Outcome.DONE
+
+    async def _was_fenced(self, name: str) -> bool:
+        """Check whether the admission policy refuses other allocators. It outlasts the loss of a rule."""
+        parameter = await snapshot.get(self._client, CLASSES.item("", policy_parameter.NAME))
+        return parameter is not None and name in policy_parameter.fenced_drivers(parameter)
+
+    async def _hold_back(self, driver: Mapping[str, Any], reason: str, seconds: float) -> None:
+        """Report the reason, and wait so many seconds, or until the administrator changes the object."""
+        name, uid = driver["metadata"]["name"], driver["metadata"]["uid"]
+        if self._held_back.get(uid) != reason:
+            log.warning("adoption held back", driver=name, reason=reason)
+        self._held_back[uid] = reason
+        until = self._now() + seconds
+        while self._leading():
+            await asyncio.sleep(HELD_BACK_POLL)
+            latest = await snapshot.get(self._client, DRIVERS.item("", name))
+            if latest is None or _wishes(latest) != _wishes(driver):
+                self._held_back.pop(uid, None)
+                return
+            if self._now() >= until:
+                return
 
     async def _status(self, name: str) -> DriverStatus | None:
         found: tuple[DriverStatus, ...] = await self._ask(lambda e: e.driver_statuses(self._now()))

@@ -214,6 +214,7 @@ class DriverHandlers(Handlers):
                 blind=controller.blind,
                 revisions=controller.revisions,
                 spare_time=controller.spare_time,
+                held_back=self._replica.held_back,
             )
             others = asyncio.create_task(fences.others.run())
             try:

@@ -42,12 +42,23 @@ _FAULTS_OF_A_POOL: Final = (PoolState.INCOMPLETE, PoolState.INVALID)
 log = structlog.get_logger("driver conditions")
 
 
-def driver_view(status: DriverStatus, *, rules_served: bool) -> dict[str, Any]:
-    """``status`` of a SharingAffinityDriver, without times."""
+def driver_view(status: DriverStatus, *, rules_served: bool, held_back: str = "") -> dict[str, Any]:
+    """``status`` of a SharingAffinityDriver, without times. ``held_back`` says why it has no fence."""
+    fenced, ready = _fenced(status, rules_served), _ready(status, rules_served)
+    if held_back and status.accepted and not status.fenced:
+        fenced = (
+            DriverReason.HELD_BACK,
+            "kube-scheduler still allocates the devices; condition Ready says why",
+        )
+        message = (
+            f"kube-scheduler still allocates the devices, because {held_back} "
+            f"To go on anyway, annotate this object with {names.ADOPT_ANYWAY_ANNOTATION}=true"
+        )
+        ready = False, DriverReason.HELD_BACK, message
     conditions = [
         make_condition(reasons.ACCEPTED, status.accepted, status.accepted_reason, status.accepted_message),
-        make_condition(reasons.FENCED, status.fenced, *_fenced(status, rules_served)),
-        make_condition(reasons.READY, *_ready(status, rules_served)),
+        make_condition(reasons.FENCED, status.fenced, *fenced),
+        make_condition(reasons.READY, *ready),
         extractors_healthy(status.failures),
         make_condition(reasons.KEYS_CONSISTENT, not status.mixed, *_consistent(status)),
         make_condition(reasons.PODS_SEPARATED, *_separated(status)),
@@ -137,7 +148,8 @@ def _withheld(status: DriverStatus, pool: str, reason: str, message: str) -> tup
 
 class DriverConditions:
     """See the module. ``ask``, ``blind``, ``now`` and ``revisions`` are the controller's. ``failing`` takes
-    the number of drivers with failing extractors, and ``mixed`` the number of mixed devices by driver."""
+    the number of drivers with failing extractors, and ``mixed`` the number of mixed devices by driver.
+    ``held_back`` is filled by `Fences`."""
 
     def __init__(
         self,
@@ -153,7 +165,9 @@ class DriverConditions:
         wall: Callable[[], datetime.datetime],
         revisions: Revisions | None = None,
         mixed: Callable[[Mapping[tuple[str, ...], float]], None] = lambda _: None,
+        held_back: Mapping[str, str] | None = None,
     ) -> None:
+        self._held_back = {} if held_back is None else held_back
         self._client, self._pacer = client, pacer
         self._ask, self._blind, self._leading, self._rules_served = ask, blind, leading, rules_served
         self._failing, self._now, self._wall = failing, now, wall
@@ -181,7 +195,8 @@ class DriverConditions:
                 self._failing(sum(bool(status.failures) for status in found))
                 self._mixed({(status.name,): len(status.with_mixed_pods) for status in found})
                 self._written = {s.uid: self._written[s.uid] for s in found if s.uid in self._written}
-                if not any(status.settling for status in found):
+                # No event says when a fence has settled, or why it is held back.
+                if not any(status.settling or self._awaits_fence(status) for status in found):
                     seen = latest
                 for status in found:
                     try:
@@ -190,8 +205,12 @@ class DriverConditions:
                         log.debug("conditions not written", driver=status.name, problem=str(error))
                         seen = UNSEEN
 
+    def _awaits_fence(self, status: DriverStatus) -> bool:
+        return status.accepted and not status.fenced and self._rules_served()
+
     async def _show(self, status: DriverStatus) -> None:
-        view = driver_view(status, rules_served=self._rules_served())
+        held_back = self._held_back.get(status.uid, "")
+        view = driver_view(status, rules_served=self._rules_served(), held_back=held_back)
         live = self._written.setdefault(
             status.uid, LiveStatus(self._client, DRIVERS, self._now, lambda: self._wall().timestamp())
         )

@@ -2,9 +2,11 @@
 
 OthersAffected says which workloads wait because of it. Two more are in :mod:`check_conditions`.
 
-They are first written before the devices are fenced. A replay walks all pods and claims, so it runs in a
-thread, has a time limit, and is repeated only as often as its duration allows. It waits for the lists, and is
-left out if nothing that it reads has changed. Unless a fence waits for it, it runs in spare time.
+They are first written before the devices are fenced, which the same replay may hold back.
+
+A replay walks all pods and claims, so it runs in a thread, has a time limit, and is repeated only as often as
+its duration allows. It waits for the lists, and is left out if nothing that it reads has changed. Unless a
+fence waits for it, it runs in spare time.
 """
 
 from __future__ import annotations
@@ -12,6 +14,8 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping
+from dataclasses import replace
+from math import inf
 from typing import Any, Final, NamedTuple
 
 import structlog
@@ -22,8 +26,9 @@ from sharing_affinity.api.reasons import OTHERS_AFFECTED, DriverReason
 from sharing_affinity.checks.keys import history
 from sharing_affinity.checks.snapshot import OPERATOR_LACKS, Snapshot
 from sharing_affinity.engine import Engine
-from sharing_affinity.engine.adoption.effects import summary, unconverted
+from sharing_affinity.engine.adoption.effects import Effect, summary, unconverted
 from sharing_affinity.engine.adoption.replay import Outlook, controllers_to_read, replay
+from sharing_affinity.engine.adoption.stranded import stranded_workloads
 from sharing_affinity.kube import snapshot, workloads
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
@@ -45,6 +50,8 @@ LIMIT: Final = 30.0
 PAUSE: Final = 20.0
 SHARE: Final = 0.01
 """Minimum seconds between two replays for an unchanged object, and their maximum share of the time."""
+RESTART_GAP: Final = 5.0
+"""Seconds for which a stranded workload still counts. A controller may be about to create its next pod."""
 NOTES: Final = 5
 """Maximum number of DeviceClasses in the message of a condition that is False."""
 _TOPICS: Final = (Topic.OBJECTS, Topic.POOLS)
@@ -76,6 +83,11 @@ class _Replayed(NamedTuple):
     seconds: float
 
 
+class _Stranded(NamedTuple):
+    effects: tuple[Effect, ...] = ()
+    found_at: float = -inf
+
+
 def _versions(raws: Iterable[Mapping[str, Any]]) -> int:
     return hash(
         frozenset((raw["metadata"].get("uid"), raw["metadata"].get("resourceVersion")) for raw in raws)
@@ -104,6 +116,7 @@ class OthersAffected:
         self._due: dict[tuple[str, int], float] = {}
         """When to replay again, by UID and generation."""
         self._last: dict[tuple[str, int], _Replayed] = {}
+        self._stranded: dict[tuple[str, int], _Stranded] = {}
         self._gaps: dict[str, int] = {}
 
     async def run(self) -> None:
@@ -153,6 +166,7 @@ class OthersAffected:
         stored: Mapping[str, Any],
         until: float,
         spare_time: SpareTime | None,
+        is_first: bool,
     ) -> tuple[Outlook, Checked | None, float]:
         """Returns the outlook, the findings, and the seconds that they cost.
 
@@ -186,13 +200,18 @@ class OthersAffected:
             outlook = await asyncio.to_thread(
                 replay, inventory, claims, {name}, more, controllers=controllers
             )
+            if is_first:
+                earlier = self._stranded.get(key, _Stranded()).effects
+                arguments = inventory, claims, controllers, name, outlook, earlier, more
+                stranded = await asyncio.to_thread(stranded_workloads, *arguments)
+                outlook = replace(outlook, stranded=tuple(stranded))
             objects = [*templates, stored]
             known = await self._ask(lambda engine: Snapshot(engine, objects, OPERATOR_LACKS, self._now()))
             checked = await asyncio.to_thread(check_conditions.check, name, known, more)
             if outlook.complete and checked is not None:
                 self._last[key] = _Replayed(seen, versions, outlook, checked, cost())
         except Exception:
-            # The fence must not depend on this advice.
+            # The repair of a fence must not depend on this advice.
             if self._leading():  # an operator that is stopping can start no thread
                 log.exception("replay failed", driver=name)
                 if self._metrics is not None:
@@ -200,20 +219,44 @@ class OthersAffected:
             outlook, checked = Outlook(complete=False), None
         return outlook, checked, cost()
 
-    async def show(self, name: str, uid: str, generation: int, spare_time: SpareTime | None = None) -> str:
-        """Replay and write the condition. Returns its message. Raises `ApiError`, `NoAnswerError`."""
+    async def show(
+        self,
+        name: str,
+        uid: str,
+        generation: int,
+        spare_time: SpareTime | None = None,
+        *,
+        is_first: bool = False,
+    ) -> Outlook:
+        """Replay and write the condition. Raises `ApiError`, `NoAnswerError`.
+
+        If the fence ``is_first``, so that kube-scheduler still serves the driver, this also finds the
+        workloads that it would strand.
+        """
         until = self._now() + LIMIT
         while self._blind() and self._leading() and self._now() < until:  # noqa: ASYNC110 - another thread's
             await asyncio.sleep(INTERVAL / 10)
         outlook, checked, seconds = Outlook(complete=False), None, 0.0
         if not self._blind():
             stored = await self._client.request("GET", DRIVERS.item("", name))
-            outlook, checked, seconds = await self._replay(name, (uid, generation), stored, until, spare_time)
+            key = uid, generation
+            outlook, checked, seconds = await self._replay(name, key, stored, until, spare_time, is_first)
         self._due[uid, generation] = self._now() + max(PAUSE, seconds / SHARE)
         self._gaps[name] = len(checked.gaps) if checked else 0
         conditions = (condition(outlook), *check_conditions.conditions(checked))
         await self._write(name, uid, [{**one, "observedGeneration": generation} for one in conditions])
-        return str(conditions[0]["message"])
+        return self._with_recent(outlook, (uid, generation)) if is_first else outlook
+
+    def _with_recent(self, outlook: Outlook, key: tuple[str, int]) -> Outlook:
+        """Remember the stranded workloads of an adoption, and keep them for `RESTART_GAP`."""
+        last = self._stranded.get(key, _Stranded())
+        if outlook.stranded:
+            last = _Stranded(outlook.stranded, self._now())
+        self._stranded = {one: kept for one, kept in self._stranded.items() if one[0] != key[0]}
+        if self._now() >= last.found_at + RESTART_GAP:
+            return outlook
+        self._stranded[key] = last
+        return replace(outlook, stranded=last.effects)
 
     async def _write(self, name: str, uid: str, conditions: list[dict[str, Any]]) -> None:
         stored: Mapping[str, Any] = await self._client.request("GET", DRIVERS.item("", name))

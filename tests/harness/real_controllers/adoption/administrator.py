@@ -1,4 +1,4 @@
-"""Does what `preflight` and docs/tasks/your-cluster.md say, and shows each report to the judge."""
+"""Prefers a key, separates the pods and requires the key, and shows each report to the judge."""
 
 import asyncio
 import json

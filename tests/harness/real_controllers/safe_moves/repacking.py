@@ -22,7 +22,9 @@ def draw(seed):
     steps = [Step("add_node", name) for name in nodes]
     for name in (f"app{number}" for number in range(pick.choice((2, 3, 4)))):
         kind = pick.choice(("Deployment", "Deployment", "StatefulSet"))
-        app = App(kind, "a", pick.choice((1, 2, 3, 3, 4, 5)), 1, SMALL, False, False, 0.2, pick.choice((0, 0.5)))
+        app = App(
+            kind, "a", pick.choice((1, 2, 3, 3, 4, 5)), 1, SMALL, False, False, 0.2, pick.choice((0, 0.5))
+        )
         steps += Step("start", name, traits.with_traits(pick, name, app)), Step("until_available", name)
     for subnet in "bcdef"[: len(nodes) - 1]:
         steps.append(Step(pick.choice(("ask", "ask", "ask", "ask_in_vain")), subnet))

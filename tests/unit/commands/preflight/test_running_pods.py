@@ -59,21 +59,27 @@ def test_full_devices_of_one_tier_each_are_adopted_without_a_warning():
     assert of_mixing(found) == [("ok", "no device is mixed")]
 
 
-@pytest.mark.parametrize("key", [TIER, o.SUBNET])
-def test_the_majority_of_a_mixed_device_cannot_be_replaced_either(key):
-    assert waiting(preflight(busy("aab", "b"), key)) == ["a00", "a01"]
-    assert waiting(preflight(busy("aab", "b", ""), key)) == []
+def test_the_majority_of_a_device_with_mixed_settings_cannot_be_replaced_either():
+    assert waiting(preflight(busy("aab", "b"), o.SUBNET)) == ["a00", "a01"]
+    assert waiting(preflight(busy("aab", "b", ""), o.SUBNET)) == []
+
+
+@pytest.mark.parametrize("devices", [("aab", "b"), ("aabb", "")])
+def test_pods_with_mixed_labels_can_be_replaced(devices):
+    found = preflight(busy(*devices), TIER)
+    assert any("no workload would wait" in one.found for one in found)
 
 
 def test_a_replacement_also_needs_the_cpu_of_its_new_node():
-    assert waiting(preflight(busy("ab", "aa", "b", cpu="1"), TIER)) == []
-    assert waiting(preflight(busy("ab", "aa", "b", cpu="2"), TIER)) == ["a00"]
+    assert waiting(preflight(busy("ab", "aa", "b", cpu="1"), o.SUBNET)) == []
+    assert waiting(preflight(busy("ab", "aa", "b", cpu="2"), o.SUBNET)) == ["a00"]
 
 
-def test_the_advice_is_a_preferred_key_with_which_no_pod_waits():
+@pytest.mark.parametrize("key", [TIER, PREFERRED])
+def test_the_advice_for_mixed_labels_is_to_separate_the_pods(key):
     objects = busy("aab", "ab", "b")
-    assert all("preferred: true" in one.remedy for one in preflight(objects, TIER) if one.verdict != "ok")
-    found = preflight(objects, PREFERRED)
+    found = preflight(objects, key)
+    assert {one.remedy for one in found if one.verdict != "ok"} == {SEPARATE}
     assert not waiting(found)
     assert of_mixing(found) == [
         ("warning", "2 of 3 devices are mixed in key tier: n1/gpu, n0/gpu"),
@@ -82,15 +88,15 @@ def test_the_advice_is_a_preferred_key_with_which_no_pod_waits():
 
 
 @pytest.mark.parametrize("policy", ["Pack", "Spread"])
-@pytest.mark.parametrize(("key", "verdict"), [(TIER, "wrong"), (PREFERRED, "warning")])
-def test_pods_that_do_not_fit_apart(key, verdict, policy):
+@pytest.mark.parametrize("key", [TIER, PREFERRED])
+def test_pods_that_do_not_fit_apart(key, policy):
     _, apart = of_mixing(preflight(busy("abcd", "", ""), key, allocationPolicy=policy))
-    assert apart == (verdict, "the pods do not fit when kept apart: no room is left for default/d03")
+    assert apart == ("warning", "the pods do not fit when kept apart: no room is left for default/d03")
 
 
 def test_what_the_stored_object_causes_already_is_only_a_warning():
-    found = preflight([*busy("aab", "b"), o.affinity_driver([TIER])], TIER, allocationPolicy="Spread")
-    assert (waiting(found), waiting(found, "warning")) == ([], ["a00", "a01", "b02"])
+    found = preflight([*busy("aab", "b"), o.affinity_driver()], o.SUBNET, allocationPolicy="Spread")
+    assert (waiting(found), waiting(found, "warning")) == ([], ["a00", "a01"])
     assert not any("no workload would wait" in one.found for one in found)
 
 
@@ -131,12 +137,6 @@ def test_pods_with_an_unconverted_extended_resource_need_devices_too():
         pod["spec"]["containers"][0]["resources"] = {"limits": {"example.com/gpu": "1"}}
         pod["status"]["extendedResourceClaimStatus"] = {"resourceClaimName": pod["metadata"]["name"]}
     assert of_mixing(preflight(objects, PREFERRED))[1][1].endswith("they need 2 of 2 devices")
-
-
-def test_pods_that_all_count_on_one_clean_device_are_named():
-    found = preflight(busy("aabb", ""), TIER)
-    assert waiting(found, "warning") == ["a00", "a01", "b02", "b03"]
-    assert not any("no workload would wait" in one.found for one in found)
 
 
 def test_locks_shows_where_a_preferred_value_is_alone(tmp_path, capsys):

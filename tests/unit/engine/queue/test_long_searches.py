@@ -105,3 +105,23 @@ def test_the_budget_holds_across_turns():
     with mock.patch.object(budget, "MAX_STEPS", 50), mock.patch.object(budget, "MAX_ALL_STEPS", 70):
         decision, paused = turns(hard())
     assert ("given up after 70 steps" in decision.message, paused) == (True, 2)
+
+
+@pytest.mark.parametrize("later", [1, 5])
+def test_long_searches_of_one_namespace_all_end_after_a_takeover(later, monkeypatch):
+    """A new leader takes turns between the pods that it has found and newer ones."""
+    monkeypatch.setattr(progress, "TURN", 4000)
+    names = [f"pod{number}" for number in range(1 + later)]
+    requests = [o.request(f"r{number}", slots=str(340 + number)) for number in range(9)]
+    almost, enough = large_pods.gpus("n1", 4), large_pods.gpus("n2", 32)
+    adopted = o.device_class(), o.affinity_driver(), o.fence_rule()
+    world = World(*adopted, o.node("n1"), almost, o.node("n2"), enough)
+    for name in names:
+        world.add(name, "a", requests=requests)
+        if name == names[0]:
+            world.engine.resume_plans(world.now)
+    for _ in range(30 * len(names)):
+        world.now += 0.6
+        world.extract()
+        world.engine.work(world.now, world.new_uuid, iter([True, False]).__next__)
+    assert len(world.engine.assumed()) == len(names)

@@ -42,7 +42,7 @@ from sharing_affinity.engine.features.preemption.victims import NODES, Option, P
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.queue.backoff import Backoff
 from sharing_affinity.engine.state.devices.device_index import NotReady
-from sharing_affinity.engine.types import Changes, LockPreemption, PodKey
+from sharing_affinity.engine.types import Changes, LockPreemption, PodKey, closes_any_device
 
 T = TypeVar("T")
 OUTRANKED: Final = "a pod of higher priority has taken the place"
@@ -89,6 +89,13 @@ class Admission:
         """When a refused pod may get a plan without any hint."""
         pauses = (*self._backoff.values(), self.plans.backoff[pod.meta.uid])
         return min((pause.until for pause in pauses if pause.until > now), default=inf)
+
+    def closes_for(self, pod: Pod) -> bool:
+        """Check the mode. By default, a device is closed only if a pod of lower priority may come."""
+        state = self._state
+        if state.options.lock_preemption != LockPreemption.JOBS:
+            return closes_any_device(state.options)
+        return bool(state.priority_classes) and (pod.priority > 0 or state.usage.has_below(pod.priority))
 
     def may_evict(self, pod: Pod, now: float) -> bool:
         """Whether a round of evictions may begin for a pod, if the mode allows it."""
@@ -171,7 +178,7 @@ class Admission:
     def _option(self, attempt: Attempt, planner: Planner, closes: bool, evicts: bool = True) -> Option | None:
         """Find victims, or else devices to close, as far as arguments and settings allow."""
         state, pod, now, mode = self._state, attempt.pod, attempt.now, self._state.options.lock_preemption
-        closes = closes and mode != LockPreemption.OFF and pod.meta.uid not in self.plans.returning
+        closes = closes and self.closes_for(pod) and pod.meta.uid not in self.plans.returning
         evicts = evicts and mode == LockPreemption.EVICT and self.may_evict(pod, now)
         if (closes or evicts) and not planner.scope.searches:
             self._offset += NODES  # for the next pod
@@ -182,7 +189,7 @@ class Admission:
             if is_new and state.workload_objects.of_holders:
                 return None  # these reads may show cheaper victims, and they wake the pod
             return None if is_served_soon(state, pod, now) else option
-        return option or planner.to_close() if closes else None
+        return option or planner.to_close(only_jobs=mode == LockPreemption.JOBS) if closes else None
 
     def _content(self, attempt: Attempt, option: Option) -> StoredPlan:
         victims = tuple(victim.meta.uid for victim in option.victims)

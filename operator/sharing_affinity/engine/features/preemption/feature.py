@@ -1,6 +1,6 @@
-"""Attaches the preemption of locks to the core. It is on with `--lock-preemption`.
+"""Attaches the preemption of locks to the core.
 
-Without that flag, it runs only if a new leader finds stored plans, to remove them.
+With `--lock-preemption=off`, it runs only if a new leader finds stored plans, to remove them.
 """
 
 from __future__ import annotations
@@ -23,7 +23,14 @@ from sharing_affinity.engine.features.preemption.victims import NODES
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.hints import plan_ended
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.types import Changes, LockPreemption, Preempting, Review, Unplaced
+from sharing_affinity.engine.types import (
+    Changes,
+    LockPreemption,
+    Preempting,
+    Review,
+    Unplaced,
+    closes_any_device,
+)
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import family_of
 
@@ -50,13 +57,22 @@ class Preemption(Feature):
 
         Only the refusal of a Job's pod reads the Jobs of the holders, which may be its siblings.
         """
+        if not self._may_plan():
+            return None
         return family_of(pod) or bool(job_of(pod)), pod.key if pod.meta.uid in self.plans.evicted else None
+
+    def _may_plan(self) -> bool:
+        """The default mode costs nothing in a cluster without priorities."""
+        options = self._state.options
+        return options.repack or closes_any_device(options) or bool(self._state.priority_classes)
 
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         plan = None if refusal.stall else self.plans.by_pod.get(pod.key)
         return replace(refusal, outlook=outlook(self._state, plan, now)) if plan else refusal
 
     def post_filter(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
+        if not self._may_plan():
+            return refusal
         self.admission.offer(pod)
         retry_at = min(refusal.retry_at or inf, self.admission.next_chance(pod, now))
         hints = refusal.hints | {plan_ended(self._state.likeness(pod.key))}

@@ -27,6 +27,11 @@ class Holder(NamedTuple):
         """Whether the claim is released without further help."""
         return self.known and not self.pods
 
+    @property
+    def will_end(self) -> bool:
+        """Whether all its pods end by themselves, and no controller keeps such pods running."""
+        return self.known and all(pod.ends_by_itself for pod in (*self.pods, *self.leaving))
+
     def victim_for(self, state: Handle, waiter: Pod, now: float) -> Pod | None:
         """The pod whose eviction releases the claim, if the waiter outranks it.
 

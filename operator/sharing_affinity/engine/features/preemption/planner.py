@@ -153,13 +153,20 @@ class Planner(VictimSearch):
 
     # --- closing ---
 
-    def to_close(self) -> Option | None:
-        """Find the devices that would be free soonest if no new pod could get them. No pod is evicted."""
+    def to_close(self, *, only_jobs: bool = False) -> Option | None:
+        """Find the devices that would be free soonest if no new pod could get them. No pod is evicted.
+
+        With ``only_jobs``, all pods on these devices have to end by themselves.
+        """
         self._begin(evicts=False)
         self._attempt = self._attempt.overriding(expires)
-        return self._best("close", self._close_on)
+        return self._best("close", partial(self._close_on, only_jobs))
 
-    def _close_on(self, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost) -> Option | None:
+    def _close_on(
+        self, only_jobs: bool, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost
+    ) -> Option | None:
+        if only_jobs:
+            held = {device: found for device, found in held.items() if all(one.will_end for one in found)}
         costs = {
             d: self._cost([d])._replace(wait=_wait(found))
             for d, found in held.items()

@@ -12,7 +12,8 @@ also open to:
 
 4. replacements for holders (:mod:`services`);
 5. older pods of the waiter's priority;
-6. younger pods of that priority, during the first minute, unless the device is empty;
+6. younger pods of that priority, during the first minute, unless the device is empty. In the mode `jobs`,
+   always;
 7. pods whose Job has the same controller as the Job of a holder, if that holder was created before the end
    of the first minute. Later ones admit nobody, or a controller of ever new Jobs would keep the device.
 
@@ -46,7 +47,7 @@ from sharing_affinity.engine.hints import plan_ended
 from sharing_affinity.engine.queue.backoff import Backoff
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import View
-from sharing_affinity.engine.types import Changes, PodKey, makes_plans
+from sharing_affinity.engine.types import Changes, LockPreemption, PodKey, makes_plans
 from sharing_affinity.engine.workloads.job_owners import job_of
 
 NEVER: Final = float("-inf")
@@ -129,6 +130,8 @@ class Plan(Reservation):
         if self.victims:
             return True
         if self.plans.services.is_replacement(pod):
+            return False
+        if state.options.lock_preemption == LockPreemption.JOBS and pod.priority == self.priority:
             return False
         early = (
             view.now < self.content.since + state.options.close_after and state.ledger.occupancy(device).holds

@@ -20,6 +20,8 @@
 | any      | the waiter is bound or gone (:mod:`plans`)           | none     |           |
 | failed   | at once if nobody was evicted, or else after a rest  | none     |           |
 
+In the mode `jobs`, a closing is never STALLED. It is UNFIT once a holder does not end by itself.
+
 Devices are closed while a plan is closing, evicting or paused. A paused plan evicts nobody, and its deadlines
 stand still. The waiter of a failed plan gets an Event if pods were evicted for it, and can only close.
 
@@ -91,6 +93,9 @@ class Execution:
         """Check the plan against the operator's settings."""
         mode, plan = self._state.options.lock_preemption, self._plan
         if not plan.victims:
+            if mode == LockPreemption.JOBS:
+                holders = holders_of(self._state, plan.devices)
+                return self._admission.closes_for(plan.waiter) and all(one.will_end for one in holders)
             return mode != LockPreemption.OFF
         is_own_kind = plan.content.reason is PlanReason.EVICTING
         return is_own_kind and mode == LockPreemption.EVICT and plan.waiter.preempts
@@ -238,6 +243,8 @@ class Supervisor:
     def _overdue(self, plan: Plan, execution: Execution, now: float) -> Ending | None:
         if plan.problem:
             return None
+        if self._state.options.lock_preemption == LockPreemption.JOBS and not (plan.served or plan.victims):
+            return None  # its holders will end, however long they take
         if plan.served or not plan.victims:
             return Ending.STALLED if now >= plan.progress_at + self._state.options.reopen_after else None
         return execution.overdue()

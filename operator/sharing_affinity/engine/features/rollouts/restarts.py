@@ -36,9 +36,10 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.rollouts.course import waits
+from sharing_affinity.engine.features.rollouts.departures import departure, predecessor
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.exemptions import KEPT
-from sharing_affinity.engine.reservations.table import Reservation, Table
+from sharing_affinity.engine.reservations.table import Departure, Reservation, Table
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.types import Changes, PodKey, Reason
 from sharing_affinity.engine.workloads.job_owners import job_of
@@ -48,8 +49,12 @@ from sharing_affinity.engine.workloads.objects import Revision, revision_of, ser
 class Share(NamedTuple):
     """What one claim of an old pod has held on a device."""
 
-    pod_uid: str
+    departure: Departure
     holds: tuple[Hold, ...]
+
+    @property
+    def pod_uid(self) -> str:
+        return self.departure.pod.meta.uid
 
 
 @dataclass(slots=True)
@@ -78,9 +83,14 @@ class KeptDevice(Reservation):
         self.progress, self.left_at, self.grown_at = progress, -inf, -inf
         """When a pod last began to end or went, and when a share was last added."""
         self.left: dict[str, Share] = {}
+        self.replaced: set[str] = set()
+        """The UIDs of those old pods whose successors have got other devices."""
         self._may_return = bool(pod.top) and owner.kind == "StatefulSet"
         self.job_pod = pod if job_of(pod) else None
         """The first of the old pods, if they are of Jobs."""
+
+    def departures(self) -> Sequence[Departure]:
+        return [share.departure for share in self.left.values() if share.pod_uid not in self.replaced]
 
     def awaits_job_of(self, pod: Pod, now: float) -> bool:
         if self.job_pod is None or self.owner.kind == "Job":
@@ -316,7 +326,8 @@ class Restarts:
                         kept.grown_at = now
                     if kept.job_pod is None:
                         state.workload_objects.controller(workload, kept.grown_at)  # to be read in time
-                    kept.left[claim.meta.uid] = Share(pod.meta.uid, tuple(h for d, h in held if d == device))
+                    holds = tuple(hold for one, hold in held if one == device)
+                    kept.left[claim.meta.uid] = Share(departure(state, pod, device), holds)
                     kept.left_at = now
                     concerned.update(one.owner for one in _kept_on(self._table, device))
         for owner in concerned & self._progress.keys():
@@ -348,6 +359,8 @@ class Restarts:
     def _hand_on(self, pod: Pod, workload: Ref, now: float) -> None:
         """Give a new pod the share of an old one. If that ends the restart, release the other shares."""
         state, own = self._state, self.by_workload[workload]
+        if own.keys().isdisjoint(state.devices_of(pod)):
+            _note_replaced(pod, own.values())
         for device in state.devices_of(pod):
             if (kept := own.get(device)) is not None:
                 del kept.left[min(kept.left, key=lambda uid: bool(state.ledger.devices_of(uid)))]
@@ -453,6 +466,14 @@ class Restarts:
             del self.by_workload[kept.owner][kept.devices[0]]
             if not self.by_workload[kept.owner]:
                 del self.by_workload[kept.owner], self._progress[kept.owner]
+
+
+def _note_replaced(pod: Pod, reservations: Collection[KeptDevice]) -> None:
+    """Note that one old pod needs no way back, because a new pod has found another place."""
+    if old := predecessor(pod, [one for kept in reservations for one in kept.departures()]):
+        for kept in reservations:
+            if any(share.pod_uid == old.meta.uid for share in kept.left.values()):
+                kept.replaced.add(old.meta.uid)
 
 
 def _kept_on(table: Table, device: DeviceId) -> list[KeptDevice]:

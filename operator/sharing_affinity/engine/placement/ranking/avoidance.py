@@ -1,7 +1,9 @@
-"""Keeps packing from filling a device on which no pod starts (`engine/state/never_started.py`).
+"""Keeps pods off a device on which no pod starts, or on which the pods of their namespace keep failing.
+
+`engine/state/never_started.py` and `engine/state/failures.py` find these devices.
 
 1. A decision is made as usual, and only the devices of its winner are checked. So other decisions pay little.
-2. If no pod starts on one of them, the decision is repeated with all such devices closed.
+2. If one of them is such a device, the decision is repeated with all such devices closed.
 3. The second winner counts if it is as good in what the pod states. Otherwise the pod gets the device.
 4. A setting that starts on none of several devices is probably at fault itself. It locks further devices only
    while the reserve of clean devices stays.
@@ -16,7 +18,7 @@ from collections.abc import Collection
 from functools import cache, partial
 from typing import Final
 
-from sharing_affinity.affinity.locks import LockState
+from sharing_affinity.affinity.locks import DeviceId, LockState
 from sharing_affinity.allocator import Solution
 from sharing_affinity.allocator.model import Chosen
 from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply
@@ -31,12 +33,19 @@ _TRIES: Final = 3
 
 
 def is_to_avoid(attempt: Attempt, solution: Solution) -> bool:
-    """Whether a solution joins a device on which no pod starts."""
+    """Whether a solution has a device on which the pod would probably not run."""
     for results in solution.results:
         for chosen in results:
-            if not chosen.leaf.spec.admin and starts_no_pod(attempt.state, chosen.candidate.id, attempt.now):
+            if not chosen.leaf.spec.admin and _is_faulty(attempt, chosen.candidate.id):
                 return True
     return False
+
+
+def _is_faulty(attempt: Attempt, device: DeviceId) -> bool:
+    state, now = attempt.state, attempt.now
+    return state.failures.keeps_failing(attempt.pod.meta.namespace, device, now) or starts_no_pod(
+        state, device, now
+    )
 
 
 class Avoidance:
@@ -44,7 +53,7 @@ class Avoidance:
 
     def __init__(self, attempt: Attempt, first: Winner) -> None:
         self._state, self._first = attempt.state, first
-        self._is_avoided = cache(partial(starts_no_pod, attempt.state, now=attempt.now))
+        self._is_avoided = cache(partial(_is_faulty, attempt))
         self.attempt = attempt.excluding(self._is_avoided)
 
     def narrowed(self, choice: Choice) -> Choice:

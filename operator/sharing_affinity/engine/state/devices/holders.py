@@ -186,7 +186,7 @@ class Holders:
             return None, EXTRACTING
         if isinstance(outcome, SliceError):
             self._health.note(claim.meta.uid, request, pool, outcome)
-        match holder_keys(outcome, recorded, pool.label_keys):
+        match holder_keys(outcome, recorded, pool.label_keys, is_adopted=pool.declared):
             case Extracted(keys):
                 return with_namespace(keys, claim.meta.namespace) if pool.by_namespace else keys, ""
             case KeysChanged():

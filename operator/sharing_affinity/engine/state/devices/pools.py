@@ -199,8 +199,7 @@ class PoolTracker:
                 given.add(hints.unlocked(device[0]))
             elif occupancy.state is LockState.LOCKED:
                 given.add(hints.shrunk(device[0], occupancy.keys))
-            if device[0] in self.lock_limits:
-                given.add(hints.left(device))
+            given.add(hints.left(device))
         return frozenset(given)
 
     def affinity_pools(self, pools: Iterable[PoolId]) -> frozenset[PoolId]:

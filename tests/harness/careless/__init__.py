@@ -1,0 +1,1 @@
+"""Histories of an administrator who reads no warning, with Kubernetes' own controllers."""

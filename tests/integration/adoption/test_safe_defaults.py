@@ -1,0 +1,117 @@
+"""With the default installation, an administrator who reads no warning loses no replica."""
+
+import json
+import time
+
+import pytest
+from harness.builders import apps
+from harness.builders.running import TIER
+from harness.control_plane.operator import command, eventually, running
+from harness.control_plane.priorities import cluster_with_priorities, contest
+from harness.control_plane.shop import Shop
+
+from e2e.api import STRATEGIC_PATCH
+from sharing_affinity.runtime.reporting.others_affected import RESTART_GAP
+
+pytestmark = pytest.mark.integration
+SAFE_TO_EVICT = "cluster-autoscaler.kubernetes.io/safe-to-evict"
+
+
+@pytest.fixture(scope="module")
+def plane():
+    with cluster_with_priorities() as (cluster, kubeconfig):
+        yield cluster, kubeconfig
+
+
+@pytest.fixture(scope="module")
+def leader(plane):
+    with running(plane[1], "--fence-settle=0", "--cool-down=1") as process:
+        yield process
+
+
+@pytest.fixture
+def shop(plane, leader):
+    with contest(plane[0]) as stage:
+        yield Shop(stage)
+
+
+def ready(shop):
+    status = json.loads(shop.kubectl("get", "sad", shop.stage.driver, "-o=json")).get("status", {})
+    return next((one for one in status.get("conditions", ()) if one["type"] == "Ready"), {"reason": ""})
+
+
+def until_ready(shop):
+    shop.kubectl("wait", "--for=condition=Ready", f"sad/{shop.stage.driver}", "--timeout=1m")
+
+
+def test_an_adoption_that_would_strand_a_workload_waits_for_the_annotation(shop):
+    shop.serve("Deployment", "chat", 1)
+    shop.stage.declare({"name": "team", "podLabel": "team"})
+    eventually("the reason", lambda: ready(shop)["reason"] == "AdoptionHeldBack")
+    assert f"Deployment {shop.stage.namespace}/chat" in ready(shop)["message"]
+    assert "give the extractor a default" in ready(shop)["message"]
+    shop.stage.starting = False
+    shop.kubectl("delete", "pods", "--all")
+    time.sleep(2 * RESTART_GAP)  # no event would show that the operator has checked again
+    assert ready(shop)["reason"] == "AdoptionHeldBack"
+    shop.stage.starting = True
+    shop.kubectl("rollout", "status", "deployment/chat", "--timeout=1m")
+
+    shop.kubectl("annotate", "sad", shop.stage.driver, "sharingaffinity.dev/adopt-anyway=true")
+    until_ready(shop)
+
+    shop.kubectl("annotate", "sad", shop.stage.driver, "sharingaffinity.dev/adopt-anyway-")
+    rule = f"devicetaintrule/sharing-affinity-{shop.stage.driver}"
+    eventually(
+        "the second fence",
+        lambda: shop.stage.driver in shop.kubectl("get", "deviceclass/sharing-affinity-fence", "-o=json"),
+    )
+    shop.kubectl("annotate", rule, "sharingaffinity.dev/unprotected=true")
+    shop.kubectl("delete", rule, "--wait=false")
+    shop.kubectl("wait", "--for=create", rule, "--timeout=1m")
+
+
+def test_a_pod_without_a_controller_holds_no_adoption_back(shop):
+    shop.stage.run("notebook", None)
+    shop.stage.until_bound("notebook")
+    shop.stage.declare({"name": "team", "podLabel": "team"})
+    until_ready(shop)
+
+
+def test_a_namespace_leaves_a_device_after_two_pods_have_failed_on_it(shop, leader):
+    shop.adopt("Spread")
+    stage, devices = shop.stage, []
+    spec = apps.workload("Job", "", "gpu")["spec"]["template"]["spec"]
+    for number, phase in enumerate(["Succeeded", "Succeeded", "Failed", "Failed", "Failed"]):
+        stage.create("v1", "pods", name := f"try-{number}", spec=spec)
+        eventually("the pod to run", lambda name=name: stage.get_pod(name)["status"]["phase"] == "Running")
+        claim = stage.get_pod(name)["status"]["resourceClaimStatuses"][0]["resourceClaimName"]
+        devices.append(stage.allocation(claim)[1])
+        body = {"status": {"phase": phase}}
+        shop.cluster.request("PATCH", stage.path("pod", name, "status"), body, content_type=STRATEGIC_PATCH)
+        if phase == "Failed":
+            line = f'"pod": "{stage.namespace}/{name}", "devices"'
+            eventually("the operator to read the pod", lambda line=line: leader.said(line))
+        eventually("the claim to go", lambda: not shop.cluster.request("GET", stage.path("claim"))["items"])
+    assert devices == ["gpu0"] * 4 + ["gpu1"]
+
+
+def test_a_node_with_a_lock_is_kept_until_cleanup(shop, leader):
+    """It stops the operator of the module, so it comes last."""
+
+    def values():
+        annotations = [pod["metadata"].get("annotations", {}) for pod in shop.pods("chat").values()]
+        return sorted(one.get(SAFE_TO_EVICT) for one in annotations)
+
+    shop.serve("Deployment", "chat", 2, annotations={SAFE_TO_EVICT: "true"})
+    shop.stage.declare(TIER, allocationPolicy="Spread")
+    eventually("one pod to keep the node", lambda: values() == ["false", "true"])
+    until_ready(shop)
+    assert len(shop.rebalance()["moves"]) == 1
+    eventually("one pod to keep the node", lambda: values() == ["false", "true"])
+    leader.stop()
+    command(shop.cluster.kubeconfig, "cleanup", "--yes")
+    assert values() == ["true", "true"]
+    assert "keeps-node" not in json.dumps(
+        [pod["metadata"]["annotations"] for pod in shop.pods("chat").values()]
+    )

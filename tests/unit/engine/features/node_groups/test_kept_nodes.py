@@ -1,0 +1,78 @@
+"""Without a node group, one pod of each node with a lock tells the autoscaler to keep the node."""
+
+import pytest
+from harness.builders import objects as o
+from harness.builders.running import PREFERRED
+from harness.engine.preempting import Preempting
+
+from sharing_affinity.api import parse_pod
+from sharing_affinity.api.stored import scale_down
+
+SAFE, DISRUPT = "cluster-autoscaler.kubernetes.io/safe-to-evict", "karpenter.sh/do-not-disrupt"
+
+
+def running(*raws, **annotations):
+    world = Preempting("off", *raws)
+    for name in ("first", "second"):
+        assert world.start(name, "a", owner="StatefulSet/web", volumes=[{"name": "tmp", "emptyDir": {}}])
+        world.change(("default", name), "metadata", annotations=annotations.get(name, {}))
+    return world
+
+
+def annotated(world):
+    """Make the writes that are due. Returns the autoscalers' annotations by pod."""
+    for _ in range(3):
+        for pod, key in [write for step in world.engine.kept_nodes.review() for write in step]:
+            merged = world.objects["Pod", *pod.key]["metadata"]["annotations"]
+            merged = merged | scale_down.patch(pod.keeps_node, key, "")["metadata"]["annotations"]
+            world.change(pod.key, "metadata", annotations={k: v for k, v in merged.items() if v is not None})
+    assert not any(world.engine.kept_nodes.review())
+    pods = {key[2]: raw["metadata"]["annotations"] for key, raw in world.objects.items() if key[0] == "Pod"}
+    return {
+        name: {k: v for k, v in found.items() if k in (SAFE, DISRUPT)}
+        for name, found in pods.items()
+        if found
+    }
+
+
+def test_the_annotation_passes_to_another_holder():
+    world = running()
+    assert annotated(world) == {"first": {SAFE: "false"}}
+    world.end("first")
+    assert annotated(world) == {"second": {SAFE: "false"}}
+
+
+def test_a_node_of_karpenter_is_kept_until_it_is_cordoned():
+    world = running()
+    world.show(node := o.node(labels={"karpenter.sh/nodepool": "gpus"}))
+    assert annotated(world) == {"first": {DISRUPT: "true"}}
+    world.show(node | {"spec": {"unschedulable": True}})
+    assert annotated(world) == {}
+
+
+@pytest.mark.parametrize("keys", [[], [PREFERRED]])
+def test_a_driver_without_required_keys_keeps_no_node(keys):
+    adopted = o.node(), o.device_slice([o.device("eth1", fence=False)]), o.fence_rule()
+    world = running(*adopted, o.affinity_driver([o.SUBNET]))
+    assert annotated(world)
+    world.show(o.affinity_driver(keys))
+    assert annotated(world) == {}
+
+
+def test_the_word_of_an_owner_stays_if_another_pod_can_keep_the_node():
+    assert annotated(running(first={SAFE: "true"})) == {"first": {SAFE: "true"}, "second": {SAFE: "false"}}
+    assert annotated(running(second={SAFE: "false"})) == {"second": {SAFE: "false"}}
+
+
+def test_the_word_of_an_owner_counts_for_moves_and_is_restored():
+    world = running(first={SAFE: "true"}, second={SAFE: "true"})
+    assert annotated(world)["first"] == {SAFE: "false"}
+    pod = parse_pod(world.objects["Pod", "default", "first"])
+    assert (pod.stays, bool(pod.replica.local_data)) == (False, False)
+    world.show(o.node() | {"spec": {"unschedulable": True}})
+    assert annotated(world) == {"first": {SAFE: "true"}, "second": {SAFE: "true"}}
+
+
+@pytest.mark.parametrize("text", ["", "[]", '{"version": 1, "annotation": "other"}', '{"version": 2}'])
+def test_an_invalid_mark_means_nothing(text):
+    assert not scale_down.read({scale_down.ANNOTATION: text, SAFE: "false"}).ours

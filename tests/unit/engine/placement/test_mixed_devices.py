@@ -1,0 +1,127 @@
+"""A key that the driver does not see is required while pods with different values share a device."""
+
+import pytest
+from harness.builders import objects as o
+from harness.builders.apps import workload
+from harness.builders.running import LABEL, PREFERRED, TIER
+from harness.engine.preempting import Preempting
+
+REQUIRED = {"label": o.affinity_driver([TIER]), "namespace": o.affinity_driver([], shareWithin="Namespace")}
+
+
+class Mixed(Preempting):
+    """Each device has two shares. A pod's workload is the first word of its name, and also its tier."""
+
+    def __init__(self, key="label", devices=("gpu0",), slots="2", before=(PREFERRED,)):
+        self.key = key
+        shares = [o.device(name, slots, fence=False) for name in devices]
+        super().__init__(
+            "off", o.node(), o.device_slice(shares[:1]), o.affinity_driver(before), o.fence_rule()
+        )
+        self.shares = shares
+
+    def require(self):
+        self.show(o.device_slice(self.shares), REQUIRED[self.key])
+
+    def where(self, name):
+        return name.partition("-")[0] if self.key == "namespace" else "default"
+
+    def replica(self, name, tier="", subnet=None):
+        app = name.partition("-")[0]
+        made = workload("StatefulSet", app, "nic", replicas=1)
+        self.show({**made, "metadata": o.meta(app, self.where(name))})
+        labels = {LABEL: tier or app}
+        return self.start(name, subnet, owner=f"StatefulSet/{app}", labels=labels, namespace=self.where(name))
+
+    def delete(self, name):
+        self.end(name, self.where(name))
+
+
+def shared(key="label", **options):
+    world = Mixed(key, **options)
+    assert world.replica("chat-0") == world.replica("batch-0") == ["gpu0"]
+    world.require()
+    return world
+
+
+@pytest.mark.parametrize("key", REQUIRED)
+def test_the_only_replica_returns_to_the_device_that_it_has_left(key):
+    world = shared(key)
+    world.delete("chat-0")
+    assert world.replica("chat-1") == ["gpu0"]
+
+
+@pytest.mark.parametrize("key", REQUIRED)
+def test_a_replacement_that_comes_first_gets_the_share_when_the_old_pod_has_gone(key):
+    world = shared(key)
+    assert not world.replica("chat-1")
+    world.delete("chat-0")
+    world.wait(12)
+    assert world.devices("chat-1", world.where("chat-1")) == ["gpu0"]
+
+
+@pytest.mark.parametrize("key", REQUIRED)
+def test_both_workloads_return_if_they_restart_together(key):
+    world = shared(key)
+    world.delete("chat-0")
+    world.delete("batch-0")
+    assert world.replica("chat-1") == world.replica("batch-1") == ["gpu0"]
+
+
+@pytest.mark.parametrize("key", REQUIRED)
+def test_a_clean_device_goes_before_the_mixed_one(key):
+    world = shared(key, devices=("gpu0", "gpu1"))
+    world.delete("chat-0")
+    assert world.replica("chat-1") == ["gpu1"]
+
+
+def test_a_workload_that_has_found_another_place_does_not_mix_its_old_device_again():
+    world = shared(devices=("gpu0", "gpu1"))
+    world.delete("chat-0")
+    assert not world.start("chat-huge", None, owner="StatefulSet/chat", slots="3")  # the restart goes on
+    assert world.replica("chat-1") == world.replica("chat-2") == ["gpu1"]
+    assert not world.replica("chat-3")
+
+
+def test_a_surge_pod_joins_its_workload_but_an_equal_pod_of_another_workload_waits():
+    world = shared(slots="4")
+    assert not world.replica("other-0", "chat")
+    assert world.replica("chat-1") == ["gpu0"]
+
+
+def test_a_replacement_with_a_new_value_does_not_return():
+    world = shared()
+    world.delete("chat-0")
+    assert not world.replica("chat-1", "test")
+
+
+def test_a_replacement_does_not_return_to_a_value_that_has_come_since():
+    world = shared()
+    world.delete("chat-0")
+    world.delete("batch-0")
+    assert world.replica("batch-1", "test") == ["gpu0"]
+    assert not world.replica("chat-1")
+
+
+def test_a_replacement_with_another_setting_does_not_return():
+    world = Mixed(before=(o.SUBNET,))
+    assert world.replica("chat-0", subnet="a") == world.replica("batch-0", subnet="a") == ["gpu0"]
+    world.show(o.affinity_driver([o.SUBNET, TIER]))
+    world.delete("chat-0")
+    assert not world.replica("chat-1", subnet="b")
+    assert world.replica("chat-2", subnet="a") == ["gpu0"]
+
+
+@pytest.mark.parametrize(("subnet", "state"), [("a", "subnet=a"), ("b", "Unreconstructable")])
+def test_a_new_key_of_an_adopted_driver_closes_a_device_only_if_its_holders_differ(subnet, state):
+    world = Mixed(before=(), slots="4")
+    assert world.replica("chat-0", subnet="a") == world.replica("chat-1", subnet=subnet)
+    world.show(o.affinity_driver([o.SUBNET]))
+    assert world.locks() == world.restarted().locks() == {"gpu0": state}
+
+
+def test_a_device_stays_usable_when_a_key_of_an_adopted_driver_is_removed():
+    world = Mixed(before=(o.SUBNET,))
+    assert world.replica("chat-0", subnet="a")
+    world.show(o.affinity_driver([]))
+    assert world.replica("batch-0", subnet="b") == ["gpu0"]
