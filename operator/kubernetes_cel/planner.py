@@ -96,18 +96,18 @@ class Planned:
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class ProgramPlan:
     """A planned program and how many slots its runs need."""
 
     code: Code
     slots: int
 
 
-def plan(checked: Checked, declarations: Declarations) -> Plan:
+def plan(checked: Checked, declarations: Declarations) -> ProgramPlan:
     """Plan a checked tree. Raises `CheckError` for constants that cannot be evaluated."""
     planner = _Planner(checked, declarations)
     planned: Planned = drive(planner.plan(checked.root))
-    return Plan(planned.code, planner.slots)
+    return ProgramPlan(planned.code, planner.slots)
 
 
 class _Planner:

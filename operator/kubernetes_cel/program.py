@@ -15,7 +15,7 @@ from kubernetes_cel.errors import (
     EvaluationError,
     NonStringError,
 )
-from kubernetes_cel.planner import Plan
+from kubernetes_cel.planner import ProgramPlan
 from kubernetes_cel.runtime import Run
 from kubernetes_cel.types import Type
 from kubernetes_cel.values import type_name
@@ -50,7 +50,7 @@ class Program:
     text: str
     estimate: Range
     static_type: Type
-    plan: Plan
+    plan: ProgramPlan
     wants_string: bool = False
 
     @property

@@ -8,14 +8,14 @@ from typing import Final
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.sharing.bounds import ACCEPTED_VALUES, LOCK_LIMITS
-from sharing_affinity.checks.findings import WARNING, WRONG, Finding, driver_ref, on_field
+from sharing_affinity.checks.findings import WARNING, WRONG, CheckResult, driver_ref, on_field
 from sharing_affinity.checks.snapshot import LIVE, Snapshot
 from sharing_affinity.process.command_errors import suggestion
 
 CHECK: Final = "bounds"
 
 
-def ineffective(snapshot: Snapshot) -> Iterator[Finding]:
+def ineffective(snapshot: Snapshot) -> Iterator[CheckResult]:
     """Find bounds that guard nothing. The keys are not known before the driver has published a pool."""
     pools = [pool for pool in snapshot.pools if pool.complete or LIVE in snapshot.lacks]
     for driver in snapshot.declared:
@@ -36,7 +36,7 @@ def ineffective(snapshot: Snapshot) -> Iterator[Finding]:
             yield on_field(CHECK, subject, f"spec.{field}", problem, "correct or remove the field", WRONG)
 
 
-def unknown_namespaces(snapshot: Snapshot) -> Iterator[Finding]:
+def unknown_namespaces(snapshot: Snapshot) -> Iterator[CheckResult]:
     existing = sorted(snapshot.inventory.namespaces)
     for driver in snapshot.declared if existing else ():
         if driver.lock_limits and (absent := sorted(driver.lock_limits.namespaces.keys() - existing)):
@@ -45,10 +45,12 @@ def unknown_namespaces(snapshot: Snapshot) -> Iterator[Finding]:
                 f"exist{suggestion(absent[0], existing)}"
             )
             remedy = "correct the name, or create the namespace"
-            yield Finding(CHECK, WARNING, found, remedy, driver_ref(driver.meta.name), f"spec.{LOCK_LIMITS}")
+            yield CheckResult(
+                CHECK, WARNING, found, remedy, driver_ref(driver.meta.name), f"spec.{LOCK_LIMITS}"
+            )
 
 
-def exceeded(snapshot: Snapshot) -> Iterator[Finding]:
+def exceeded(snapshot: Snapshot) -> Iterator[CheckResult]:
     for name in (driver.meta.name for driver in snapshot.declared if driver.lock_limits):
         for _, namespace, devices, limit in snapshot.engine.limit_uses(name, snapshot.now):
             if devices > limit:
@@ -57,4 +59,4 @@ def exceeded(snapshot: Snapshot) -> Iterator[Finding]:
                     f"{limit}; its pods keep running, and new ones only join locks"
                 )
                 remedy = "raise its limit, if its pods have to run apart"
-                yield Finding(CHECK, WARNING, found, remedy, Ref("Namespace", "", namespace))
+                yield CheckResult(CHECK, WARNING, found, remedy, Ref("Namespace", "", namespace))

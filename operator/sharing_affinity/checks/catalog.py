@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.api import names
 from sharing_affinity.checks import bounds, claims, devices, drivers, kueue, sizes
 from sharing_affinity.checks.autoscaling import node_groups, scaling
-from sharing_affinity.checks.findings import OK, Finding
+from sharing_affinity.checks.findings import OK, CheckResult
 from sharing_affinity.checks.keys import counts, extractors, gaps, labels
 from sharing_affinity.checks.snapshot import ALL_LABELS, KUEUE, LIVE, LOCKS, WORKLOADS, Snapshot
 
@@ -18,7 +18,7 @@ class Check(NamedTuple):
     """``needs`` are the kinds besides slices, SharingAffinityDrivers and claims, which each snapshot has."""
 
     code: str
-    find: Callable[[Snapshot], Iterable[Finding]]
+    find: Callable[[Snapshot], Iterable[CheckResult]]
     needs: tuple[str, ...]
     meaning: str
 
@@ -95,7 +95,7 @@ CHECKS: Final = (
 # fmt: on
 
 
-def analyze(snapshot: Snapshot) -> list[Finding]:
+def analyze(snapshot: Snapshot) -> list[CheckResult]:
     """Run each check whose kinds the snapshot has. Returns good and bad findings."""
     return [
         finding if finding.verdict == OK else replace(finding, code=check.code)
@@ -105,5 +105,5 @@ def analyze(snapshot: Snapshot) -> list[Finding]:
     ]
 
 
-def mistakes(snapshot: Snapshot) -> list[Finding]:
+def mistakes(snapshot: Snapshot) -> list[CheckResult]:
     return [finding for finding in analyze(snapshot) if finding.verdict != OK]

@@ -10,7 +10,7 @@ from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.keys import shorten, some
 from sharing_affinity.api.parsing.raw_objects import values_at
 from sharing_affinity.api.parsing.spelling import misspelt
-from sharing_affinity.checks.findings import Finding, on_field
+from sharing_affinity.checks.findings import CheckResult, on_field
 from sharing_affinity.checks.snapshot import Json, Snapshot, claims_of, classes_of
 from sharing_affinity.process.command_errors import suggestion
 
@@ -24,7 +24,7 @@ CONFIGS: Final = {
 _POD_SPECS: Final = {"Pod": "spec", "CronJob": "spec.jobTemplate.spec.template.spec"}
 
 
-def ineffective_configs(snapshot: Snapshot) -> Iterator[Finding]:
+def ineffective_configs(snapshot: Snapshot) -> Iterator[CheckResult]:
     """Find configs that reach no device. A template stands for its claims."""
     owners = [
         (Ref("DeviceClass", "", name), one.configs, {"": name}) for name, one in snapshot.classes.items()
@@ -44,7 +44,7 @@ def ineffective_configs(snapshot: Snapshot) -> Iterator[Finding]:
 
 def _ineffective(
     snapshot: Snapshot, owner: Ref, configs: Sequence[DeviceConfig], classes: Mapping[str, str]
-) -> Iterator[Finding]:
+) -> Iterator[CheckResult]:
     idle, served = [], set[str]()
     for index, config in enumerate(configs):
         wanted = set(config.requests)
@@ -63,7 +63,7 @@ def _ineffective(
         yield on_field(CHECK, owner, path, f"the config has no effect: {problem}", _one_of(driver, giving))
 
 
-def unknown_requests(snapshot: Snapshot) -> Iterator[Finding]:
+def unknown_requests(snapshot: Snapshot) -> Iterator[CheckResult]:
     for ref, pod in dict(reversed(snapshot.pods)).items():
         sources = dict(zip((entry.name for entry in pod.claims), claims_of(pod), strict=True))
         for path, entry, request in _named_requests(ref.kind, snapshot.by_ref.get(ref, {})):

@@ -11,7 +11,7 @@ from sharing_affinity.api.dra.cordons import cordoned_device
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.keys import NAMESPACE_KEY, some
 from sharing_affinity.checks import named_holders
-from sharing_affinity.checks.findings import WARNING, WRONG, Finding, driver_ref
+from sharing_affinity.checks.findings import WARNING, WRONG, CheckResult, driver_ref
 from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.engine import DeviceLock, DeviceState, PoolLocks
 from sharing_affinity.engine.adoption.effects import SEPARATE
@@ -19,15 +19,15 @@ from sharing_affinity.engine.adoption.effects import SEPARATE
 MIXED: Final = "mixed"
 
 
-def mixed(snapshot: Snapshot) -> Iterator[Finding]:
+def mixed(snapshot: Snapshot) -> Iterator[CheckResult]:
     return _mixed(snapshot, in_required_key=True)
 
 
-def mixed_preferences(snapshot: Snapshot) -> Iterator[Finding]:
+def mixed_preferences(snapshot: Snapshot) -> Iterator[CheckResult]:
     return _mixed(snapshot, in_required_key=False)
 
 
-def _mixed(snapshot: Snapshot, *, in_required_key: bool) -> Iterator[Finding]:
+def _mixed(snapshot: Snapshot, *, in_required_key: bool) -> Iterator[CheckResult]:
     """Count the mixed devices of each driver, and name the emptiest ones."""
     for driver, table in snapshot.locks.items():
         devices = {f"{pool.pool}/{one.device}": one for pool in table for one in pool.devices}
@@ -40,7 +40,7 @@ def _mixed(snapshot: Snapshot, *, in_required_key: bool) -> Iterator[Finding]:
             continue
         found = f"{len(names)} of {len(devices)} devices are mixed in key {', '.join(keys)}: {some(names)}"
         remedy = _way_apart([devices[name] for name in names])
-        yield Finding(MIXED, WARNING, f"driver {driver}: {found}", remedy, driver_ref(driver))
+        yield CheckResult(MIXED, WARNING, f"driver {driver}: {found}", remedy, driver_ref(driver))
 
 
 def _way_apart(mixed: Sequence[DeviceLock]) -> str:
@@ -62,7 +62,7 @@ def without_lock(snapshot: Snapshot) -> Iterator[tuple[PoolLocks, DeviceLock]]:
     )
 
 
-def unreconstructable(snapshot: Snapshot) -> Iterator[Finding]:
+def unreconstructable(snapshot: Snapshot) -> Iterator[CheckResult]:
     for pool, device in without_lock(snapshot):
         name = f"{pool.driver}/{pool.pool}/{device.device}"
         found = f"{name}: {device.reason} ({named_holders.by_keys(device)})"
@@ -71,32 +71,32 @@ def unreconstructable(snapshot: Snapshot) -> Iterator[Finding]:
             f"else delete the pods of the {named_holders.named_first(device)} claim(s) named first"
         )
         odd = next((Ref("ResourceClaim", one.namespace, one.name) for one in device.holders), None)
-        yield Finding("devices", WRONG, found, remedy, odd)
+        yield CheckResult("devices", WRONG, found, remedy, odd)
 
 
-def on_down_nodes(snapshot: Snapshot) -> Iterator[Finding]:
+def on_down_nodes(snapshot: Snapshot) -> Iterator[CheckResult]:
     if lost := [pool for pool, device in _devices(snapshot) if device.node_down]:
         places = some(sorted({pool.node or f"of pool {pool.pool}" for pool in lost}))
         found = f"{len(lost)} device(s) are unusable, because their node is down: node {places}"
-        yield Finding("nodes", WARNING, found, Cause.NODE_DOWN.advice, _node(lost[0].node))
+        yield CheckResult("nodes", WARNING, found, Cause.NODE_DOWN.advice, _node(lost[0].node))
 
 
-def with_stuck_holders(snapshot: Snapshot) -> Iterator[Finding]:
+def with_stuck_holders(snapshot: Snapshot) -> Iterator[CheckResult]:
     by_node: dict[str, list[dict[str, object]]] = {}
     for device, entries in named_holders.stuck(snapshot.engine, snapshot.now).items():
         for entry in entries if device[0] in snapshot.drivers else ():
             by_node.setdefault(entry["node"] or "", []).append(entry)
     for node, entries in sorted(by_node.items()):
         found = f"holders do not end: {named_holders.listing(entries)}"
-        yield Finding("holders", WARNING, found, Cause.HOLDERS_STUCK.advice, _node(node))
+        yield CheckResult("holders", WARNING, found, Cause.HOLDERS_STUCK.advice, _node(node))
 
 
-def cordoned(snapshot: Snapshot) -> Iterator[Finding]:
+def cordoned(snapshot: Snapshot) -> Iterator[CheckResult]:
     """Find cordons. They outlast their drain, and are easily forgotten."""
     devices = filter(None, map(cordoned_device, snapshot.rules))
     if found := sorted(str(one) for one in devices if one.driver in snapshot.drivers):
         remedy = "when the maintenance is over, run `sharing-affinity uncordon device POOL/DEVICE`"
-        yield Finding("cordons", WARNING, f"cordoned devices get no new pods: {some(found)}", remedy)
+        yield CheckResult("cordons", WARNING, f"cordoned devices get no new pods: {some(found)}", remedy)
 
 
 def _devices(snapshot: Snapshot) -> Iterator[tuple[PoolLocks, DeviceLock]]:

@@ -16,7 +16,7 @@ from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.parsing.spelling import is_slip
 from sharing_affinity.checks.autoscaling.node_groups import selects, working
-from sharing_affinity.checks.findings import OK, WARNING, WRONG, Finding, driver_ref, on_field
+from sharing_affinity.checks.findings import OK, WARNING, WRONG, CheckResult, driver_ref, on_field
 from sharing_affinity.checks.snapshot import Json, Snapshot
 from sharing_affinity.engine import PoolLocks
 from sharing_affinity.engine.types import WITHDRAWN
@@ -25,13 +25,13 @@ from sharing_affinity.process.command_errors import suggestion
 CHECK: Final = "slices"
 
 
-def unknown(snapshot: Snapshot) -> Iterator[Finding]:
+def unknown(snapshot: Snapshot) -> Iterator[CheckResult]:
     """Find SharingAffinityDrivers that are named after no driver. Without any slice, that is only likely."""
     for name, known in _misnamed(snapshot).items():
         found = f"driver {name} publishes no slices, and no DeviceClass names it{suggestion(name, known)}"
         remedy = f"name the object after its driver (found: {some(known)}), or delete it"
         verdict = WRONG if snapshot.publishing else WARNING
-        yield Finding(CHECK, verdict, found, remedy, driver_ref(name), "metadata.name")
+        yield CheckResult(CHECK, verdict, found, remedy, driver_ref(name), "metadata.name")
 
 
 def _misnamed(snapshot: Snapshot) -> dict[str, list[str]]:
@@ -52,21 +52,21 @@ def _misnamed(snapshot: Snapshot) -> dict[str, list[str]]:
     }
 
 
-def without_pools(snapshot: Snapshot) -> Iterator[Finding]:
+def without_pools(snapshot: Snapshot) -> Iterator[CheckResult]:
     for driver in sorted(snapshot.locks.keys() - _misnamed(snapshot)):
         if not (pools := snapshot.engine.driver_pools(driver)) and _is_scaled_to_zero(snapshot, driver):
-            yield Finding(CHECK, OK, f"driver {driver} has no pools while its node groups have no nodes")
+            yield CheckResult(CHECK, OK, f"driver {driver} has no pools while its node groups have no nodes")
         elif not pools:
             hint = _withdrawn(snapshot.locks[driver]) or suggestion(driver, sorted(snapshot.publishing))
             remedy = "check that the driver's pods run, and read their logs"
             if driver in snapshot.statuses:
                 remedy = leftover_remedy(driver, names.DRIVER_PLURAL)
-            yield Finding(
+            yield CheckResult(
                 CHECK, WRONG, f"driver {driver} publishes no slices{hint}", remedy, driver_ref(driver)
             )
         elif driver not in snapshot.with_affinity:
             found = f"driver {driver} has no sharing affinity: kube-scheduler allocates its devices"
-            yield Finding(CHECK, WRONG, found, f"create a {names.DRIVER_KIND} for it", driver_ref(driver))
+            yield CheckResult(CHECK, WRONG, found, f"create a {names.DRIVER_KIND} for it", driver_ref(driver))
 
 
 def _is_scaled_to_zero(snapshot: Snapshot, driver: str) -> bool:
@@ -76,7 +76,7 @@ def _is_scaled_to_zero(snapshot: Snapshot, driver: str) -> bool:
     return bool(groups) and not has_nodes and "Node" not in snapshot.lacks
 
 
-def unusable_pools(snapshot: Snapshot) -> Iterator[Finding]:
+def unusable_pools(snapshot: Snapshot) -> Iterator[CheckResult]:
     for driver, table in snapshot.locks.items():
         published = snapshot.engine.driver_pools(driver)
         yield from _leftovers(driver, published, table)
@@ -84,7 +84,7 @@ def unusable_pools(snapshot: Snapshot) -> Iterator[Finding]:
         yield from _pools(driver, table, snapshot.objects[names.SLICE_KIND], left)
 
 
-def not_shareable(snapshot: Snapshot) -> Iterator[Finding]:
+def not_shareable(snapshot: Snapshot) -> Iterator[CheckResult]:
     """Find drivers without any shareable device. With ``keepsSetting``, keys have a use all the same."""
     for driver in snapshot.drivers:
         slices = [one for one in snapshot.slices if one.driver == driver]
@@ -122,7 +122,7 @@ def _withdrawn(table: Sequence[PoolLocks]) -> str:
     return f"; {held} device(s) are in use, but no longer published" if held else ""
 
 
-def _leftovers(driver: str, pools: Sequence[Pool], table: Sequence[PoolLocks]) -> Iterator[Finding]:
+def _leftovers(driver: str, pools: Sequence[Pool], table: Sequence[PoolLocks]) -> Iterator[CheckResult]:
     """Yield one finding for all nodes that the driver has left. Its command spares the other nodes."""
     left = {pool.name: pool.leftovers for pool in pools if pool.leftovers}
     if not left:
@@ -132,12 +132,12 @@ def _leftovers(driver: str, pools: Sequence[Pool], table: Sequence[PoolLocks]) -
     if held := sum(len(pool.devices) for pool in table if pool.pool in left):
         found += f"; {held} device(s) are in use, and their pods cannot end without the driver"
     selection = f"--field-selector spec.driver={driver}" if len(left) == len(pools) else " ".join(slices)
-    yield Finding(CHECK, WRONG, found, leftover_remedy(selection), Ref(names.SLICE_KIND, "", slices[0]))
+    yield CheckResult(CHECK, WRONG, found, leftover_remedy(selection), Ref(names.SLICE_KIND, "", slices[0]))
 
 
 def _pools(
     driver: str, table: Sequence[PoolLocks], objects: Sequence[Json], left: set[str]
-) -> Iterator[Finding]:
+) -> Iterator[CheckResult]:
     pools = [pool for pool in table if pool.reason != reasons.GONE]  # as is normal while a node restarts
     reported = {
         raw["spec"]["pool"]["name"]: (condition["reason"], condition["message"])
@@ -151,7 +151,7 @@ def _pools(
         if problem := reported.get(pool.pool) if pool.status else (pool.reason, pool.message):
             problems.setdefault(problem, []).append(pool.pool)
     for (reason, message), affected in problems.items():
-        yield Finding(
+        yield CheckResult(
             CHECK,
             WRONG,
             f"driver {driver}, pool {some(affected)}: {message}",
@@ -159,7 +159,7 @@ def _pools(
             driver_ref(driver),
         )
     if good := len(pools) - len(left) - sum(map(len, problems.values())):
-        yield Finding(
+        yield CheckResult(
             CHECK, OK, f"driver {driver}: {good} of {len(pools)} pools are usable{_withdrawn(table)}"
         )
 

@@ -14,7 +14,7 @@ OK, WARNING, UNKNOWN, WRONG = "ok", "warning", "unknown", "wrong"
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class CheckResult:
     """What a check has found, and what to do about it. ``check`` is its topic, and ``verdict`` its severity.
 
     ``found`` is understood without the other fields.
@@ -75,15 +75,15 @@ def driver_ref(name: str) -> Ref:
 
 def on_field(
     check: str, subject: Ref, path: str, problem: str, remedy: str, verdict: str = WARNING
-) -> Finding:
+) -> CheckResult:
     """Make a finding that begins with its object and field."""
-    return Finding(check, verdict, f"{title(subject)}: {path}: {problem}", remedy, subject, path)
+    return CheckResult(check, verdict, f"{title(subject)}: {path}: {problem}", remedy, subject, path)
 
 
-def on_key(driver: AffinityDriver, key: str, attribute: str, problem: str, remedy: str) -> Finding:
+def on_key(driver: AffinityDriver, key: str, attribute: str, problem: str, remedy: str) -> CheckResult:
     """Make a warning on a present or earlier key of a SharingAffinityDriver."""
     name, keys = driver.meta.name, [one.name for one in driver.extractors]
     path = "spec.sharingAffinity" + (f"[{keys.index(key)}].{attribute}".rstrip(".") if key in keys else "")
-    return Finding(
+    return CheckResult(
         "keys", WARNING, f"driver {name}, key {key}: {problem}", remedy, driver_ref(name), path, key
     )

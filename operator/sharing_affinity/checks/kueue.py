@@ -18,7 +18,7 @@ from sharing_affinity.api.parsing.selectors import read_label_selector
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.checks.autoscaling.autoscalers import labels
 from sharing_affinity.checks.autoscaling.scaling import by_node
-from sharing_affinity.checks.findings import UNKNOWN, WARNING, Finding
+from sharing_affinity.checks.findings import UNKNOWN, WARNING, CheckResult
 from sharing_affinity.checks.snapshot import Json, Snapshot
 from sharing_affinity.engine.types import closes_any_device
 from sharing_affinity.nodes.domains import HOSTNAME
@@ -36,7 +36,7 @@ _GATING_PODS: Final = frozenset(
 """Each of these integrations turns on the one for pods."""
 
 
-def conflicts(snapshot: Snapshot) -> Iterator[Finding]:
+def conflicts(snapshot: Snapshot) -> Iterator[CheckResult]:
     """Check Kueue's configuration, the flavors for nodes with shared devices, and waiting jobs."""
     objects, shared = snapshot.objects, by_node(snapshot)
     own = [
@@ -57,7 +57,7 @@ def conflicts(snapshot: Snapshot) -> Iterator[Finding]:
         yield from priorities(waiters, objects["Workload"])
 
 
-def configuration(config_map: Json, namespaces: Sequence[Json]) -> list[Finding]:
+def configuration(config_map: Json, namespaces: Sequence[Json]) -> list[CheckResult]:
     """Check Kueue's ConfigMap. ``namespaces`` have the pods of this product."""
     try:
         stored = yaml.safe_load((config_map.get("data") or {}).get(_FILE, ""))
@@ -66,20 +66,20 @@ def configuration(config_map: Json, namespaces: Sequence[Json]) -> list[Finding]
     except (yaml.YAMLError, BadObject) as error:
         problem = f"{error.path} {error.problem}" if isinstance(error, BadObject) else "it is not YAML"
         found = f"Kueue's configuration was not checked: {_FILE} in ConfigMap {_key(config_map)}: {problem}"
-        return [Finding(CHECK, UNKNOWN, found, COMPARE)]
+        return [CheckResult(CHECK, UNKNOWN, found, COMPARE)]
 
 
-def _blocking(config: Reader) -> Iterator[Finding]:
+def _blocking(config: Reader) -> Iterator[CheckResult]:
     waiting = config.obj("waitForPodsReady")
     blocks = waiting.flag("blockAdmission")
     if config.text("apiVersion").endswith("/v1beta1"):
         blocks = waiting.flag("enable") and (blocks or not waiting.has("blockAdmission"))
     if blocks:
         found = "while one job waits for a lock, Kueue admits no other job in any queue"
-        yield Finding(CHECK, WARNING, found, "set waitForPodsReady.blockAdmission: false")
+        yield CheckResult(CHECK, WARNING, found, "set waitForPodsReady.blockAdmission: false")
 
 
-def _gates(config: Reader, kueues: str, namespaces: Sequence[Json]) -> Iterator[Finding]:
+def _gates(config: Reader, kueues: str, namespaces: Sequence[Json]) -> Iterator[CheckResult]:
     frameworks = config.obj("integrations").texts("frameworks")
     if not config.flag("manageJobsWithoutQueueName") or _GATING_PODS.isdisjoint(frameworks):
         return
@@ -93,7 +93,7 @@ def _gates(config: Reader, kueues: str, namespaces: Sequence[Json]) -> Iterator[
             "with manageJobsWithoutQueueName, Kueue adds a scheduling gate to new pods of sharing affinity "
             f"in namespace {', '.join(managed)}"
         )
-        yield Finding(CHECK, WARNING, found, "leave these namespaces out of managedJobsNamespaceSelector")
+        yield CheckResult(CHECK, WARNING, found, "leave these namespaces out of managedJobsNamespaceSelector")
 
 
 def choosing_nodes(flavors: Iterable[Json], topologies: Iterable[Json]) -> list[Json]:
@@ -102,7 +102,7 @@ def choosing_nodes(flavors: Iterable[Json], topologies: Iterable[Json]) -> list[
     return [raw for raw in flavors if (raw.get("spec") or {}).get("topologyName") in to_host]
 
 
-def topologies(flavors: Iterable[Json], nodes: Sequence[Json]) -> Iterator[Finding]:
+def topologies(flavors: Iterable[Json], nodes: Sequence[Json]) -> Iterator[CheckResult]:
     """Report those of the flavors that select one of ``nodes``, which have shared devices."""
     for flavor in flavors:
         wanted = (flavor["spec"].get("nodeLabels") or {}).items()
@@ -112,7 +112,7 @@ def topologies(flavors: Iterable[Json], nodes: Sequence[Json]) -> Iterator[Findi
                 "wait while another node has a clean device"
             )
             remedy = f"use a flavor without a topology, or with one that ends above {HOSTNAME}"
-            yield Finding(CHECK, WARNING, found, remedy)
+            yield CheckResult(CHECK, WARNING, found, remedy)
 
 
 def waiting(pending: Iterable[Json]) -> set[str]:
@@ -129,14 +129,14 @@ def waiting(pending: Iterable[Json]) -> set[str]:
     }
 
 
-def held_quota(waiters: Set[str]) -> Iterator[Finding]:
+def held_quota(waiters: Set[str]) -> Iterator[CheckResult]:
     if waiters:
         found = f"quota is held by jobs that wait for shared devices: Workload {some(sorted(waiters))}"
         remedy = "run 'explain' for their pods. To free the quota, set spec.active: false in the Workload"
-        yield Finding(CHECK, WARNING, found, remedy)
+        yield CheckResult(CHECK, WARNING, found, remedy)
 
 
-def priorities(waiters: Set[str], workloads: Iterable[Json]) -> Iterator[Finding]:
+def priorities(waiters: Set[str], workloads: Iterable[Json]) -> Iterator[CheckResult]:
     """Report the waiters that have a priority only in Kueue."""
     classes = {
         chosen["name"]
@@ -150,7 +150,7 @@ def priorities(waiters: Set[str], workloads: Iterable[Json]) -> Iterator[Finding
             f"jobs of WorkloadPriorityClass {some(sorted(classes))} wait for shared devices, and their pods "
             "have no PriorityClass. The preemption of locks uses only the priority of pods"
         )
-        yield Finding(CHECK, WARNING, found, "set priorityClassName in the pod templates")
+        yield CheckResult(CHECK, WARNING, found, "set priorityClassName in the pod templates")
 
 
 def _key(raw: Json) -> str:

@@ -11,13 +11,13 @@ from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.limits import excess
 from sharing_affinity.checks.claims import CHECK, is_checked
-from sharing_affinity.checks.findings import WARNING, WRONG, Finding, title
+from sharing_affinity.checks.findings import WARNING, WRONG, CheckResult, title
 from sharing_affinity.checks.snapshot import Snapshot, claims_of, classes_of
 
 CODE: Final = "AboveSizeLimit"
 
 
-def exceeded(snapshot: Snapshot) -> Iterator[Finding]:
+def exceeded(snapshot: Snapshot) -> Iterator[CheckResult]:
     """Name each workload once. A claim or template is named by itself only if no pod uses it.
 
     It is wrong if a workload could not replace a pod that has a device.
@@ -51,9 +51,9 @@ def _claims(snapshot: Snapshot, pod: Pod) -> list[Claim]:
     return list(filter(None, found))
 
 
-def _finding(snapshot: Snapshot, ref: Ref, pod: Pod | None, claims: Sequence[Claim]) -> Finding | None:
+def _finding(snapshot: Snapshot, ref: Ref, pod: Pod | None, claims: Sequence[Claim]) -> CheckResult | None:
     above, classes = excess(pod, claims), (name for claim in claims for name in classes_of(claim).values())
     if above is None or not is_checked(snapshot, classes):
         return None
     found = f"{title(ref)}: {above}. Running pods keep their devices, but a new claim gets no shared device"
-    return Finding(CHECK, WARNING, found, Cause.ABOVE_LIMIT.advice, ref)
+    return CheckResult(CHECK, WARNING, found, Cause.ABOVE_LIMIT.advice, ref)

@@ -12,12 +12,12 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from sharing_affinity.checks.findings import Finding
+    from sharing_affinity.checks.findings import CheckResult
     from sharing_affinity.commands.cluster.reader import ClusterReader
     from sharing_affinity.engine import Options
     from sharing_affinity.kube.client import Client
 
-    Check = Callable[[ClusterReader], Awaitable[list[Finding]]]
+    Check = Callable[[ClusterReader], Awaitable[list[CheckResult]]]
 
 _EPILOG = """\
 examples:
@@ -98,7 +98,7 @@ def run(args: argparse.Namespace) -> int:
     return check_results.show(findings, args.output, wrap=True, strict=args.strict)
 
 
-async def _check_all(client: Client, checks: list[Check], lease: str | None) -> list[Finding]:
+async def _check_all(client: Client, checks: list[Check], lease: str | None) -> list[CheckResult]:
     from sharing_affinity.cli._cluster import _outage
     from sharing_affinity.commands.cluster import leadership
     from sharing_affinity.commands.cluster.reader import ClusterReader
@@ -115,7 +115,7 @@ def _install(args: argparse.Namespace) -> Check:
 
     install = workloads.read(args.manifests, args.namespace)
 
-    async def check(reader: ClusterReader) -> list[Finding]:
+    async def check(reader: ClusterReader) -> list[CheckResult]:
         served = workloads.schedulers(install) if args.scheduler_names is None else None
         served = served or (await _options(reader.client, args)).scheduler_names
         return await cluster.check(reader, install, served, args.lease)
@@ -128,7 +128,7 @@ def _adoption(args: argparse.Namespace) -> Check:
 
     proposal = adoption.read(args.filename, args.recursive)
 
-    async def check(reader: ClusterReader) -> list[Finding]:
+    async def check(reader: ClusterReader) -> list[CheckResult]:
         return await adoption.check(reader, proposal, await _options(reader.client, args), args.lease)
 
     return check

@@ -13,7 +13,7 @@ from sharing_affinity.process.command_errors import FINDINGS, GOOD, NO_ACCESS, C
 
 if TYPE_CHECKING:
     from sharing_affinity.api.findings import Finding
-    from sharing_affinity.engine.features.rebalancing.planner import Plan
+    from sharing_affinity.engine.features.rebalancing.planner import RebalancePlan
     from sharing_affinity.engine.features.rebalancing.scope import Scope
     from sharing_affinity.kube.client import Client
     from sharing_affinity.simulator.simulation import Simulation
@@ -80,7 +80,7 @@ def run(args: argparse.Namespace) -> int:
     return FINDINGS if plan.after.mixed_devices or scope.failed else GOOD
 
 
-def _of_files(args: argparse.Namespace, scope: Scope, most: float) -> tuple[Plan, int]:
+def _of_files(args: argparse.Namespace, scope: Scope, most: float) -> tuple[RebalancePlan, int]:
     """Return the plan, and the number of moves that count for ``--max-moves``."""
     from sharing_affinity.cli import simulate
     from sharing_affinity.commands.rebalance import planning
@@ -97,7 +97,7 @@ def _of_files(args: argparse.Namespace, scope: Scope, most: float) -> tuple[Plan
     return plan, len(plan.moves)
 
 
-def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> tuple[Plan, int]:
+def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> tuple[RebalancePlan, int]:
     """As `_of_files`. Unless this is a dry run, the plan has the moves that were made."""
     import asyncio
 
@@ -108,7 +108,7 @@ def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> tuple[Pl
     from sharing_affinity.kube.kinds import PODS
     from sharing_affinity.process.interruption import cancelled_by_signals
 
-    async def work(client: Client) -> tuple[Plan, int]:
+    async def work(client: Client) -> tuple[RebalancePlan, int]:
         load = _Loader(client, args, scope).load
         if args.dry_run:
             await planning.read_workloads(client, simulation := await load(), scope)

@@ -31,7 +31,7 @@ from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.drain.holders import claim_names
 from sharing_affinity.commands.rebalance import new_pod_first
 from sharing_affinity.commands.rebalance.owner import Owner
-from sharing_affinity.engine import Release
+from sharing_affinity.engine import Deallocation
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import MERGE_PATCH, STRATEGIC_PATCH, Client
 from sharing_affinity.kube.errors import ApiError, unless_forbidden
@@ -288,7 +288,7 @@ class Remover:
                 )
                 return ""
             case Action.FREE:
-                order = Release(
+                order = Deallocation(
                     meta["namespace"], meta["name"], meta["uid"], meta["resourceVersion"], "uninstalled"
                 )
                 result = await self._writer.release(order)

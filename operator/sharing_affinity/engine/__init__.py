@@ -29,6 +29,7 @@ from sharing_affinity.engine.types import EXTRACTING as EXTRACTING
 from sharing_affinity.engine.types import Applied as Applied
 from sharing_affinity.engine.types import Changes as Changes
 from sharing_affinity.engine.types import ClaimWrite as ClaimWrite
+from sharing_affinity.engine.types import Deallocation as Deallocation
 from sharing_affinity.engine.types import Decided as Decided
 from sharing_affinity.engine.types import Decision as Decision
 from sharing_affinity.engine.types import DeviceLock as DeviceLock
@@ -44,6 +45,5 @@ from sharing_affinity.engine.types import PodKey as PodKey
 from sharing_affinity.engine.types import PoolId as PoolId
 from sharing_affinity.engine.types import PoolLocks as PoolLocks
 from sharing_affinity.engine.types import Reason as Reason
-from sharing_affinity.engine.types import Release as Release
 from sharing_affinity.engine.types import SliceStatus as SliceStatus
 from sharing_affinity.engine.types import Unplaced as Unplaced

@@ -50,7 +50,7 @@ from sharing_affinity.engine.placement.ranking.scores import ranked_nodes
 from sharing_affinity.engine.placement.refusals.hidden import hidden_device
 from sharing_affinity.engine.queue.debts import SHORT
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
-from sharing_affinity.engine.releases import Releases
+from sharing_affinity.engine.releases import Deallocations
 from sharing_affinity.engine.reports import capacity, device_users, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.reports.reservations import Reserved, reservations
@@ -62,6 +62,7 @@ from sharing_affinity.engine.state.what_if import any_share
 from sharing_affinity.engine.types import (
     Changes,
     ClaimWrite,
+    Deallocation,
     Decided,
     Decision,
     DriverStatus,
@@ -77,7 +78,6 @@ from sharing_affinity.engine.types import (
     PoolLocks,
     Preempting,
     Reason,
-    Release,
     Review,
     SliceStatus,
     Unplaced,
@@ -123,7 +123,7 @@ class Engine:
         self.unfinished_moves = UnfinishedMoves(handle)
         self.failures = self._state.failures
         self.kept_nodes = KeptNodes(handle, self._node_groups)
-        self._releases = Releases(self._state, self._placer.misfit)
+        self._releases = Deallocations(self._state, self._placer.misfit)
         self._note = self._state.note
 
     @property
@@ -425,12 +425,12 @@ class Engine:
         """The node that the claims of a pod select, if all of them are allocated; otherwise empty."""
         return self._state.pinned_if_whole(pod)
 
-    def releases(self, now: float) -> tuple[Release, ...]:
+    def releases(self, now: float) -> tuple[Deallocation, ...]:
         """The next steps to free unused allocations. Call this after changes, and regularly."""
         others = self._releases.due(now, lambda pod: self.decide(pod, now, any_share))
         return (*self.urgent_releases(now), *others)
 
-    def urgent_releases(self, now: float) -> tuple[Release, ...]:
+    def urgent_releases(self, now: float) -> tuple[Deallocation, ...]:
         """Those of :meth:`releases` that a more important pod waits for. This is quick."""
         return tuple(self._giving_way.releases(now))
 

@@ -54,7 +54,11 @@ class SchedulingCycle:
         if key[0] in state.exemptions or (may_be_mixed(state) and state.ledger.has_several_values()):
             like = *like, workload_of(state.pods[key])
         standing = state.pending.standing(like)
-        if standing is not None and standing.answer is not None and key not in state.reservations.by_waiter:
+        if (
+            standing is not None
+            and standing.answer is not None
+            and key not in state.reservations.by_preemptor
+        ):
             # An equal pod is unschedulable, and no event since then has matched its queueing hints.
             return [self._decided(turn, standing.answer, state.pending.park(key, standing, now))]
         return self._end(turn, decide(key, now, new_uuid), like, now)
@@ -110,10 +114,10 @@ class SchedulingCycle:
             hints = common.hints | lasting
             key = like if shared else pod
             parking = Parking(key, hints, common, common.retry_at, not transient, back_off)
-        told, waiters = pending.park(pod, parking, now), self._state.reservations.by_waiter
+        told, preemptors = pending.park(pod, parking, now), self._state.reservations.by_preemptor
         # A preemptor waits in the queue with equal pods, but has a message of its own.
-        others = [key for key in told if key not in waiters]
-        if pod not in waiters:
+        others = [key for key in told if key not in preemptors]
+        if pod not in preemptors:
             return [self._decided(turn, decision, others)]
         rest = [self._decided(Turn(others[0]), parking.answer, others)] if others and parking.answer else []
         return [self._decided(turn, decision, [pod]), *rest]

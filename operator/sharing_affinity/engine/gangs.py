@@ -31,7 +31,7 @@ from sharing_affinity.engine.types import Decision, NotServed, Placed, PodKey, R
 
 
 @dataclass(slots=True)
-class Plan:
+class GangPlacement:
     """The decisions on the members that depend on the gang. A ``refusal`` replaces all of them."""
 
     members: dict[PodKey, Decision] = field(default_factory=dict)
@@ -71,24 +71,28 @@ class Gangs:
     def __init__(self, state: ClusterState, placer: Placer) -> None:
         self._state, self._placer = state, placer
 
-    def plan(self, pod: Pod, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> Plan:
+    def plan(self, pod: Pod, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> GangPlacement:
         """Decide on the gang of a pod. Changes nothing but queues."""
         state = self._state
         needed, members = state.groups.needed(pod), state.groups.members(pod)
         awaited = frozenset({hints.pod_group(*group_key(pod)), hints.members(*group_key(pod))})
         if len(members.ready) < needed:
             finding = Cause.INCOMPLETE_GANG(group=pod.group, needed=needed, ready=len(members.ready))
-            return Plan(refusal=Unplaced(Reason.NO_NODE, finding, hints=awaited))
+            return GangPlacement(refusal=Unplaced(Reason.NO_NODE, finding, hints=awaited))
         # Required spread holds only in kube-scheduler's order, which is the order of arrival.
         waiting = [key for key in members.arrived if key in members.ready and key not in members.placed]
         waiting.sort(key=lambda key: (self._only_joins(key), state.pods[key].meta.created))
         try:
             decisions = self._try(waiting, now, new_uuid, detail)
         except NotReady as pending:
-            return Plan(refusal=Unplaced(Reason.EXTRACTION_PENDING, hints=awaited | {pending.hint}))
+            return GangPlacement(refusal=Unplaced(Reason.EXTRACTION_PENDING, hints=awaited | {pending.hint}))
         except TooManySignatures:
-            return Plan(refusal=Unplaced(Reason.UNSUPPORTED, Cause.TOO_MANY_SELECTORS(), hints=awaited))
-        plan = Plan({key: decision for key, decision in decisions.items() if depends_on_gang(decision)})
+            return GangPlacement(
+                refusal=Unplaced(Reason.UNSUPPORTED, Cause.TOO_MANY_SELECTORS(), hints=awaited)
+            )
+        plan = GangPlacement(
+            {key: decision for key, decision in decisions.items() if depends_on_gang(decision)}
+        )
         failed = [
             d for d in decisions.values() if not isinstance(d, Placed) and d.reason is not Reason.NOT_OURS
         ]

@@ -45,7 +45,7 @@ from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.pod_groups import GroupKey, group_key
 from sharing_affinity.engine.state.revocable import LONGEST
 from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.engine.types import Decision, Placed, PodKey, Reason, Release, Unplaced
+from sharing_affinity.engine.types import Deallocation, Decision, Placed, PodKey, Reason, Unplaced
 from sharing_affinity.nodes import is_repelled
 
 QUESTIONS: Final = 8
@@ -60,7 +60,7 @@ def is_own(claim: Claim) -> bool:
     return allocation is not None and claim.record is not None and allocation.fits(claim.record)
 
 
-class Releases:
+class Deallocations:
     """Finds the steps. Most idle claims only wait for their bind, and are examined once."""
 
     def __init__(self, state: ClusterState, misfit: Callable[[PodKey], Finding | None]) -> None:
@@ -70,7 +70,7 @@ class Releases:
         self._wanted: dict[ClaimKey, tuple[str, float]] = {}
         """The last reason to free each allocation, and when it was first found."""
 
-    def due(self, now: float, decide: Decide) -> tuple[Release, ...]:
+    def due(self, now: float, decide: Decide) -> tuple[Deallocation, ...]:
         """The steps that are due now, by namespace and name."""
         state = self._state
         self._fine = {
@@ -87,7 +87,7 @@ class Releases:
         self._wanted = {key: wanted for key, wanted in self._wanted.items() if key in state.idle}
         return tuple(step for step in found if not self._awaits_refusal(step, now))
 
-    def _awaits_refusal(self, step: Release, now: float) -> bool:
+    def _awaits_refusal(self, step: Deallocation, now: float) -> bool:
         state, key = self._state, (step.namespace, step.name)
         claim = state.claims[key]
         reason = f"{step.reason} in attempt {claim.record and claim.record.attempt}"
@@ -132,7 +132,7 @@ def _basis(state: ClusterState, claim: Claim) -> list[object]:
     return basis
 
 
-def _steps(state: ClusterState, keys: list[ClaimKey], now: float, decide: Decide) -> tuple[Release, ...]:
+def _steps(state: ClusterState, keys: list[ClaimKey], now: float, decide: Decide) -> tuple[Deallocation, ...]:
     found = []
     others = _Others(state, decide, now)
     # Claims without a reservation come first.
@@ -154,7 +154,9 @@ def _steps(state: ClusterState, keys: list[ClaimKey], now: float, decide: Decide
         reason = _reason(state, claim, claim.allocation, pods, now, others)
         if reason:
             meta = claim.meta
-            found.append(Release(meta.namespace, meta.name, meta.uid, meta.resource_version, reason, names))
+            found.append(
+                Deallocation(meta.namespace, meta.name, meta.uid, meta.resource_version, reason, names)
+            )
     return tuple(sorted(found, key=lambda r: (r.namespace, r.name)))
 
 

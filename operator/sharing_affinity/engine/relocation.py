@@ -37,7 +37,7 @@ class Mover(NamedTuple):
     claims: tuple[Claim, ...]
 
 
-class Move(NamedTuple):
+class NewPlace(NamedTuple):
     mover: Mover
     node: str
     holds: tuple[tuple[DeviceId, Hold], ...]
@@ -127,7 +127,7 @@ class Relocation:
 
     def replace(
         self, mover: Mover, place: Placing, is_excluded: IsExcluded, priority: int | None = None
-    ) -> Move | None:
+    ) -> NewPlace | None:
         """Let a pod leave, and its replacement arrive where ``place`` says. None: it has no place.
 
         Raises `Abort` and `NotReady`. The steps are offered for plays in which other things come between.
@@ -155,11 +155,11 @@ class Relocation:
         self._world.keep_room(view.places)
         return LiveAttempt(self.state, reader, pod_claims, self._soon, view, is_excluded)
 
-    def arrive(self, mover: Mover, attempt: Attempt, winner: Winner) -> Move:
+    def arrive(self, mover: Mover, attempt: Attempt, winner: Winner) -> NewPlace:
         pod_claims, node = attempt.pod_claims, winner.node.name
         holds = list(tentative_holds(pod_claims.ours, winner.solution))
         ordinary = (
             list(tentative_holds(pod_claims.others, attempt.ordinary[node])) if pod_claims.others else []
         )
         self._world.arrive(attempt.pod, node, mover.claims, holds + ordinary)
-        return Move(mover, node, tuple(holds))
+        return NewPlace(mover, node, tuple(holds))

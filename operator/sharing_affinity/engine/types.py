@@ -93,7 +93,7 @@ class Options:
     """Allocate as the kube-scheduler of this version does."""
     lock_preemption: LockPreemption = LockPreemption.JOBS
     close_after: float = 60.0
-    """Seconds until a closed device also keeps out younger pods of the waiter's priority."""
+    """Seconds until a closed device also keeps out younger pods of the preemptor's priority."""
     reopen_after: float = 300.0
     """Seconds until a closed device opens again if no holder leaves."""
     eviction_deadline: float = 120.0
@@ -420,7 +420,7 @@ class Decided:
 
 
 @dataclass(frozen=True, slots=True)
-class Release:
+class Deallocation:
     """The next step to free an unused allocation, valid for this ``resource_version``.
 
     The first step removes the reservation, the second the allocation. Neither is taken if one of ``pods``

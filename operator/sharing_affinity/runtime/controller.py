@@ -40,12 +40,12 @@ import structlog
 from sharing_affinity.engine import (
     Applied,
     Changes,
+    Deallocation,
     Decided,
     Engine,
     Gone,
     Notice,
     Placed,
-    Release,
 )
 from sharing_affinity.engine.gangs import is_of_gang
 from sharing_affinity.engine.types import FollowUp, Review
@@ -134,7 +134,7 @@ class _Result:
     """The seconds that each decision took."""
     let_go: list[asyncio.Future[None]] = field(default_factory=list)
     """The requests of the pod webhook whose pods are decided."""
-    releases: tuple[Release, ...] = ()
+    releases: tuple[Deallocation, ...] = ()
     follow_ups: tuple[FollowUp, ...] = ()
     review: Review | None = None
     wants_workloads: bool = False

@@ -9,7 +9,7 @@ from typing import Final
 from sharing_affinity.api import names
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.checks.catalog import mistakes
-from sharing_affinity.checks.findings import WRONG, Finding, title
+from sharing_affinity.checks.findings import WRONG, CheckResult, title
 from sharing_affinity.checks.snapshot import LIVE, Snapshot, load, ref_of
 from sharing_affinity.engine import Options
 from sharing_affinity.simulator.api_server.applying import without_nulls
@@ -20,7 +20,7 @@ from sharing_affinity.simulator.simulation import Simulation
 _STOP_PODS: Final = ("IneffectiveConfig", "UnknownRequest")
 
 
-def of_documents(documents: Iterable[Document]) -> list[Finding]:
+def of_documents(documents: Iterable[Document]) -> list[CheckResult]:
     """Check files that may have invalid objects, and place no pod."""
     written = {ref_of(one.raw): one for one in identified(documents, "default")}
     objects = [without_nulls(one.raw) for one in written.values()]
@@ -29,7 +29,7 @@ def of_documents(documents: Iterable[Document]) -> list[Finding]:
     return _checked(Snapshot(engine, objects, [LIVE]), written)
 
 
-def of_simulation(simulation: Simulation, lacks: Collection[str] = ()) -> tuple[Snapshot, list[Finding]]:
+def of_simulation(simulation: Simulation, lacks: Collection[str] = ()) -> tuple[Snapshot, list[CheckResult]]:
     """Check the drivers that the files have to do with. Notes the manifests that would not work."""
     written = {ref_of(one.raw): one for one in simulation.objects if one.origin}
     of_cluster = ["CronJob"] if len(written) < len(simulation.objects) else []
@@ -56,7 +56,7 @@ def identified(documents: Iterable[Document], namespace: str) -> Iterator[Docume
             )
 
 
-def _checked(snapshot: Snapshot, written: Mapping[Ref, Document]) -> list[Finding]:
+def _checked(snapshot: Snapshot, written: Mapping[Ref, Document]) -> list[CheckResult]:
     snapshot.drivers = sorted(snapshot.drivers_of(written))
     return [
         replace(one, where=written[one.subject].locate(one.path))

@@ -168,7 +168,7 @@ class _Loader:
         if self._simulation.keeps_settings():
             extract_all(self._engine)  # the first step of a rollout may release locks
 
-    def _show_workloads(self, plans: list[workloads.Plan]) -> None:
+    def _show_workloads(self, plans: list[workloads.PodChanges]) -> None:
         """Give the engine the workloads as their controllers leave them. No pod waits to become available."""
         inventory = self._inventory
         found = {key: one.raw for key, one in inventory.objects.items() if key[0] in kinds.WORKLOADS}
@@ -289,7 +289,7 @@ class _Loader:
                 inventory.notes.add(document, path, f"{problem} {REFUSED}", fails=True)
         return valid
 
-    def _start(self, plan: workloads.Plan) -> list[Document]:
+    def _start(self, plan: workloads.PodChanges) -> list[Document]:
         """Make the objects of a plan. Its pods wait for their turn."""
         made = list(plan.new)
         pods = [document.raw for document in made if document.raw["kind"] == "Pod"]

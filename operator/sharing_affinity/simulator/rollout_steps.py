@@ -16,10 +16,10 @@ from sharing_affinity.engine.workloads.removal_order import is_serving
 from sharing_affinity.simulator import controller_manager, removal_order
 from sharing_affinity.simulator.api_server.inventory import EPOCH
 from sharing_affinity.simulator.simulation import JSON, Rollout, Simulation
-from sharing_affinity.simulator.workloads import Plan
+from sharing_affinity.simulator.workloads import PodChanges
 
 
-def prepare(plan: Plan, pods: list[JSON]) -> Rollout:
+def prepare(plan: PodChanges, pods: list[JSON]) -> Rollout:
     """Queue the new pods of a plan. None of them is created yet."""
     if not plan.in_place:
         return Rollout(plan, deque(pods), deque(plan.old))

@@ -14,7 +14,7 @@ from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.simulator import mixing, preemption
 from sharing_affinity.simulator.api_server.inventory import EPOCH
 from sharing_affinity.simulator.files.documents import Document
-from sharing_affinity.simulator.workloads import Plan
+from sharing_affinity.simulator.workloads import PodChanges
 
 JSON = dict[str, Any]
 
@@ -23,7 +23,7 @@ JSON = dict[str, Any]
 class Rollout:
     """How far the plan of a workload has got: the pods to create, to delete, and those without a node yet."""
 
-    plan: Plan
+    plan: PodChanges
     new: deque[JSON]
     old: deque[Pod]
     starting: list[PodKey] = field(default_factory=list)

@@ -63,10 +63,10 @@ class Evictions:
         for uid, victim in self.victims.items():
             if uid not in self._cause:
                 found.append(f"{victim.name} was evicted without a plan")
-            elif victim.priority >= (waiter := self._cause[uid].waiter).priority:
+            elif victim.priority >= (waiter := self._cause[uid].preemptor).priority:
                 found.append(f"{victim.name} was evicted for {waiter.name}, which has no higher priority")
         carried_out = {plan for uid, plan in self._cause.items() if uid in self.victims}
-        times = Counter(plan.waiter.name for plan in carried_out)
+        times = Counter(plan.preemptor.name for plan in carried_out)
         return sorted(found + [f"{name} evicted {count} times" for name, count in times.items() if count > 1])
 
     def plans_left(self) -> list[str]:

@@ -11,7 +11,7 @@ from harness.control_plane.operator import running
 from sharing_affinity.api import parse_claim
 from sharing_affinity.api.stored.marks import GUARD_ENTRY
 from sharing_affinity.api.stored.record import Record
-from sharing_affinity.engine import ClaimWrite, Release
+from sharing_affinity.engine import ClaimWrite, Deallocation
 from sharing_affinity.kube.client import APPLY, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, Client
 from sharing_affinity.kube.login import Login
 from sharing_affinity.kube.outcome import Outcome
@@ -78,7 +78,7 @@ def try_patches(site, name, entry):
 @pytest.mark.parametrize("seeds", [range(12), pytest.param(range(12, 300), marks=pytest.mark.long)], ids=str)
 async def test_from_the_allocation_to_the_release(site, verbatim, writer, pod, seeds):
     async def release(name, **more):
-        order = Release(*identity(site.get_claim(name)), "unused", {pod["uid"]: pod["name"]}, **more)
+        order = Deallocation(*identity(site.get_claim(name)), "unused", {pod["uid"]: pod["name"]}, **more)
         result = await writer.release(order)
         assert result.outcome is Outcome.WRITTEN, result.message
 

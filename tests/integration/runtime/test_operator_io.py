@@ -31,7 +31,7 @@ from e2e.errors import ApiError as ClusterApiError
 from sharing_affinity.api import parse_pod
 from sharing_affinity.api.stored.marks import GUARD_ENTRY, guard_for
 from sharing_affinity.api.stored.record import Record, RecordedResult, decode
-from sharing_affinity.engine import ClaimWrite, Release
+from sharing_affinity.engine import ClaimWrite, Deallocation
 from sharing_affinity.kube import wire
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
@@ -482,11 +482,13 @@ async def test_a_missing_binding_permission_is_reported(
     assert "resourceclaims/binding" in result.message
 
 
-def release(claim: Object, *pods: Object) -> Release:
+def release(claim: Object, *pods: Object) -> Deallocation:
     """The next step for a claim as it is, for these pods and the one of `order`."""
     meta = claim["metadata"]
     names = {pod["metadata"]["uid"]: pod["metadata"]["name"] for pod in pods} | {USER: "user"}
-    return Release(meta["namespace"], meta["name"], meta["uid"], meta["resourceVersion"], "unused", names)
+    return Deallocation(
+        meta["namespace"], meta["name"], meta["uid"], meta["resourceVersion"], "unused", names
+    )
 
 
 async def free(writer: Writer, claims: Claims, name: str) -> None:

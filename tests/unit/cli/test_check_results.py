@@ -4,14 +4,16 @@ import json
 
 import pytest
 
-from sharing_affinity.checks.findings import UNKNOWN, WARNING, WRONG, Finding
+from sharing_affinity.checks.findings import UNKNOWN, WARNING, WRONG, CheckResult
 from sharing_affinity.cli._printing import check_results, formats
 
 
 def test_a_long_finding_is_wrapped_with_its_remedy(monkeypatch, capsys):
     monkeypatch.setattr(formats, "width", lambda: 80)
     assert (
-        check_results.show([Finding("workloads", WRONG, "a pod would wait " * 12, "add a default")], "table")
+        check_results.show(
+            [CheckResult("workloads", WRONG, "a pod would wait " * 12, "add a default")], "table"
+        )
         == 1
     )
     printed = capsys.readouterr().out
@@ -20,7 +22,7 @@ def test_a_long_finding_is_wrapped_with_its_remedy(monkeypatch, capsys):
 
 
 def test_people_see_warnings_and_programs_get_no_new_verdict(capsys):
-    findings = [Finding("webhook", WARNING, "not installed"), Finding("leader", UNKNOWN, "not read")]
+    findings = [CheckResult("webhook", WARNING, "not installed"), CheckResult("leader", UNKNOWN, "not read")]
     assert check_results.show(findings, "table") == 0
     assert [line[:7] for line in capsys.readouterr().out.splitlines()[1:3]] == ["warning", "unknown"]
     assert check_results.show(findings, "json") == 0
@@ -32,15 +34,15 @@ def test_very_long_rows_can_be_wrapped_in_a_pipe(capsys):
         check_results.show(findings, "table", wrap=True)
         return capsys.readouterr().out.strip().splitlines()
 
-    long = Finding("workloads", WRONG, "a pod would wait " * 10, "add a default " * 10)
+    long = CheckResult("workloads", WRONG, "a pod would wait " * 10, "add a default " * 10)
     printed = lines(long)
     assert max(map(len, printed)) <= 120
     assert f"{long.found}; {long.remedy}".split() == " ".join(printed[1:]).split()[2:]
-    assert len(lines(Finding("workloads", WRONG, long.found, "add a default"))) == 2
+    assert len(lines(CheckResult("workloads", WRONG, long.found, "add a default"))) == 2
 
 
 @pytest.mark.parametrize(("verdict", "code"), [(WARNING, 1), (UNKNOWN, 0)])
 def test_strict_fails_on_a_warning_and_json_tells_it_from_an_unknown(capsys, verdict, code):
-    assert check_results.show([Finding("pod webhook", verdict, "found")], "json", strict=True) == code
+    assert check_results.show([CheckResult("pod webhook", verdict, "found")], "json", strict=True) == code
     (row,) = json.loads(capsys.readouterr().out)["findings"]
     assert (row["verdict"], row["severity"], row["code"]) == (UNKNOWN, verdict, "PodWebhook")

@@ -62,7 +62,7 @@ def test_the_status_of_a_driver(capsys: pytest.CaptureFixture[str], monkeypatch:
 def test_the_doctor_of_a_driver(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "80")
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
-    doctor.show([doctor.Finding("socket", doctor.WRONG, "word " * 20, "word " * 20)], "table")
+    doctor.show([doctor.CheckResult("socket", doctor.WRONG, "word " * 20, "word " * 20)], "table")
     shown = capsys.readouterr().out
     assert max(map(len, shown.splitlines())) <= 80
     assert shown.count("word") == 40

@@ -15,7 +15,7 @@ from harness.runtime.controllers import Lead, controller, until
 from harness.runtime.virtual_time import spend
 from prometheus_client import generate_latest
 
-from sharing_affinity.engine import Applied, Decision, Engine, Options, Placed, PodKey, Release
+from sharing_affinity.engine import Applied, Deallocation, Decision, Engine, Options, Placed, PodKey
 from sharing_affinity.kube.kinds import CLAIMS, FEEDS
 from sharing_affinity.kube.reflector import Reflector, Upsert
 from sharing_affinity.runtime.reporting.metrics import Metrics
@@ -57,7 +57,7 @@ async def test_writes_that_do_not_end_in_time_are_cancelled_and_reported() -> No
     class Hanging:
         cancelled = False
 
-        async def release(self, _: Release) -> None:
+        async def release(self, _: Deallocation) -> None:
             try:
                 await asyncio.sleep(60)
             except asyncio.CancelledError:
@@ -66,7 +66,7 @@ async def test_writes_that_do_not_end_in_time_are_cancelled_and_reported() -> No
 
     writer = Hanging()
     tested = controller(writer=writer)
-    tested.writes.release(Release("ns", "claim", "uid", "1", "nobody needs it"))
+    tested.writes.release(Deallocation("ns", "claim", "uid", "1", "nobody needs it"))
     await asyncio.sleep(0)
 
     assert await tested.stop(0.05) is False
@@ -155,7 +155,7 @@ async def test_long_searches_for_releases_leave_time_for_decisions() -> None:
     class Searching(Engine):
         searches = ()
 
-        def releases(self, now: float) -> tuple[Release, ...]:
+        def releases(self, now: float) -> tuple[Deallocation, ...]:
             self.searches += (now,)
             spend(0.2)
             return super().releases(now)

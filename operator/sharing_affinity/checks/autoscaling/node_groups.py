@@ -19,7 +19,7 @@ from sharing_affinity.api.sharing.node_groups import (
 )
 from sharing_affinity.checks.autoscaling import autoscalers, taints
 from sharing_affinity.checks.autoscaling.autoscalers import Autoscalers, labels
-from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding
+from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, CheckResult
 from sharing_affinity.checks.snapshot import Json, Snapshot, ref_of
 from sharing_affinity.process.command_errors import suggestion
 
@@ -37,7 +37,7 @@ def working(stored: Sequence[Json]) -> Iterator[NodeGroup]:
     return (group for group in valid(parse_node_group, stored) if group.is_working)
 
 
-def broken(snapshot: Snapshot) -> Iterator[Finding]:
+def broken(snapshot: Snapshot) -> Iterator[CheckResult]:
     classes = None if "DeviceClass" in snapshot.lacks else [*snapshot.classes]
     objects = snapshot.objects
     return check(objects[names.NODE_GROUP_KIND], classes, objects["Node"], autoscalers.of(snapshot))
@@ -45,27 +45,27 @@ def broken(snapshot: Snapshot) -> Iterator[Finding]:
 
 def check(
     stored: Sequence[Json], classes: Sequence[str] | None, nodes: Sequence[Json], autoscalers: Autoscalers
-) -> Iterator[Finding]:
+) -> Iterator[CheckResult]:
     """``classes`` are the names of all DeviceClasses, or ``None`` if they could not be read."""
     groups = []
     for raw in stored:
         try:
             groups.append(group := parse_node_group(raw))
         except BadObject as error:
-            yield Finding(CHECK, UNKNOWN, str(error), "use the command line of the operator's version")
+            yield CheckResult(CHECK, UNKNOWN, str(error), "use the command line of the operator's version")
             continue
         problems = [*_status(raw), *_classes(group, classes), *_autoscaler(group, nodes, autoscalers)]
         problems += _tolerations(group, nodes, autoscalers)
         for verdict, found, remedy in problems:
-            yield Finding(
+            yield CheckResult(
                 CHECK, verdict, f"{names.NODE_GROUP_KIND} {group.name} {found}", remedy, ref_of(raw)
             )
         if not problems:
-            yield Finding(CHECK, OK, f"{names.NODE_GROUP_KIND} {group.name} is ready")
+            yield CheckResult(CHECK, OK, f"{names.NODE_GROUP_KIND} {group.name} is ready")
     for one, other in combinations(groups, 2):
         if shared := _overlap(one, other, nodes):
             found = f"{one.name} and {other.name} overlap, so each counts and keeps {shared}"
-            yield Finding(
+            yield CheckResult(
                 CHECK, WRONG, found, "select distinct nodes, or list all DeviceClasses in one group"
             )
 

@@ -18,7 +18,7 @@ from sharing_affinity.api.sharing.node_groups import Autoscaler, parse_node_grou
 from sharing_affinity.checks.autoscaling import autoscalers, first_groups
 from sharing_affinity.checks.autoscaling.autoscalers import SCALE_DOWN_DISABLED, TITLES
 from sharing_affinity.checks.autoscaling.node_groups import selects, working
-from sharing_affinity.checks.findings import OK, WARNING, WRONG, Finding, driver_ref
+from sharing_affinity.checks.findings import OK, WARNING, WRONG, CheckResult, driver_ref
 from sharing_affinity.checks.snapshot import Json, Snapshot, ref_of
 
 CHECK: Final = "autoscaler"
@@ -42,7 +42,7 @@ class _Node(NamedTuple):
     has_group: bool
 
 
-def without_scale_up(snapshot: Snapshot) -> Iterator[Finding]:
+def without_scale_up(snapshot: Snapshot) -> Iterator[CheckResult]:
     managed, stored = _managed(snapshot), snapshot.objects[names.NODE_GROUP_KIND]
     groups = list(valid(parse_node_group, stored))
     for autoscaler, title in TITLES.items():
@@ -55,15 +55,19 @@ def without_scale_up(snapshot: Snapshot) -> Iterator[Finding]:
     if not present or not all(node.has_group for node in managed):
         return
     if managed:
-        yield Finding(CHECK, OK, f"node groups cover all nodes with shared devices that {present} may manage")
+        yield CheckResult(
+            CHECK, OK, f"node groups cover all nodes with shared devices that {present} may manage"
+        )
     elif by_node(snapshot) or any(working(stored)):
-        yield Finding(CHECK, OK, f"no node of {present} has devices with locks now")
+        yield CheckResult(CHECK, OK, f"no node of {present} has devices with locks now")
     else:
         remedy = f"create a {names.NODE_GROUP_KIND} (docs/tasks/autoscaling.md)"
-        yield Finding(CHECK, WARNING, f"{present} will not add the first node with shared devices", remedy)
+        yield CheckResult(
+            CHECK, WARNING, f"{present} will not add the first node with shared devices", remedy
+        )
 
 
-def without_scale_down(snapshot: Snapshot) -> Iterator[Finding]:
+def without_scale_down(snapshot: Snapshot) -> Iterator[CheckResult]:
     return _on(
         [node for node in _of_cluster_autoscaler(snapshot) if _is_incomplete(node)],
         WRONG,
@@ -73,7 +77,7 @@ def without_scale_down(snapshot: Snapshot) -> Iterator[Finding]:
     )
 
 
-def beyond_lock_limits(snapshot: Snapshot) -> Iterator[Finding]:
+def beyond_lock_limits(snapshot: Snapshot) -> Iterator[CheckResult]:
     exposed = {
         pool.driver for node in _of_cluster_autoscaler(snapshot) for pool in node.pools if _needs_rule(pool)
     }
@@ -92,7 +96,7 @@ def beyond_lock_limits(snapshot: Snapshot) -> Iterator[Finding]:
                 f"nodes for the refused pods of namespace {some(limited)}"
             )
             remedy = "limit these pods with a ResourceQuota too (docs/tasks/lock-limits.md)"
-            yield Finding(CHECK, WARNING, found, remedy, driver_ref(driver.meta.name), "spec.lockLimits")
+            yield CheckResult(CHECK, WARNING, found, remedy, driver_ref(driver.meta.name), "spec.lockLimits")
 
 
 def by_node(snapshot: Snapshot, wanted: Callable[[Pool], bool] = bool) -> dict[str, list[Pool]]:
@@ -133,9 +137,9 @@ def _is_incomplete(node: _Node) -> bool:
     return any(pool.complete and pool.members[0].count > len(pool.members) for pool in node.pools)
 
 
-def _on(nodes: Sequence[_Node], verdict: str, found: str, remedy: str) -> Iterator[Finding]:
+def _on(nodes: Sequence[_Node], verdict: str, found: str, remedy: str) -> Iterator[CheckResult]:
     """Yield one finding for all these nodes, if there are any."""
     if refs := [ref_of(node.raw) for node in nodes]:
-        yield Finding(
+        yield CheckResult(
             CHECK, verdict, found.format(f"node {some([ref.name for ref in refs])}"), remedy, refs[0]
         )

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Extractor
 from sharing_affinity.api.extractors import FieldExtractor, LabelExtractor
-from sharing_affinity.checks.findings import OK, Finding
+from sharing_affinity.checks.findings import OK, CheckResult
 from sharing_affinity.checks.keys.samples import Sample, Samples
 from sharing_affinity.checks.snapshot import Snapshot
 
@@ -29,12 +29,12 @@ class KeyCounts(NamedTuple):
     templates: Count
 
 
-def of_keys(snapshot: Snapshot) -> Iterator[Finding]:
+def of_keys(snapshot: Snapshot) -> Iterator[CheckResult]:
     for samples in snapshot.samples:
         for one in counts(samples):
             of_templates = f"; {_of(one.templates, 'template')}" if any(one.templates) else ""
             key = f"driver {samples.driver.meta.name}, key {one.key} ({one.source})"
-            yield Finding("keys", OK, f"{key}: {_of(one.claims, 'claim')}{of_templates}")
+            yield CheckResult("keys", OK, f"{key}: {_of(one.claims, 'claim')}{of_templates}")
 
 
 def _of(count: Count, noun: str) -> str:

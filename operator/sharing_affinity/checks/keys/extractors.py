@@ -15,7 +15,7 @@ from sharing_affinity.api.extractors import FieldExtractor, LabelExtractor, expr
 from sharing_affinity.api.keys import shorten, some
 from sharing_affinity.api.parsing.spelling import is_slip
 from sharing_affinity.api.sharing.config_fields import fields_of, plain_field
-from sharing_affinity.checks.findings import WARNING, Finding, driver_ref, on_field, title
+from sharing_affinity.checks.findings import WARNING, CheckResult, driver_ref, on_field, title
 from sharing_affinity.checks.snapshot import Snapshot
 
 CHECK: Final = "keys"
@@ -33,7 +33,7 @@ class _Use(NamedTuple):
     missing: Unread | None
 
 
-def missing_fields(snapshot: Snapshot) -> Iterator[Finding]:
+def missing_fields(snapshot: Snapshot) -> Iterator[CheckResult]:
     for extractor, owner, path, configs, missing in _uses(snapshot):
         # A DeviceClass may leave the field to claims that do not exist yet.
         only_classes = {ref.kind for ref, _, _ in configs} == {"DeviceClass"}
@@ -45,7 +45,7 @@ def missing_fields(snapshot: Snapshot) -> Iterator[Finding]:
             yield on_field(CHECK, owner, f"{path}.{missing.attribute}", problem, remedy)
 
 
-def failures(snapshot: Snapshot) -> Iterator[Finding]:
+def failures(snapshot: Snapshot) -> Iterator[CheckResult]:
     evaluator = CelEvaluator()
     for use in (use for use in _uses(snapshot) if not use.missing):
         cost = evaluator.estimate(use.extractor.expression) or 0
@@ -53,7 +53,7 @@ def failures(snapshot: Snapshot) -> Iterator[Finding]:
             yield from islice(_failures(snapshot, use, evaluator), 1)
 
 
-def overridden(snapshot: Snapshot) -> Iterator[Finding]:
+def overridden(snapshot: Snapshot) -> Iterator[CheckResult]:
     """Find keys that get lost in pools with their own extractors."""
     for driver in (one for one in snapshot.declared if snapshot.statuses[one.meta.name].accepted):
         status = snapshot.statuses[driver.meta.name]
@@ -67,7 +67,7 @@ def overridden(snapshot: Snapshot) -> Iterator[Finding]:
                 f"{some(status.overridden)}"
             )
             remedy = "turn off the driver's own extractors, or use an empty list if those are right"
-            yield Finding(CHECK, WARNING, found, remedy, driver_ref(status.name), "spec.sharingAffinity")
+            yield CheckResult(CHECK, WARNING, found, remedy, driver_ref(status.name), "spec.sharingAffinity")
 
 
 def _covers(published: Iterable[Extractor], key: Extractor) -> bool:
@@ -119,7 +119,7 @@ def _configs(snapshot: Snapshot, driver: str) -> list[tuple[Ref, DeviceConfig, d
     return [(ref, one, found) for ref, one in first.values() if isinstance(found := one.parameters, dict)]
 
 
-def _failures(snapshot: Snapshot, use: _Use, evaluator: CelEvaluator) -> Iterator[Finding]:
+def _failures(snapshot: Snapshot, use: _Use, evaluator: CelEvaluator) -> Iterator[CheckResult]:
     extractor, is_field = use.extractor, isinstance(use.extractor, FieldExtractor)
     tried = [(ref, one) for ref, one, parameters in use.configs if extractor.reads(parameters)][:_EVALUATED]
 

@@ -32,7 +32,7 @@ from sharing_affinity.api.extractors import ANY, FIELD, FieldExtractor, LabelExt
 from sharing_affinity.api.keys import shorten
 from sharing_affinity.api.parsing.spelling import is_slip
 from sharing_affinity.api.sharing.config_fields import Path, fields_of
-from sharing_affinity.checks.findings import UNKNOWN, Finding, driver_ref, on_key
+from sharing_affinity.checks.findings import UNKNOWN, CheckResult, driver_ref, on_key
 from sharing_affinity.checks.keys.differences import Setting, settings
 from sharing_affinity.checks.keys.history import KEY_HISTORY, stored
 from sharing_affinity.checks.keys.samples import Configs, Samples
@@ -45,13 +45,13 @@ _COMPARED: Final = 128
 """Longer names are compared by their beginning."""
 
 
-def unread_settings(snapshot: Snapshot) -> Iterator[Finding]:
+def unread_settings(snapshot: Snapshot) -> Iterator[CheckResult]:
     for samples in snapshot.samples:
         raw = snapshot.by_ref.get(driver_ref(samples.driver.meta.name), {})
         yield from _gaps(samples.driver, samples, stored(raw))
 
 
-def _gaps(driver: AffinityDriver, samples: Samples, history: Iterable[Extractor]) -> list[Finding]:
+def _gaps(driver: AffinityDriver, samples: Samples, history: Iterable[Extractor]) -> list[CheckResult]:
     """Find at most one gap for each key. Without a value, a key that has no default lets its pods wait."""
     extractors = [one for one in driver.extractors if samples.can_read(one)]
     of_configs = [one for one in extractors if not isinstance(one, LabelExtractor)]
@@ -59,7 +59,7 @@ def _gaps(driver: AffinityDriver, samples: Samples, history: Iterable[Extractor]
     every = list(settings(samples, requests, of_configs, ()))
     working = [one for one in of_configs if _is_set(one, samples, every)]
     every = list(settings(samples, requests, of_configs, working))
-    found: dict[str, Finding | None] = {}
+    found: dict[str, CheckResult | None] = {}
     for one in of_configs:
         if one in working:
             unset = [configs for configs in requests if one.default and samples.value(one, configs) == ""]
@@ -98,7 +98,7 @@ def _is_set(extractor: Extractor, samples: Samples, every: Sequence[Setting]) ->
 
 def _of_unset_key(
     extractor: Extractor, samples: Samples, every: Sequence[Setting], *, is_used: bool = False
-) -> Finding | None:
+) -> CheckResult | None:
     """``is_used``: other claims than those of ``every`` set the key."""
     needs_name = is_used or extractor.preferred
     paths = _paths(extractor) or [(extractor.name,)]
@@ -140,7 +140,7 @@ def _of_unset_key(
     )
 
 
-def _of_hidden_config(extractor: Extractor, samples: Samples, unset: Iterable[Configs]) -> Finding | None:
+def _of_hidden_config(extractor: Extractor, samples: Samples, unset: Iterable[Configs]) -> CheckResult | None:
     for configs in unset if extractor.last_only and extractor.kind == ANY else ():
         kinds = [found.get("kind") if isinstance(found := one.parameters, dict) else None for one in configs]
         for config, kind in zip(configs, kinds, strict=True):
@@ -160,7 +160,7 @@ def effect_of(extractor: Extractor) -> str:
     return "it orders no devices" if extractor.preferred else "it protects nothing"
 
 
-def _of_further_field(extractor: Extractor, samples: Samples, every: Sequence[Setting]) -> Finding | None:
+def _of_further_field(extractor: Extractor, samples: Samples, every: Sequence[Setting]) -> CheckResult | None:
     own = [one for one in every if extractor.reads(one.config)]
     absent = [path for path in _paths(extractor) if not any(_is_in(one.path, path) for one in own)]
     for one in (one for one in own if one.is_ignored or (one.differs and not one.is_read)):
@@ -181,7 +181,7 @@ def _gap(
     effect: str,
     meant: Setting,
     who: str = "no claim has",
-) -> Finding:
+) -> CheckResult:
     where = " in the last config" if extractor.last_only and unread.noun == "field" else ""
     problem = f'{who} the {unread.noun} "{unread.wanted}"{where}, so {effect}{_sharing(meant)}'
     return on_key(samples.driver, extractor.name, unread.attribute, problem, unread.remedy)
@@ -192,7 +192,7 @@ def _sharing(setting: Setting) -> str:
     return f', and claims that differ in "{name}" can share a device' if setting.differs else ""
 
 
-def _of_earlier_key(driver: AffinityDriver, earlier: Extractor, samples: Samples) -> Finding | None:
+def _of_earlier_key(driver: AffinityDriver, earlier: Extractor, samples: Samples) -> CheckResult | None:
     if any(one.name == earlier.name for one in driver.preferred):
         return None  # that is a choice, and its mixed devices are reported
     if not any(len(values - {""}) > 1 for values in _earlier_values(driver, earlier, samples)):

@@ -11,7 +11,7 @@ from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.extractors import POD_LABEL, LabelExtractor, label_keys
 from sharing_affinity.api.parsing.raw_objects import values_at
 from sharing_affinity.api.parsing.spelling import is_slip
-from sharing_affinity.checks.findings import Finding, on_field, on_key
+from sharing_affinity.checks.findings import CheckResult, on_field, on_key
 from sharing_affinity.checks.keys.gaps import effect_of
 from sharing_affinity.checks.keys.samples import Samples
 from sharing_affinity.checks.snapshot import Snapshot, claims_of
@@ -20,15 +20,15 @@ CHECK: Final = "keys"
 _POD_LABELS: Final = {"Pod": "metadata.labels", "CronJob": "spec.jobTemplate.spec.template.metadata.labels"}
 
 
-def unused(snapshot: Snapshot) -> Iterator[Finding]:
+def unused(snapshot: Snapshot) -> Iterator[CheckResult]:
     return _unused(snapshot, lambda label, key: is_slip(label, key.label))
 
 
-def similar(snapshot: Snapshot) -> Iterator[Finding]:
+def similar(snapshot: Snapshot) -> Iterator[CheckResult]:
     return _unused(snapshot, lambda label, key: _is_alike(label, key) and not is_slip(label, key.label))
 
 
-def _unused(snapshot: Snapshot, is_meant: Callable[[str, LabelExtractor], bool]) -> Iterator[Finding]:
+def _unused(snapshot: Snapshot, is_meant: Callable[[str, LabelExtractor], bool]) -> Iterator[CheckResult]:
     """Find keys whose label no pod has. That is right if nobody needs it yet, so a like name must exist."""
     for samples, key in _keys(snapshot):
         for label in () if _is_used(samples, key) else _other_labels(samples, key):
@@ -39,7 +39,7 @@ def _unused(snapshot: Snapshot, is_meant: Callable[[str, LabelExtractor], bool])
                 break
 
 
-def misspelt(snapshot: Snapshot) -> Iterator[Finding]:
+def misspelt(snapshot: Snapshot) -> Iterator[CheckResult]:
     """Find swapped letters. One letter more or less can make another word, as in ``mode`` and ``model``."""
     for samples, key in _keys(snapshot):
         others = _other_labels(samples, key)
@@ -51,14 +51,14 @@ def misspelt(snapshot: Snapshot) -> Iterator[Finding]:
                 yield on_field(CHECK, ref, path, problem, f'did you mean "{key.label}"?')
 
 
-def on_workloads(snapshot: Snapshot) -> Iterator[Finding]:
+def on_workloads(snapshot: Snapshot) -> Iterator[CheckResult]:
     for samples, key in _keys(snapshot):
         for ref in _lacking(samples.pods, key):
             for path in _places(snapshot, ref, key, "spec.jobTemplate.metadata.labels")[:1]:
                 yield _not_on_pods(ref, path, key, "move this label into the pod template")
 
 
-def elsewhere(snapshot: Snapshot) -> Iterator[Finding]:
+def elsewhere(snapshot: Snapshot) -> Iterator[CheckResult]:
     """Find namespaces and claim templates that have a label, while none of their pods has it."""
     remedy = "add this label to the pod templates"
     for samples, key in _keys(snapshot):
@@ -114,5 +114,5 @@ def _places(snapshot: Snapshot, ref: Ref, key: LabelExtractor, inner: str) -> li
     return [path for path in paths for labels in values_at(raw, path, dict) if _sets(labels, key)]
 
 
-def _not_on_pods(ref: Ref, path: str, key: LabelExtractor, remedy: str) -> Finding:
+def _not_on_pods(ref: Ref, path: str, key: LabelExtractor, remedy: str) -> CheckResult:
     return on_field(CHECK, ref, path, f"key {key.name} reads {key.label} from pods, which lack it", remedy)

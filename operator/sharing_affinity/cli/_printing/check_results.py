@@ -6,7 +6,7 @@ import sys
 from collections.abc import Sequence
 from typing import Final, NoReturn
 
-from sharing_affinity.checks.findings import UNKNOWN, WARNING, WRONG, Finding
+from sharing_affinity.checks.findings import UNKNOWN, WARNING, WRONG, CheckResult
 from sharing_affinity.cli._printing import formats
 from sharing_affinity.process.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
 
@@ -21,7 +21,7 @@ _DRAFT: Final = """\
 
 
 def show(
-    findings: Sequence[Finding],
+    findings: Sequence[CheckResult],
     output: str,
     *,
     finished: bool = True,
@@ -49,7 +49,7 @@ def show(
     return GOOD if healthy else FINDINGS
 
 
-def _table(findings: Sequence[Finding], *, wrap: bool) -> None:
+def _table(findings: Sequence[CheckResult], *, wrap: bool) -> None:
     widths = (max((len(getattr(f, column)) for f in findings), default=0) for column in ("found", "remedy"))
     is_wide = wrap and sum(widths) > _LONG_ROW
     if is_wide or any(len(finding.found) > formats.width() - _OTHER_COLUMNS for finding in findings):
@@ -65,7 +65,7 @@ def _table(findings: Sequence[Finding], *, wrap: bool) -> None:
         sys.stdout.write(formats.as_text(manifest, "yaml"))
 
 
-def show_partial(findings: Sequence[Finding], output: str, gap: str, *, wrap: bool = False) -> NoReturn:
+def show_partial(findings: Sequence[CheckResult], output: str, gap: str, *, wrap: bool = False) -> NoReturn:
     """Print findings that are too few for a verdict, and end with the ``gap``."""
     show(findings, output, finished=False, wrap=wrap)
     sys.stdout.flush()

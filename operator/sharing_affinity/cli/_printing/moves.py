@@ -10,12 +10,12 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api.keys import some
 from sharing_affinity.cli._printing import formats
 from sharing_affinity.commands.rebalance.procedure import names_of
-from sharing_affinity.engine.features.rebalancing.planner import Move, Plan
+from sharing_affinity.engine.features.rebalancing.planner import Move, RebalancePlan
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.simulator.preemption import pod_fields
 
 
-def show(plan: Plan, scope: Scope, form: str, *, dry_run: bool) -> None:
+def show(plan: RebalancePlan, scope: Scope, form: str, *, dry_run: bool) -> None:
     if form in ("json", "yaml"):
         formats.write(_as_json(plan, scope, dry_run=dry_run), form)
         return
@@ -43,7 +43,7 @@ def _why(move: Move) -> str:
     return ("mixed device" if move.separates else "crowded device") + ", with downtime" * (not move.overlaps)
 
 
-def _as_json(plan: Plan, scope: Scope, *, dry_run: bool) -> dict[str, Any]:
+def _as_json(plan: RebalancePlan, scope: Scope, *, dry_run: bool) -> dict[str, Any]:
     def devices(ids: Iterable[DeviceId]) -> list[dict[str, str]]:
         return [dict(zip(("driver", "pool", "device"), one, strict=True)) for one in ids]
 

@@ -13,7 +13,7 @@ from typing import Any, Final
 from sharing_affinity.api.apps.controllers import VERSIONS
 from sharing_affinity.checks import kueue
 from sharing_affinity.checks.autoscaling import autoscalers, scaling
-from sharing_affinity.checks.findings import UNKNOWN, Finding
+from sharing_affinity.checks.findings import UNKNOWN, CheckResult
 from sharing_affinity.checks.snapshot import KUEUE
 from sharing_affinity.commands.cluster import leadership
 from sharing_affinity.commands.cluster.reader import ClusterReader
@@ -52,13 +52,13 @@ class CheckedObjects:
         self._taken.update(kind.kind for kind in needed)
         self.objects += await self._reader.read(needed)
 
-    async def workloads(self) -> list[Finding]:
+    async def workloads(self) -> list[CheckResult]:
         """Read who asks for devices."""
         for kind in (kinds.CLASSES, kinds.TEMPLATES, kinds.NAMESPACES, kinds.PODS, *WORKLOADS):
             await self.all(kind)
         return self.gaps("workloads")
 
-    async def neighbours(self, lease: str | None) -> list[Finding]:
+    async def neighbours(self, lease: str | None) -> list[CheckResult]:
         """Read the traces of autoscalers and of Kueue."""
         deployments = workloads.KINDS["Deployment"]
         for kind in (kinds.NODE_GROUPS, kinds.NODES, _NODE_POOLS, deployments, kinds.CLASSES, QUOTAS):
@@ -72,7 +72,7 @@ class CheckedObjects:
         found = autoscalers.detect((), await self.all(_NODE_POOLS), (), bool(status)).found
         return autoscalers.TITLES[min(found)] if found else ""
 
-    async def _kueue(self, lease: str | None) -> list[Finding]:
+    async def _kueue(self, lease: str | None) -> list[CheckResult]:
         with suppress(ApiError):
             if await snapshot.serves(self._client, _KUEUE[0]):
                 self.lacks.remove(KUEUE)
@@ -92,7 +92,7 @@ class CheckedObjects:
             name = service["name"].removesuffix("-webhook-service") + kueue.CONFIG_SUFFIX
             if await self.named(kinds.CONFIG_MAPS, name, namespace := service["namespace"]) == []:
                 missing = f"Kueue's configuration was not checked: there is no ConfigMap {namespace}/{name}"
-                return [Finding(kueue.CHECK, UNKNOWN, missing, kueue.COMPARE)]
+                return [CheckResult(kueue.CHECK, UNKNOWN, missing, kueue.COMPARE)]
         return []
 
     async def all(self, kind: Kind) -> list[JSON] | None:
@@ -117,9 +117,9 @@ class CheckedObjects:
         self.objects += (listed := [found] if found else [])
         return listed
 
-    def gaps(self, check: str) -> list[Finding]:
+    def gaps(self, check: str) -> list[CheckResult]:
         """Name what was refused since the last call, if anything."""
         refused, self._refused = ", ".join(self._refused), {}
         remedy = "ask an administrator who has ClusterRole sharing-affinity-admin"
         found = f"not all was checked: cannot read {refused}"
-        return [Finding(check, UNKNOWN, found, remedy)] if refused else []
+        return [CheckResult(check, UNKNOWN, found, remedy)] if refused else []

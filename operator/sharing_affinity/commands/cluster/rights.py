@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 
-from sharing_affinity.checks.findings import UNKNOWN, Finding
+from sharing_affinity.checks.findings import UNKNOWN, CheckResult
 from sharing_affinity.kube.errors import ApiError
 
 
-class Denied(Finding):
+class Denied(CheckResult):
     """A check that the caller's permissions did not allow."""
 
 
-async def seen(name: str, findings: AsyncIterator[Finding]) -> list[Finding]:
+async def seen(name: str, findings: AsyncIterator[CheckResult]) -> list[CheckResult]:
     """The findings of one check, or that the caller may not see what it needs."""
     try:
         return [finding async for finding in findings]

@@ -14,7 +14,7 @@ from sharing_affinity.api import BadObject, DeviceClass, Node, Pod, parse_class,
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL as LABEL
 from sharing_affinity.api.sharing import extended_resources as conversion
-from sharing_affinity.checks.findings import OK, WARNING, WRONG, Finding
+from sharing_affinity.checks.findings import OK, WARNING, WRONG, CheckResult
 from sharing_affinity.commands import idle_workloads
 from sharing_affinity.commands.cluster.checked_objects import QUOTAS, WORKLOADS
 from sharing_affinity.commands.cluster.reader import ClusterReader
@@ -43,7 +43,7 @@ _INSTALLED: Final = {
 
 async def check(
     reader: ClusterReader, proposed: Iterable[JSON] = (), *, installed: bool = True
-) -> AsyncIterator[Finding]:
+) -> AsyncIterator[CheckResult]:
     """Say nothing if no class has the label. ``proposed`` are DeviceClasses that count as applied. Unless
     ``installed``, the policies may still come."""
     stored = {raw["metadata"]["name"]: raw for raw in await reader.read([kinds.CLASSES])}
@@ -68,7 +68,7 @@ async def _admission(
     classes: Mapping[str, DeviceClass],
     before: Mapping[str, DeviceClass],
     objects: Sequence[JSON],
-) -> list[Finding]:
+) -> list[CheckResult]:
     """Send dry runs. ``before`` are the classes that have the label in the cluster."""
     namespaces = {
         raw["metadata"]["name"]: raw["metadata"]["labels"]
@@ -94,14 +94,14 @@ def _is_on(objects: Iterable[JSON]) -> bool:
     return {kinds.MUTATING_POLICIES.kind, kinds.MUTATING_BINDINGS.kind} <= found
 
 
-async def lost_labels(reader: ClusterReader) -> list[Finding]:
+async def lost_labels(reader: ClusterReader) -> list[CheckResult]:
     """Report a conversion without a class. Other checks say so if the caller may not list these kinds."""
     needed = (kinds.MUTATING_POLICIES, kinds.MUTATING_BINDINGS, kinds.CLASSES, kinds.TEMPLATES)
     sight = await reader.look(needed)
     return [] if sight.unseen else list(without_class(sight.objects))
 
 
-def without_class(objects: Sequence[JSON]) -> Iterator[Finding]:
+def without_class(objects: Sequence[JSON]) -> Iterator[CheckResult]:
     """The operator's templates show which classes have had the label."""
     if not _is_on(objects):
         return
@@ -114,10 +114,10 @@ def without_class(objects: Sequence[JSON]) -> Iterator[Finding]:
     if not classes:
         found = f"the conversion is on, but no DeviceClass has the label {LABEL}=convert"
         found += f"; {some(former)} has lost it" if former else ""
-        yield Finding(CHECK, WRONG, found, f"{remedy}, or turn the conversion off")
+        yield CheckResult(CHECK, WRONG, found, f"{remedy}, or turn the conversion off")
     elif former:
         found = f"DeviceClass {some(former)} has converted pods, but has lost the label {LABEL}=convert"
-        yield Finding(CHECK, WARNING, found, f"unless that is intended, {remedy}")
+        yield CheckResult(CHECK, WARNING, found, f"unless that is intended, {remedy}")
 
 
 def with_label_of(stored: JSON | None, proposed: JSON) -> JSON:
@@ -132,8 +132,8 @@ def findings(
     objects: Iterable[JSON],
     *,
     installed: bool = True,
-    of_admission: Sequence[Finding] = (),
-) -> list[Finding]:
+    of_admission: Sequence[CheckResult] = (),
+) -> list[CheckResult]:
     """Judge the classes with the label by the other objects of a cluster."""
     of_kind: dict[str, list[JSON]] = defaultdict(list)
     for raw in objects:
@@ -175,11 +175,11 @@ def findings(
     found += of_admission
     if all(finding.verdict == OK for finding in found):
         resources = some(sorted(conversion.resources_of(one)[0] for one in converting.values()))
-        found.insert(0, Finding(CHECK, OK, f"nothing stands against turning {resources} into claims"))
+        found.insert(0, CheckResult(CHECK, OK, f"nothing stands against turning {resources} into claims"))
     return list(dict.fromkeys(found))
 
 
-def _policies(of_kind: Mapping[str, list[JSON]]) -> Iterator[Finding]:
+def _policies(of_kind: Mapping[str, list[JSON]]) -> Iterator[CheckResult]:
     missing = [
         name
         for kind, name in _INSTALLED.items()
@@ -187,22 +187,22 @@ def _policies(of_kind: Mapping[str, list[JSON]]) -> Iterator[Finding]:
     ]
     if conversion.POLICY in missing:
         found = f"a DeviceClass has the label {LABEL}, but no policy converts pods"
-        yield Finding(CHECK, WRONG, found, conversion.TURN_ON)
+        yield CheckResult(CHECK, WRONG, found, conversion.TURN_ON)
     elif missing:
         found = f"{_GUARD} is missing, so the operator may create and delete any template"
-        yield Finding(CHECK, WRONG, found, conversion.TURN_ON)
+        yield CheckResult(CHECK, WRONG, found, conversion.TURN_ON)
 
 
-def _rivals(device_class: DeviceClass, classes: Iterable[DeviceClass]) -> Iterator[Finding]:
+def _rivals(device_class: DeviceClass, classes: Iterable[DeviceClass]) -> Iterator[CheckResult]:
     """The policy takes any class with the label. A class without it serves only pods that are exempt."""
     resource = device_class.extended_resource
     named = sorted(one.meta.name for one in classes if resource and one.extended_resource == resource)
     if len(named) > 1:
         found = f"DeviceClasses {some(named)} all stand for {resource}, so a pod can get an unexpected one"
-        yield Finding(CHECK, WRONG, found, "give each class with the label its own extendedResourceName")
+        yield CheckResult(CHECK, WRONG, found, "give each class with the label its own extendedResourceName")
 
 
-def _quotas(resource: str, quotas: Iterable[JSON]) -> Iterator[Finding]:
+def _quotas(resource: str, quotas: Iterable[JSON]) -> Iterator[CheckResult]:
     scoped = [
         _name(raw)
         for raw in quotas
@@ -211,10 +211,10 @@ def _quotas(resource: str, quotas: Iterable[JSON]) -> Iterator[Finding]:
     ]
     if scoped:
         found = f"ResourceQuota {some(scoped)} has scopes, so it does not count {resource} of converted pods"
-        yield Finding(CHECK, WRONG, found, f"move the resource to a quota without scopes, or {OPT_OUT}")
+        yield CheckResult(CHECK, WRONG, found, f"move the resource to a quota without scopes, or {OPT_OUT}")
 
 
-def _limit_ranges(resource: str, ranges: Iterable[JSON]) -> Iterator[Finding]:
+def _limit_ranges(resource: str, ranges: Iterable[JSON]) -> Iterator[CheckResult]:
     bounding = [
         _name(raw)
         for raw in ranges
@@ -226,7 +226,7 @@ def _limit_ranges(resource: str, ranges: Iterable[JSON]) -> Iterator[Finding]:
     ]
     if bounding:
         found = f"LimitRange {some(bounding)} bounds {resource}: it refuses converted pods, or lets all pass"
-        yield Finding(CHECK, WRONG, found, f"use a ResourceQuota for the resource instead, or {OPT_OUT}")
+        yield CheckResult(CHECK, WRONG, found, f"use a ResourceQuota for the resource instead, or {OPT_OUT}")
 
 
 def _uses(pod: Pod, nodes: Mapping[str, Node]) -> bool:
@@ -236,7 +236,7 @@ def _uses(pod: Pod, nodes: Mapping[str, Node]) -> bool:
 
 def _device_plugins(
     resource: str, plugins: Mapping[str, Node], users: Iterable[Pod], idle: Iterable[Pod]
-) -> Iterator[Finding]:
+) -> Iterator[CheckResult]:
     """Find who would lose a device plugin. ``idle`` are the next pods of workloads, named as those."""
     if plugins:
         found = f"a device plugin offers {resource} on {some(sorted(plugins))}, but not to converted pods"
@@ -245,20 +245,24 @@ def _device_plugins(
                 found += f", such as the {noun} of {some(there)}"
                 break
         remedy = f"{OWN_RESOURCE}, or label the plugin's pods or namespaces {LABEL}=keep"
-        yield Finding(CHECK, WRONG if there else WARNING, found, remedy)
+        yield CheckResult(CHECK, WRONG if there else WARNING, found, remedy)
 
 
-def _earlier_pods(resource: str, users: Sequence[Pod]) -> Iterator[Finding]:
+def _earlier_pods(resource: str, users: Sequence[Pod]) -> Iterator[CheckResult]:
     if waiting := sorted("/".join(pod.key) for pod in users if not pod.node_name):
         found = (
             f"pods {some(waiting)} wait with {resource} unconverted, and get no device of an adopted driver"
         )
-        yield Finding(CHECK, WRONG, found, "recreate them once the class has the label")
+        yield CheckResult(CHECK, WRONG, found, "recreate them once the class has the label")
     if running := sorted("/".join(pod.key) for pod in users if pod.node_name and pod.phase != "Pending"):
-        yield Finding(CHECK, OK, f"pods {some(running)} keep running with {resource}; new pods are converted")
+        yield CheckResult(
+            CHECK, OK, f"pods {some(running)} keep running with {resource}; new pods are converted"
+        )
 
 
-def _foreign_templates(templates: Iterable[JSON], classes: Mapping[str, DeviceClass]) -> Iterator[Finding]:
+def _foreign_templates(
+    templates: Iterable[JSON], classes: Mapping[str, DeviceClass]
+) -> Iterator[CheckResult]:
     foreign = [
         _name(raw)
         for raw in templates
@@ -268,7 +272,7 @@ def _foreign_templates(templates: Iterable[JSON], classes: Mapping[str, DeviceCl
     ]
     if foreign:
         found = f"converted pods get their claims from {some(foreign)}, which the operator has not made"
-        yield Finding(CHECK, WARNING, found, "delete the ResourceClaimTemplate, unless that is intended")
+        yield CheckResult(CHECK, WARNING, found, "delete the ResourceClaimTemplate, unless that is intended")
 
 
 def _name(raw: JSON) -> str:

@@ -8,7 +8,7 @@ from sharing_affinity.api import names
 from sharing_affinity.api.sharing import placeholders
 from sharing_affinity.checks.autoscaling import node_groups
 from sharing_affinity.checks.autoscaling.autoscalers import labels
-from sharing_affinity.checks.findings import WRONG, Finding
+from sharing_affinity.checks.findings import WRONG, CheckResult
 from sharing_affinity.checks.snapshot import Json
 from sharing_affinity.commands.cluster.checked_objects import CheckedObjects
 from sharing_affinity.kube import kinds
@@ -23,7 +23,7 @@ _NAMESPACE_LABELS: Final = {
 }
 
 
-async def check(read: CheckedObjects, *, needed: bool) -> list[Finding]:
+async def check(read: CheckedObjects, *, needed: bool) -> list[CheckResult]:
     """Name the missing parts. ``needed``: a node group exists. Its status tells of the Role."""
     namespaces = await read.all(kinds.NAMESPACES)
     installed = any(map(is_their_namespace, namespaces or ()))
@@ -41,7 +41,7 @@ async def check(read: CheckedObjects, *, needed: bool) -> list[Finding]:
     }
     if missing := [part for part, exists in parts.items() if not exists]:
         found = f"the placeholder pods of {names.NODE_GROUP_KIND}s lack: {', '.join(missing)}"
-        return [Finding(node_groups.CHECK, WRONG, found, REMEDY)]
+        return [CheckResult(node_groups.CHECK, WRONG, found, REMEDY)]
     return read.gaps(node_groups.CHECK)
 
 

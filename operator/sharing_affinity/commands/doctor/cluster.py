@@ -11,7 +11,7 @@ from typing import Final
 
 from sharing_affinity.api import names
 from sharing_affinity.api.keys import some
-from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding
+from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, CheckResult
 from sharing_affinity.commands.cluster import leadership
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.cluster.rights import seen
@@ -46,7 +46,7 @@ PAUSE: Final = 2.0
 
 async def check(
     client: Client, driver: str | None, account: str | None, lease: str | None = None
-) -> list[Finding]:
+) -> list[CheckResult]:
     """All findings, good and bad, for one driver or for all. ``account``: the driver's ServiceAccount, if its
     rights matter."""
     reader, findings = ClusterReader(client), [await version(client)]
@@ -67,15 +67,15 @@ async def check(
     return findings + await seen("runtime", runtimes(reader))
 
 
-async def version(client: Client) -> Finding:
+async def version(client: Client) -> CheckResult:
     """Whether the API server is new enough."""
     found = await client.request("GET", "/version")
     for problem in version_problems(found):
-        return Finding("API server", WRONG, problem, "upgrade the control plane")
-    return Finding("API server", OK, f"Kubernetes {found.get('gitVersion')}")
+        return CheckResult("API server", WRONG, problem, "upgrade the control plane")
+    return CheckResult("API server", OK, f"Kubernetes {found.get('gitVersion')}")
 
 
-async def _fields(client: Client, driver: str) -> AsyncIterator[Finding]:
+async def _fields(client: Client, driver: str) -> AsyncIterator[CheckResult]:
     """Create both kinds of slices as a dry run, and look for fields that the API server dropped."""
     device = {
         "name": "doctor",
@@ -99,15 +99,15 @@ async def _fields(client: Client, driver: str) -> AsyncIterator[Finding]:
             remedy = "install the custom resource definitions" if absent else "see the message"
             verdict = UNKNOWN if error.status == 403 else WRONG
             why = "the cluster does not know this kind" if absent else error
-            yield Finding("fields", verdict, f"{kind.kind} cannot be created: {why}", remedy)
+            yield CheckResult("fields", verdict, f"{kind.kind} cannot be created: {why}", remedy)
             continue
         kept = (stored["spec"].get("devices") or [device])[0]
         dropped = [gate for field, gate in GATES.items() if field not in kept]
         if dropped:
             found = f"the API server drops fields of a {kind.kind}"
-            yield Finding("fields", WRONG, found, f"enable feature gate {', '.join(dropped)}")
+            yield CheckResult("fields", WRONG, found, f"enable feature gate {', '.join(dropped)}")
         else:
-            yield Finding("fields", OK, f"the API server stores all fields of a {kind.kind}")
+            yield CheckResult("fields", OK, f"the API server stores all fields of a {kind.kind}")
 
 
 def rights(driver: str, *, adopted: bool = False) -> list[tuple[str, str, str, str]]:
@@ -128,7 +128,7 @@ async def _is_adopted(client: Client, driver: str) -> bool:
     return bool(declared["spec"].get("sharingAffinity"))
 
 
-async def _rights(client: Client, driver: str, account: str) -> Finding:
+async def _rights(client: Client, driver: str, account: str) -> CheckResult:
     missing = []
     for verb, group, path, name in rights(driver, adopted=await _is_adopted(client, driver)):
         resource, _, subresource = path.partition("/")
@@ -142,16 +142,18 @@ async def _rights(client: Client, driver: str, account: str) -> Finding:
         try:
             answer = await client.request("POST", REVIEWS, body=body)
         except ApiError as error:
-            return Finding("rights", UNKNOWN, f"cannot be checked: {error}", "ask a cluster administrator")
+            return CheckResult(
+                "rights", UNKNOWN, f"cannot be checked: {error}", "ask a cluster administrator"
+            )
         if not answer["status"].get("allowed"):
             missing.append(f"{verb} {path}{'.' + group if group else ''}")
     if missing:
         remedy = "apply the ClusterRole and ClusterRoleBinding of the driver's manifests"
-        return Finding("rights", WRONG, f"{account} may not: {', '.join(missing)}", remedy)
-    return Finding("rights", OK, f"{account} has all rights that a driver needs")
+        return CheckResult("rights", WRONG, f"{account} may not: {', '.join(missing)}", remedy)
+    return CheckResult("rights", OK, f"{account} has all rights that a driver needs")
 
 
-async def runtimes(reader: ClusterReader) -> AsyncIterator[Finding]:
+async def runtimes(reader: ClusterReader) -> AsyncIterator[CheckResult]:
     """Whether the nodes can give devices to containers."""
     nodes: dict[str, list[str]] = defaultdict(list)
     for node in await reader.read([NODES]):
@@ -161,26 +163,28 @@ async def runtimes(reader: ClusterReader) -> AsyncIterator[Finding]:
         yield runtime(version, some(sorted(hosts)))
 
 
-def runtime(version: str, nodes: str) -> Finding:
+def runtime(version: str, nodes: str) -> CheckResult:
     """Whether a container runtime (``containerd://2.1.4``) supports CDI."""
     name, _, number = version.partition("://")
     found = tuple(map(int, re.findall(r"\d+", number)[:2]))
     oldest = {"containerd": (1, 7), "cri-o": (1, 23)}.get(name)
     if oldest is None or not found:
-        return Finding("runtime", UNKNOWN, f"{version or 'unknown'} on {nodes}", "check that it supports CDI")
+        return CheckResult(
+            "runtime", UNKNOWN, f"{version or 'unknown'} on {nodes}", "check that it supports CDI"
+        )
     if found < oldest:
         remedy = "upgrade to containerd 1.7 or CRI-O 1.23"
-        return Finding("runtime", WRONG, f"{version} on {nodes} does not support CDI", remedy)
+        return CheckResult("runtime", WRONG, f"{version} on {nodes} does not support CDI", remedy)
     if name == "containerd" and found < (2, 0):
-        return Finding(
+        return CheckResult(
             "runtime", WARNING, f"{version} on {nodes}: CDI is off by default", "set enable_cdi = true"
         )
-    return Finding("runtime", OK, f"{version} on {nodes} supports CDI")
+    return CheckResult("runtime", OK, f"{version} on {nodes} supports CDI")
 
 
 async def until_healthy(
-    check: Callable[[], Awaitable[list[Finding]]], seconds: float, *, strict: bool = False
-) -> list[Finding]:
+    check: Callable[[], Awaitable[list[CheckResult]]], seconds: float, *, strict: bool = False
+) -> list[CheckResult]:
     """Return the first findings with nothing wrong, or the last ones. A round that has begun is finished."""
     now = asyncio.get_running_loop().time
     deadline, reported = now() + seconds, ""

@@ -11,13 +11,13 @@ from typing import Any
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored.marks import GUARD
-from sharing_affinity.checks.findings import UNKNOWN, WRONG, Finding
+from sharing_affinity.checks.findings import UNKNOWN, WRONG, CheckResult
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.explain.claim_creation import EVENTS, listed
 from sharing_affinity.kube.kinds import CLAIMS
 
 
-async def check(reader: ClusterReader) -> AsyncIterator[Finding]:
+async def check(reader: ClusterReader) -> AsyncIterator[CheckResult]:
     """Says nothing unless the user sees a claim with a guard."""
     guarded = {
         claim["metadata"]["uid"]: claim
@@ -29,7 +29,7 @@ async def check(reader: ClusterReader) -> AsyncIterator[Finding]:
     events = await listed(reader.client, EVENTS, "", f"reason={NoticeReason.ALLOCATION_REJECTED}")
     if events is None:
         found = "cannot be checked without the permission to list Events"
-        yield Finding("guards", UNKNOWN, found, "ask a cluster administrator")
+        yield CheckResult("guards", UNKNOWN, found, "ask a cluster administrator")
         return
     stuck = sorted(
         {
@@ -40,7 +40,7 @@ async def check(reader: ClusterReader) -> AsyncIterator[Finding]:
     )
     if stuck:
         found = f"the operator cannot remove {GUARD} from claims, so they keep their devices: {some(stuck)}"
-        yield Finding("guards", WRONG, found, 'look for "follow-up failed" in the log of the operator')
+        yield CheckResult("guards", WRONG, found, 'look for "follow-up failed" in the log of the operator')
 
 
 def _reports_guard(event: Mapping[str, Any], claim: Mapping[str, Any]) -> bool:

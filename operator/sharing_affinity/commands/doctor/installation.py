@@ -8,7 +8,7 @@ from typing import Final
 from sharing_affinity import __version__
 from sharing_affinity.api import names
 from sharing_affinity.api.names import VIEW_ROLE
-from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding
+from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, CheckResult
 from sharing_affinity.commands.cluster import leadership
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError
@@ -19,23 +19,23 @@ from sharing_affinity.runtime.plan_rights import EVICTION, WORKLOADS
 _WEBHOOK: Final = f"/apis/{POLICIES.group_version}/validatingwebhookconfigurations/sharing-affinity"
 
 
-def operator(leader: Leader | None) -> Iterator[Finding]:
+def operator(leader: Leader | None) -> Iterator[CheckResult]:
     """Check that an operator allocates, and that it decides as this command does."""
     if leader is None:
         remedy = f"ask an administrator who has ClusterRole {VIEW_ROLE}, or name the Lease with --lease"
-        yield Finding("leader", UNKNOWN, "the operator's Lease was not read", remedy)
+        yield CheckResult("leader", UNKNOWN, "the operator's Lease was not read", remedy)
         return
     if outage := leadership.outage(leader):
-        yield Finding("leader", WRONG, str(outage), outage.advice)
+        yield CheckResult("leader", WRONG, str(outage), outage.advice)
     else:
-        yield Finding("leader", OK, f"{leader.identity} leads and allocates")
+        yield CheckResult("leader", OK, f"{leader.identity} leads and allocates")
     if leader.leads and EVICTION.name in leader.missing_permissions:
         flag = "--repack" if leader.options and leader.options.repack else "--lock-preemption=evict"
         found = f"the operator has {flag}, but it may not: {EVICTION.name}"
-        yield Finding("eviction", WRONG, found, EVICTION.remedy)
+        yield CheckResult("eviction", WRONG, found, EVICTION.remedy)
     if leader.leads and WORKLOADS.name in leader.missing_permissions:
         found = f"{WORKLOADS.loss}, and the operator lacks one of these rights: {WORKLOADS.name}"
-        yield Finding("role", WRONG, found, WORKLOADS.remedy)
+        yield CheckResult("role", WRONG, found, WORKLOADS.remedy)
     # The right to node groups matters only if there is one, and its own check says so.
     others = (right for right in leader.missing_permissions if NODE_GROUPS.resource not in right)
     missing = ", ".join(right for right in others if right not in (EVICTION.name, WORKLOADS.name))
@@ -43,15 +43,15 @@ def operator(leader: Leader | None) -> Iterator[Finding]:
         found = f"the operator may choose unsuitable nodes, because it may not: {missing}"
         if all(PRIORITIES.resource in right for right in missing.split(", ")):
             found = f"{WITHOUT_PRIORITIES}, because the operator may not: {missing}"
-        yield Finding("role", WRONG, found, "apply the ClusterRole of the operator's version")
+        yield CheckResult("role", WRONG, found, "apply the ClusterRole of the operator's version")
     if leader.leads and leader.version == __version__:
-        yield Finding("version", OK, f"operator and command line have version {__version__}")
+        yield CheckResult("version", OK, f"operator and command line have version {__version__}")
     elif leader.leads:
         found = f"the operator has version {leader.version or '(not reported)'}, this command {__version__}"
-        yield Finding("version", WARNING, found, "use the command line of the operator's version")
+        yield CheckResult("version", WARNING, found, "use the command line of the operator's version")
 
 
-async def webhook(client: Client) -> AsyncIterator[Finding]:
+async def webhook(client: Client) -> AsyncIterator[CheckResult]:
     """Create an invalid object as a dry run, because the API server ignores a failing webhook in silence."""
     typo = {
         "apiVersion": DRIVERS.group_version,
@@ -64,12 +64,16 @@ async def webhook(client: Client) -> AsyncIterator[Finding]:
         await client.request("POST", DRIVERS.path, params={"dryRun": "All"}, body=typo)
     except ApiError as error:
         if f'webhook.{names.GROUP}" denied' in error.message:
-            yield Finding("webhook", OK, "the webhook refuses invalid extractors")
+            yield CheckResult("webhook", OK, "the webhook refuses invalid extractors")
         elif error.status == 404:
             found = "not installed, so invalid extractors are stored"
-            yield Finding("webhook", WARNING, found, "install it for early feedback (Helm: webhook.enabled)")
+            yield CheckResult(
+                "webhook", WARNING, found, "install it for early feedback (Helm: webhook.enabled)"
+            )
         else:
-            yield Finding("webhook", UNKNOWN, f"cannot be checked: {error}", "ask a cluster administrator")
+            yield CheckResult(
+                "webhook", UNKNOWN, f"cannot be checked: {error}", "ask a cluster administrator"
+            )
     else:
         remedy = "check that the webhook's pods are ready, and that the API server can reach them"
-        yield Finding("webhook", WRONG, "an invalid extractor was admitted", remedy)
+        yield CheckResult("webhook", WRONG, "an invalid extractor was admitted", remedy)

@@ -9,7 +9,7 @@ from sharing_affinity.checks import kueue
 from sharing_affinity.checks.autoscaling import scaling
 from sharing_affinity.checks.catalog import analyze
 from sharing_affinity.checks.drivers import false_conditions, look_up
-from sharing_affinity.checks.findings import OK, WRONG, Finding, driver_ref
+from sharing_affinity.checks.findings import OK, WRONG, CheckResult, driver_ref
 from sharing_affinity.checks.snapshot import KUEUE, Json, Snapshot, load
 from sharing_affinity.commands.cluster import down_nodes, holder_pods
 from sharing_affinity.commands.cluster.checked_objects import JSON, CheckedObjects
@@ -22,7 +22,7 @@ from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 
 async def check(
     reader: ClusterReader, driver: str | None, lease: str | None, options: Options
-) -> AsyncIterator[Finding]:
+) -> AsyncIterator[CheckResult]:
     """Check one driver, or all that have sharing affinity."""
     read, client = CheckedObjects(reader), reader.client
     await read.require(kinds.FOR_LOCKS)
@@ -41,24 +41,24 @@ async def check(
         yield finding
     topics = {finding.check for finding in findings}
     if scaling.CHECK not in topics:
-        yield Finding(scaling.CHECK, OK, "neither Karpenter nor Cluster Autoscaler was found")
+        yield CheckResult(scaling.CHECK, OK, "neither Karpenter nor Cluster Autoscaler was found")
     if KUEUE not in read.lacks and kueue.CHECK not in topics:
-        yield Finding(kueue.CHECK, OK, "no setting of Kueue was found that conflicts with locks")
+        yield CheckResult(kueue.CHECK, OK, "no setting of Kueue was found that conflicts with locks")
 
 
 def _bears_on_locks(raw: JSON) -> bool:
     return raw["kind"] != "Pod" or holder_pods.has_claims(raw)
 
 
-def _conditions(snapshot: Snapshot) -> Iterator[Finding]:
+def _conditions(snapshot: Snapshot) -> Iterator[CheckResult]:
     """Judge each SharingAffinityDriver again, because its stored conditions stay when the operator stops."""
     if not snapshot.drivers:
-        yield Finding("drivers", OK, "no driver has sharing affinity yet")
+        yield CheckResult("drivers", OK, "no driver has sharing affinity yet")
     for name in (one.meta.name for one in snapshot.declared):
         yield from _declared(snapshot.statuses[name], snapshot.by_ref[driver_ref(name)])
 
 
-def _declared(status: DriverStatus, raw: Json) -> Iterator[Finding]:
+def _declared(status: DriverStatus, raw: Json) -> Iterator[CheckResult]:
     stored = false_conditions(raw)
     # If the driver taints its devices, no stored condition says whether the operator can add a rule.
     served = not status.fenced and all(c["reason"] != reasons.DriverReason.RULES_NOT_SERVED for c in stored)
@@ -69,6 +69,6 @@ def _declared(status: DriverStatus, raw: Json) -> Iterator[Finding]:
     what = f"{names.DRIVER_KIND} {status.name}"
     for condition in {c["reason"]: c for c in false}.values():
         found = f"{what}: {condition['type']} is False: {condition['message']}"
-        yield Finding("object", WRONG, found, look_up(condition["reason"]), driver_ref(status.name))
+        yield CheckResult("object", WRONG, found, look_up(condition["reason"]), driver_ref(status.name))
     if not false:
-        yield Finding("object", OK, f"{what}: its extractors compile, and its devices are fenced")
+        yield CheckResult("object", OK, f"{what}: its extractors compile, and its devices are fenced")

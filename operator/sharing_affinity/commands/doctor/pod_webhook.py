@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from typing import Final
 
 from sharing_affinity.api import names
-from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding
+from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, CheckResult
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError
@@ -24,7 +24,7 @@ _PROBE: Final = {
 }
 
 
-async def check(client: Client) -> AsyncIterator[Finding]:
+async def check(client: Client) -> AsyncIterator[CheckResult]:
     """Check the webhook, if it is installed."""
     configuration = await snapshot.get(client, _CONFIGURATION)
     services = await client.request(
@@ -33,28 +33,28 @@ async def check(client: Client) -> AsyncIterator[Finding]:
     if not configuration or not services["items"]:
         if configuration or services["items"]:
             kind = "Service" if configuration else "ValidatingWebhookConfiguration"
-            yield Finding(CHECK, WRONG, f"{kind} {POD_WEBHOOK} is missing", _APPLY)
+            yield CheckResult(CHECK, WRONG, f"{kind} {POD_WEBHOOK} is missing", _APPLY)
         return
     if any(webhook["failurePolicy"] != "Ignore" for webhook in configuration.get("webhooks") or ()):
         found = "its failurePolicy is Fail, so pods of all drivers wait while the operator is down"
-        yield Finding(CHECK, WRONG, found, _APPLY)
+        yield CheckResult(CHECK, WRONG, found, _APPLY)
         return
     if await snapshot.get(client, _FLOW_SCHEMA) is None:
         found = f"FlowSchema {POD_WEBHOOK} is missing, so delayed requests take kube-scheduler's seats"
-        yield Finding(CHECK, WARNING, found, _APPLY)
+        yield CheckResult(CHECK, WARNING, found, _APPLY)
     yield await _probe(client)
 
 
-async def _probe(client: Client) -> Finding:
+async def _probe(client: Client) -> CheckResult:
     try:
         await client.request("POST", DRIVERS.path, params={"dryRun": "All"}, body=_PROBE)
     except ApiError as error:
         if f'"doctor.pods.{names.GROUP}" denied' in error.message:
-            return Finding(CHECK, OK, "the API server reaches it")
-        return Finding(CHECK, UNKNOWN, f"cannot be checked: {error}", "ask a cluster administrator")
+            return CheckResult(CHECK, OK, "the API server reaches it")
+        return CheckResult(CHECK, UNKNOWN, f"cannot be checked: {error}", "ask a cluster administrator")
     found = "it does not answer, so pods fail once in kube-scheduler, and wait some seconds longer"
     remedy = (
         f"read the operator's log, and check that Service {POD_WEBHOOK} has an endpoint which the API "
         "server can reach; a firewall must allow port 9443"
     )
-    return Finding(CHECK, WRONG, found, remedy)
+    return CheckResult(CHECK, WRONG, found, remedy)

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from sharing_affinity.api.keys import some
-from sharing_affinity.checks.findings import WARNING, Finding
+from sharing_affinity.checks.findings import WARNING, CheckResult
 from sharing_affinity.commands.rebalance.owner import released_pods
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import unless_forbidden
@@ -20,22 +20,24 @@ _NO_IMAGE: Final = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "In
 _CRASHES: Final = "the container ends again and again"
 
 
-async def check(client: Client) -> list[Finding]:
+async def check(client: Client) -> list[CheckResult]:
     """Says nothing to a user who may not list pods, because the other checks show the outcome."""
     listed = await unless_forbidden(client.request("GET", PODS.path, params={"labelSelector": OURS}))
     return list(not_started(listed.get("items") or ())) if listed else []
 
 
-async def moving(client: Client) -> list[Finding]:
+async def moving(client: Client) -> list[CheckResult]:
     """Name the pods that ``rebalance`` has released. Nothing shows whether that command still runs."""
     released = await unless_forbidden(released_pods(client)) or ()
     if not (names := sorted("/".join(pod.key) for pod in released)):
         return []
     found = f"the move of pod {some(names)} is not finished, and no controller updates or scales such a pod"
-    return [Finding("moves", WARNING, found, "unless `sharing-affinity rebalance` is running, run it again")]
+    return [
+        CheckResult("moves", WARNING, found, "unless `sharing-affinity rebalance` is running, run it again")
+    ]
 
 
-def not_started(pods: Iterable[Mapping[str, Any]]) -> Iterator[Finding]:
+def not_started(pods: Iterable[Mapping[str, Any]]) -> Iterator[CheckResult]:
     """Yield one finding for all pods of a namespace that have the same problem."""
     found: dict[tuple[str, str], list[str]] = {}
     for pod in pods:
@@ -46,7 +48,7 @@ def not_started(pods: Iterable[Mapping[str, Any]]) -> Iterator[Finding]:
     for (namespace, problem), names in sorted(found.items()):
         command = "logs" if problem == _CRASHES else "describe pod"
         remedy = f"see `kubectl -n {namespace} {command} {min(names)}`"
-        yield Finding("pods", WARNING, f"{some(sorted(names))}: {problem}", remedy)
+        yield CheckResult("pods", WARNING, f"{some(sorted(names))}: {problem}", remedy)
 
 
 def _problem(container: Mapping[str, Any]) -> str:

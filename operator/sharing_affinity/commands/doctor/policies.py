@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 from sharing_affinity.api import names
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.sharing import policy_parameter
-from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding
+from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, CheckResult
 from sharing_affinity.checks.snapshot import load
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine import Options
@@ -52,7 +52,7 @@ class _Attempt(NamedTuple):
     corrected: Callable[[Json], bool] = lambda _: False
 
 
-async def check(reader: ClusterReader, options: Options) -> AsyncIterator[Finding]:
+async def check(reader: ClusterReader, options: Options) -> AsyncIterator[CheckResult]:
     """Check that the policies exist, and that they stop what they have to."""
     stored = await reader.read(_ADMISSION)
     objects = await reader.read(replace(kind, optional=True) for kind in _PUBLISHED)
@@ -63,7 +63,7 @@ async def check(reader: ClusterReader, options: Options) -> AsyncIterator[Findin
     findings = [*map(_unprotected, filter(_is_unprotected, rules))]
     if absent:
         found = f"missing or not enforced: {some(sorted(absent))}"
-        findings.append(Finding("policies", WRONG, found, _APPLY_AGAIN))
+        findings.append(CheckResult("policies", WRONG, found, _APPLY_AGAIN))
     exempt = admission.exempt_namespaces(stored)
     namespace = next((name for name in _NAMESPACES if name not in exempt), _NAMESPACES[0])
     attempts = [
@@ -74,12 +74,14 @@ async def check(reader: ClusterReader, options: Options) -> AsyncIterator[Findin
     findings += await _try(reader.client, [attempt for attempt in attempts if attempt.policy not in absent])
     if all(finding.verdict != WRONG for finding in findings):
         tried = "" if findings else f", and stop {len(attempts)} wrong requests in a dry run"
-        yield Finding("policies", OK, f"all admission policies exist and are bound{tried}")
+        yield CheckResult("policies", OK, f"all admission policies exist and are bound{tried}")
     for finding in findings:
         yield finding
     if unnamed := sorted(tainted - drivers):
         found = f"only the taint keeps other schedulers from driver {some(unnamed)}"
-        yield Finding("policies", WARNING, found, "add the driver to the operator's --self-tainting-drivers")
+        yield CheckResult(
+            "policies", WARNING, found, "add the driver to the operator's --self-tainting-drivers"
+        )
 
 
 def _fenced(objects: Sequence[dict[str, Any]], options: Options) -> tuple[frozenset[str], set[str], set[str]]:
@@ -121,11 +123,11 @@ def _is_unprotected(rule: Json) -> bool:
     return (rule["metadata"].get("annotations") or {}).get(names.UNPROTECTED_ANNOTATION) == "true"
 
 
-def _unprotected(rule: Json) -> Finding:
+def _unprotected(rule: Json) -> CheckResult:
     name = rule["metadata"]["name"]
     found = f"DeviceTaintRule {name} is marked unprotected, so it can be deleted or weakened"
     remedy = f"run `kubectl annotate devicetaintrule {name} {names.UNPROTECTED_ANNOTATION}-`"
-    return Finding("policies", WRONG, found, remedy)
+    return CheckResult("policies", WRONG, found, remedy)
 
 
 def _claim(device_class: str = "doctor", toleration: Json | None = None, **metadata: Json) -> Json:
@@ -185,7 +187,7 @@ def _on_rule(rule: Json) -> _Attempt:
     return _Attempt("sharing-affinity-keep-rules", what, path, patch, "PATCH")
 
 
-async def _try(client: Client, attempts: Sequence[_Attempt]) -> list[Finding]:
+async def _try(client: Client, attempts: Sequence[_Attempt]) -> list[CheckResult]:
     """Return a finding for each request that is admitted, and one for all that something else refuses."""
     findings, untried = [], {}
     for attempt in attempts:
@@ -204,9 +206,9 @@ async def _try(client: Client, attempts: Sequence[_Attempt]) -> list[Finding]:
             continue
         if not attempt.corrected(answer):
             findings.append(
-                Finding("policies", WRONG, f"{attempt.policy} admits {attempt.what}", attempt.remedy)
+                CheckResult("policies", WRONG, f"{attempt.policy} admits {attempt.what}", attempt.remedy)
             )
     if untried:
         found = f"cannot try {some(sorted(untried))}: {next(iter(untried.values()))}"
-        findings.append(Finding("policies", UNKNOWN, found, "ask a cluster administrator"))
+        findings.append(CheckResult("policies", UNKNOWN, found, "ask a cluster administrator"))
     return findings

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sharing_affinity.checks.findings import WARNING, Finding
+from sharing_affinity.checks.findings import WARNING, CheckResult
 from sharing_affinity.commands.lint import guards
 from sharing_affinity.commands.lint.slices import LintFinding
 from sharing_affinity.simulator import findings
@@ -15,7 +15,7 @@ from sharing_affinity.simulator.files.notes import Notes
 
 def check(
     documents: Sequence[Document], refusals: Sequence[LintFinding]
-) -> tuple[list[LintFinding], list[Finding]]:
+) -> tuple[list[LintFinding], list[CheckResult]]:
     """Return further problems, and the warnings that repeat none of the ``refusals``."""
     problems, reported = [], {(one.where, one.path) for one in refusals}
     warnings = [of_spelling(line) for line in _spelling(documents, refusals)]
@@ -34,9 +34,9 @@ def check(
     return problems, warnings
 
 
-def of_spelling(line: str) -> Finding:
+def of_spelling(line: str) -> CheckResult:
     """Make a finding of a warning on how a file or a single object is written."""
-    return Finding("manifest", WARNING, line)
+    return CheckResult("manifest", WARNING, line)
 
 
 def _spelling(documents: Sequence[Document], refusals: Sequence[LintFinding]) -> list[str]:

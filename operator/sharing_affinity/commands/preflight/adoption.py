@@ -15,7 +15,7 @@ from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.checks import drivers as driver_checks
 from sharing_affinity.checks.autoscaling.node_groups import as_ready
 from sharing_affinity.checks.catalog import analyze
-from sharing_affinity.checks.findings import OK, WARNING, WRONG, Finding
+from sharing_affinity.checks.findings import OK, WARNING, WRONG, CheckResult
 from sharing_affinity.checks.keys import history
 from sharing_affinity.checks.snapshot import WORKLOADS, Snapshot, load, ref_of
 from sharing_affinity.commands import driver_manifests
@@ -76,12 +76,12 @@ def read(files: Sequence[str], recursive: bool = False) -> Proposal:
 
 async def check(
     reader: ClusterReader, proposal: Proposal, options: Options, lease: str | None = None
-) -> list[Finding]:
+) -> list[CheckResult]:
     """All findings, good and bad. Raises `ApiError`, `NoAnswerError`."""
     client, classes = reader.client, [raw for raw in proposal.objects if raw["kind"] == kinds.CLASSES.kind]
     conversion = await seen(extended_resources.CHECK, extended_resources.check(reader, classes))
     if not proposal.drivers and not _changed(await reader.read([kinds.CLASSES]), proposal):
-        unchanged = Finding(
+        unchanged = CheckResult(
             "classes", OK, "no DeviceClass of the cluster would get other selectors or configs"
         )
         return conversion or [unchanged]
@@ -118,15 +118,15 @@ def _need_rules(drivers: Iterable[str], live: Iterable[JSON]) -> bool:
     return bool(set(drivers) - {raw["spec"]["driver"] for raw in live if raw["kind"] == kinds.METADATA.kind})
 
 
-async def _fences(client: Client, options: Options) -> list[Finding]:
+async def _fences(client: Client, options: Options) -> list[CheckResult]:
     """Find out whether the operator can create DeviceTaintRules that count."""
     (rules,) = await snapshot.served(client, [kinds.TAINT_RULES])
     if not await snapshot.serves(client, rules):
         remedy = "upgrade to Kubernetes 1.37, or turn on the beta version as docs/tasks/drivers.md says"
-        return [Finding("fence", WRONG, "the API server serves no DeviceTaintRules", remedy)]
+        return [CheckResult("fence", WRONG, "the API server serves no DeviceTaintRules", remedy)]
     if rules != kinds.TAINT_RULES and not options.rule_fences:
         remedy = "start the operator with --rule-fences"
-        return [Finding("fence", WARNING, "the API server serves only beta DeviceTaintRules", remedy)]
+        return [CheckResult("fence", WARNING, "the API server serves only beta DeviceTaintRules", remedy)]
     return []
 
 
@@ -139,7 +139,7 @@ def findings(
     now: float = 0.0,
     lacks: Collection[str] = (),
     operator_namespace: str = "",
-) -> list[Finding]:
+) -> list[CheckResult]:
     """Check a cluster as it would be. ``namespace`` is for templates of the proposal that name none."""
     stored = {ref_of(raw): raw for raw in live}
     applied = {ref_of(raw): raw for raw in (_as_applied(one, stored, namespace) for one in proposal.objects)}

@@ -18,7 +18,7 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.api.sharing.custom_objects import ALLOCATION_POLICY, PACK, SHARE_WITHIN, SPREAD
 from sharing_affinity.api.sharing.extended_resources import is_own
 from sharing_affinity.checks.devices import without_lock
-from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, Finding, driver_ref
+from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, CheckResult, driver_ref
 from sharing_affinity.checks.snapshot import WORKLOADS, Snapshot
 from sharing_affinity.commands import idle_workloads
 from sharing_affinity.commands.preflight import running_pods
@@ -41,14 +41,14 @@ def findings(
     before: dict[str, DeviceClass],
     controllers: Answers | None,
     problems: list[str],
-) -> Iterator[Finding]:
+) -> Iterator[CheckResult]:
     """Judge the proposed ``drivers``, and the DeviceClasses that were as in ``before``."""
     makers = {ref: raw for ref, raw in stored.items() if ref.kind in VERSIONS}
     controllers = Answers({**makers, **(controllers.found if controllers else {})}, {})
     listed = (raw for ref, raw in stored.items() if ref.kind in WORKLOADS)
     idle = list(idle_workloads.next_pods(listed, after.inventory.pods))
     problems += (str(one) for one in idle if isinstance(one, BadObject))
-    yield from (Finding("workloads", UNKNOWN, f"not replayed: {problem}") for problem in problems)
+    yield from (CheckResult("workloads", UNKNOWN, f"not replayed: {problem}") for problem in problems)
     inventory = replace(after.inventory, idle=tuple(one for one in idle if not isinstance(one, BadObject)))
     templates, outlook = [dict(raw) for raw in after.objects[kinds.TEMPLATES.kind]], Outlook()
     proposed = [one for one in after.declared if one.meta.name in drivers]
@@ -71,7 +71,7 @@ def findings(
         unreplaced, lesser = replacements.unreplaceable(inventory, known, today)
         outlook = _both(outlook, Outlook(tuple(unreplaced)))
     for note in outlook.unconverted:
-        yield Finding("classes", OK, unconverted(*note))
+        yield CheckResult("classes", OK, unconverted(*note))
     owners = {"/".join(pod.key): str(ref) for pod in inventory.pods if (ref := workload_of(pod))}
     unlocked = {f"device {pool.pool}/{one.device}" for pool, one in without_lock(after)}
     yield from _workloads(outlook.effects, owners, unlocked)
@@ -85,7 +85,7 @@ def findings(
             f"{subject} would wait; checked {outlook.tried} object{'s' * (outlook.tried != 1)}. "
             "Workloads of custom kinds count only with their present pods"
         )
-        yield Finding("workloads", OK, found)
+        yield CheckResult("workloads", OK, found)
 
 
 def _today(proposed: AffinityDriver, stored: Mapping[Ref, JSON]) -> AffinityDriver:
@@ -101,16 +101,16 @@ def _both(adoption: Outlook, change: Outlook) -> Outlook:
     return replace(adoption, effects=(*adoption.effects, *more), tried=max(adoption.tried, change.tried))
 
 
-def _policy(driver: AffinityDriver) -> Finding:
+def _policy(driver: AffinityDriver) -> CheckResult:
     policy = f"{PACK}: pods fill one device after the other. For time-sliced GPUs, set {SPREAD}"
     if driver.spreads:
         policy = f"{SPREAD}: pods get the devices with the fewest claims"
-    return Finding("placement", OK, f"driver {driver.meta.name} has {ALLOCATION_POLICY} {policy}")
+    return CheckResult("placement", OK, f"driver {driver.meta.name} has {ALLOCATION_POLICY} {policy}")
 
 
 def _workloads(
     effects: Iterable[Effect], owners: dict[str, str], unlocked: Collection[str] = ()
-) -> Iterator[Finding]:
+) -> Iterator[CheckResult]:
     """One finding for each obstacle of a workload."""
     grouped: dict[tuple[str, str, Obstacle], list[str]] = {}
     for effect in effects:
@@ -123,7 +123,7 @@ def _workloads(
         details = "; ".join(filter(None, (source, f"pods {some(pods)}" if pods else "")))
         found = f"{subject} ({details})" if details else subject
         code = UNLOCKED if subject in unlocked else ""
-        yield Finding(
+        yield CheckResult(
             "workloads", WRONG, f"{found}: {obstacle.problem}", obstacle.remedy, _ref(subject), code=code
         )
 
@@ -135,12 +135,12 @@ def _ref(subject: str) -> Ref | None:
     return None if kind == "device" else Ref(kind, namespace, name)
 
 
-def _lost_keys(stored: AffinityDriver, proposed: AffinityDriver) -> Iterator[Finding]:
+def _lost_keys(stored: AffinityDriver, proposed: AffinityDriver) -> Iterator[CheckResult]:
     """Warn of what a change takes out of the lock, as `manifests/policies/removal.yaml` does."""
 
-    def warning(problem: str, remedy: str) -> Finding:
+    def warning(problem: str, remedy: str) -> CheckResult:
         found = f"driver {stored.meta.name}: {problem} can share a device"
-        return Finding("keys", WARNING, found, remedy, driver_ref(stored.meta.name))
+        return CheckResult("keys", WARNING, found, remedy, driver_ref(stored.meta.name))
 
     lost = sorted({one.name for one in stored.required} - {one.name for one in proposed.required})
     scope = [SHARE_WITHIN] if stored.by_namespace and not proposed.by_namespace else []

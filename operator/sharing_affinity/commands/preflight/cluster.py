@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Collection, Sequence
 from typing import Final
 
 from sharing_affinity.api.sharing import policy_parameter
-from sharing_affinity.checks.findings import OK, WRONG, Finding
+from sharing_affinity.checks.findings import OK, WRONG, CheckResult
 from sharing_affinity.checks.snapshot import load
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.cluster.rights import seen
@@ -41,7 +41,7 @@ _GENERATED: Final = "resource.kubernetes.io/pod-claim-name"
 
 async def check(
     reader: ClusterReader, workloads: Sequence[Workload], schedulers: Collection[str], lease: str | None
-) -> list[Finding]:
+) -> list[CheckResult]:
     """All findings, good and bad. ``schedulers``: those whose pods the operator will serve."""
     findings = [await version(client := reader.client)]
     if findings[0].verdict == WRONG:
@@ -63,24 +63,24 @@ async def check(
     return findings
 
 
-async def _gates(client: Client) -> AsyncIterator[Finding]:
+async def _gates(client: Client) -> AsyncIterator[CheckResult]:
     if off := await preflight.gates_off(client, "default"):
         found = f"{', '.join(off)} is off in the API server"
-        yield Finding("feature gates", WRONG, found, "enable it in API server, scheduler and kubelets")
+        yield CheckResult("feature gates", WRONG, found, "enable it in API server, scheduler and kubelets")
     else:
-        yield Finding("feature gates", OK, "the API server stores all fields of a ResourceClaim")
+        yield CheckResult("feature gates", OK, "the API server stores all fields of a ResourceClaim")
 
 
-async def _permissions(client: Client) -> AsyncIterator[Finding]:
+async def _permissions(client: Client) -> AsyncIterator[CheckResult]:
     needed = [("create", group, served, plural, "") for group, served, plural in INSTALLED]
     if missing := await preflight.missing_permissions(client, needed):
         remedy = "install as a user with ClusterRole cluster-admin"
-        yield Finding("permissions", WRONG, "; ".join(missing), remedy)
+        yield CheckResult("permissions", WRONG, "; ".join(missing), remedy)
     else:
-        yield Finding("permissions", OK, "you may create all that is installed")
+        yield CheckResult("permissions", OK, "you may create all that is installed")
 
 
-async def _claims(reader: ClusterReader) -> AsyncIterator[Finding]:
+async def _claims(reader: ClusterReader) -> AsyncIterator[CheckResult]:
     """Claims and templates that could not be created once the admission policies are there."""
     engine, _ = load(await reader.read((CLASSES, SLICES, TAINT_RULES)), Options(), time.time())
     params = policy_parameter.encode(FencedClasses().find(*engine.published()))
@@ -93,7 +93,7 @@ async def _claims(reader: ClusterReader) -> AsyncIterator[Finding]:
                 for message in admission.refusals(policy, kind.plural, raw, params):
                     name = f"{kind.kind} {raw['metadata']['namespace']}/{raw['metadata']['name']}"
                     remedy = "correct the object before you create it again"
-                    yield Finding("claims", WRONG, f"{name} will be refused: {message}", remedy)
+                    yield CheckResult("claims", WRONG, f"{name} will be refused: {message}", remedy)
                     accepted = False
     if accepted:
-        yield Finding("claims", OK, "the admission policies accept all claims and templates")
+        yield CheckResult("claims", OK, "the admission policies accept all claims and templates")

@@ -14,7 +14,7 @@ from sharing_affinity.api import Node, Pod, parse_node, parse_pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.parsing import quantity
-from sharing_affinity.checks.findings import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.checks.findings import OK, UNKNOWN, WRONG, CheckResult
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.components.dry_run import CLASS_NEEDS_QUOTA, dry_run
 from sharing_affinity.commands.preflight.workloads import Workload
@@ -30,7 +30,7 @@ _AGAIN: Final = "then check your settings with --manifests"
 
 async def admission(
     client: Client, workloads: Sequence[Workload], schedulers: Collection[str]
-) -> AsyncIterator[Finding]:
+) -> AsyncIterator[CheckResult]:
     """Check that the API server admits a pod of each workload, and what admission makes of it."""
     for workload in workloads:
         # A dry run needs a namespace that exists. The rules of the whole cluster hold in any namespace.
@@ -44,28 +44,30 @@ async def admission(
             # Rules for the namespace default need not hold for the one that is missing.
             verdict = WRONG if exists else UNKNOWN
             changes = [*_changes(workload, admitted, schedulers, found, verdict)]
-            for finding in changes or [Finding("pods", OK, found)]:
+            for finding in changes or [CheckResult("pods", OK, found)]:
                 yield finding
         elif CLASS_NEEDS_QUOTA in refusal:
-            yield Finding("pods", WRONG, f"{found}: {refusal}", "add a ResourceQuota for the priority class")
+            yield CheckResult(
+                "pods", WRONG, f"{found}: {refusal}", "add a ResourceQuota for the priority class"
+            )
         elif exists:
-            yield Finding("pods", WRONG, f"{found}: {refusal}", f"change the rule or the pods, {_AGAIN}")
+            yield CheckResult("pods", WRONG, f"{found}: {refusal}", f"change the rule or the pods, {_AGAIN}")
         else:
-            yield Finding("pods", UNKNOWN, f"{found}: {refusal}", "create the namespace, and check again")
+            yield CheckResult("pods", UNKNOWN, f"{found}: {refusal}", "create the namespace, and check again")
 
 
 def _changes(
     workload: Workload, admitted: Pod, schedulers: Collection[str], found: str, on_gates: str
-) -> Iterator[Finding]:
+) -> Iterator[CheckResult]:
     if gates := [gate for gate in admitted.gates if gate not in workload.pod.gates]:
         problem = f"{found}, but adds the scheduling gate {gates[0]}, so they would not start"
-        yield Finding("pods", on_gates, problem, GATES_REMEDY)
+        yield CheckResult("pods", on_gates, problem, GATES_REMEDY)
     if admitted.scheduler != workload.pod.scheduler and admitted.scheduler not in schedulers:
         problem = (
             f"{found}, but changes their scheduler to {admitted.scheduler}. The operator allocates no device "
             "for pods that get this name"
         )
-        yield Finding("pods", WRONG, problem, "see docs/limitations.md#other-schedulers")
+        yield CheckResult("pods", WRONG, problem, "see docs/limitations.md#other-schedulers")
 
 
 async def _admit(client: Client, workload: Workload, namespace: str) -> tuple[Pod | None, str]:
@@ -83,7 +85,7 @@ async def _admit(client: Client, workload: Workload, namespace: str) -> tuple[Po
     return parse_pod(admitted) if admitted else None, refusal
 
 
-async def quotas(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[Finding]:
+async def quotas(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[CheckResult]:
     """Report quotas without room for all replicas of new Deployments. A dry run counts only one pod."""
     needs: dict[str, Counter[str]] = {}
     for one in workloads:
@@ -102,10 +104,12 @@ async def quotas(client: Client, workloads: Sequence[Workload]) -> AsyncIterator
                 if needed[resource] and total > hard:
                     name = f"ResourceQuota {namespace}/{quota['metadata']['name']}"
                     found = f"{name} limits {resource} to {text}, which is too little for all replicas"
-                    yield Finding("quota", WRONG, found, f"raise it to {quantity.canonical(total)} or more")
+                    yield CheckResult(
+                        "quota", WRONG, found, f"raise it to {quantity.canonical(total)} or more"
+                    )
 
 
-async def nodes(reader: ClusterReader, workloads: Sequence[Workload]) -> AsyncIterator[Finding]:
+async def nodes(reader: ClusterReader, workloads: Sequence[Workload]) -> AsyncIterator[CheckResult]:
     """Report workloads that the labels and taints of all nodes exclude."""
     known = [parse_node(raw) for raw in await reader.read([NODES])]
     for workload in workloads:
@@ -113,23 +117,23 @@ async def nodes(reader: ClusterReader, workloads: Sequence[Workload]) -> AsyncIt
             yield problem
 
 
-def without_node(name: str, pod: Pod, known: Sequence[Node]) -> Finding | None:
+def without_node(name: str, pod: Pod, known: Sequence[Node]) -> CheckResult | None:
     """Say why no node takes a pod of the workload ``name``."""
     fitting = [node for node in known if static_reason(pod, node) in (None, Cause.NODE_DOWN())]
     if known and not fitting:
         found = f"every node is cordoned, tainted or not selected for pods of {name}"
-        return Finding("nodes", WRONG, found, f"change tolerations or nodeSelector, {_AGAIN}")
+        return CheckResult("nodes", WRONG, found, f"change tolerations or nodeSelector, {_AGAIN}")
     if fitting and all(node.is_down for node in fitting):
         found = f"every node that pods of {name} can use is down: {some([node.name for node in fitting])}"
-        return Finding("nodes", WRONG, found, Cause.NODE_DOWN.advice)
+        return CheckResult("nodes", WRONG, found, Cause.NODE_DOWN.advice)
     return None
 
 
-async def network(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[Finding]:
+async def network(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[CheckResult]:
     """Report NetworkPolicies that block the API server. They apply to the port behind its Service."""
     for port in (await snapshot.get(client, _API_SERVERS) or {}).get("ports") or ():
         for workload in workloads:
             if workload.egress and port["port"] not in workload.egress:
                 found = f"NetworkPolicy {workload.name} blocks port {port['port']} of the API server"
                 remedy = f"add the port to networkPolicy.apiServerPorts, {_AGAIN}"
-                yield Finding("network", WRONG, found, remedy)
+                yield CheckResult("network", WRONG, found, remedy)

@@ -8,7 +8,7 @@ from sharing_affinity.api import AffinityDriver, Pod
 from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks.devices import MIXED
-from sharing_affinity.checks.findings import OK, WARNING, Finding
+from sharing_affinity.checks.findings import OK, WARNING, CheckResult
 from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.engine import DeviceState
 from sharing_affinity.engine.adoption import replacements
@@ -17,22 +17,22 @@ from sharing_affinity.engine.reports.capacity import Availability
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 
 
-def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Iterator[Finding]:
+def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Iterator[CheckResult]:
     """Say whether the pods of mixed devices fit when the proposed object keeps them apart."""
     name, inventory = today.meta.name, after.inventory
     driver, devices = inventory.drivers[name], [one for pool in after.locks[name] for one in pool.devices]
     if not any(device.mixed for device in devices):
         is_known = all(device.state is not DeviceState.UNRECONSTRUCTABLE for device in devices)
         if is_known and (driver.extractors or driver.by_namespace):
-            yield Finding(MIXED, OK, f"driver {name}: no device is mixed")
+            yield CheckResult(MIXED, OK, f"driver {name}: no device is mixed")
         yield from _without_clean_device(after, today)
         return
     needed, waiting = replacements.apart(inventory, known, name)
     if not waiting:
         fits = f"driver {name}: the pods fit when kept apart: they need {needed} of {len(devices)} devices"
-        yield Finding(MIXED, OK, fits)
+        yield CheckResult(MIXED, OK, fits)
         return
-    yield Finding(
+    yield CheckResult(
         MIXED,
         WARNING,
         f"driver {name}: the pods do not fit when kept apart: no room is left for {some(waiting)}",
@@ -40,7 +40,7 @@ def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Ite
     )
 
 
-def _without_clean_device(after: Snapshot, today: AffinityDriver) -> Iterator[Finding]:
+def _without_clean_device(after: Snapshot, today: AffinityDriver) -> Iterator[CheckResult]:
     """Warn if a pod could wait beside free shares. A setting in a config keeps it off these already today."""
     driver = after.inventory.drivers[name := today.meta.name]
     labels = label_keys(driver.required).keys() - label_keys(today.required).keys()
@@ -49,14 +49,14 @@ def _without_clean_device(after: Snapshot, today: AffinityDriver) -> Iterator[Fi
     has_clean = any(use.availability is Availability.CLEAN for use in uses)
     if (labels or driver.by_namespace > today.by_namespace) and has_room and not has_clean:
         found = f"driver {name}: no device is clean, so a pod waits if those of its values are full"
-        yield Finding(
+        yield CheckResult(
             "devices", WARNING, found, "add a device, or free one as `sharing-affinity capacity` suggests"
         )
 
 
 def moves(
     after: Snapshot, controllers: Answers, idle: Sequence[tuple[str, Pod]], name: str
-) -> Iterator[Finding]:
+) -> Iterator[CheckResult]:
     """Say what ``rebalance`` would do after the change. Budgets and volumes are not known here."""
     after.engine.workloads.objects.note(controllers, after.now)
     plan = after.engine.rebalancing(after.now, Scope(name, allow_downtime=True, idle_workloads=idle)).plan()
@@ -65,4 +65,4 @@ def moves(
         found = f"driver {name}: rebalance would move {len(plan.moves)} pod(s)"
         found += f", {down} of them only with --allow-downtime" * bool(down)
         found += f"; {plan.after.mixed_devices} device(s) would stay mixed" * bool(plan.after.mixed_devices)
-        yield Finding("placement", OK, found)
+        yield CheckResult("placement", OK, found)

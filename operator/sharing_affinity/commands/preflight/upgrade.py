@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from sharing_affinity.checks import sizes
-from sharing_affinity.checks.findings import WRONG, Finding
+from sharing_affinity.checks.findings import WRONG, CheckResult
 from sharing_affinity.checks.snapshot import Snapshot, load
 from sharing_affinity.commands.cluster import holder_pods, leadership
 from sharing_affinity.commands.cluster.reader import ClusterReader
@@ -21,7 +21,7 @@ _TOO_OLD: Final = frozenset({"", "0.1.0.dev0", "0.2.0", "0.3.0", "0.4.0", "0.5.0
 """The first releases reported no version."""
 
 
-async def operator_version(client: Client, lease: str | None) -> AsyncIterator[Finding]:
+async def operator_version(client: Client, lease: str | None) -> AsyncIterator[CheckResult]:
     """Refuse to upgrade an operator that needs the steps and checks of a release in between."""
     if lease == "" or not (
         raw := await snapshot.get(client, LEASES.item(*await leadership.locate(client, lease)))
@@ -30,7 +30,7 @@ async def operator_version(client: Client, lease: str | None) -> AsyncIterator[F
     # A Lease outlasts its installation, and has no holder while the operator is stopped.
     leader = leader_report.decode(raw)
     if leader.version in _TOO_OLD and await leadership.is_installed(client):
-        yield Finding(
+        yield CheckResult(
             "version",
             WRONG,
             f"the operator has version {leader.version or '0.1.0'}, and an upgrade needs 0.6.0 or newer",
@@ -38,7 +38,7 @@ async def operator_version(client: Client, lease: str | None) -> AsyncIterator[F
         )
 
 
-async def size_limits(reader: ClusterReader) -> AsyncIterator[Finding]:
+async def size_limits(reader: ClusterReader) -> AsyncIterator[CheckResult]:
     """Name the pods and claims that are too large for this version."""
     objects = await reader.read(replace(kind, optional=True) for kind in (*FOR_LOCKS, CLASSES, TEMPLATES))
     engine, _ = load(objects, Options())

@@ -27,7 +27,7 @@ from sharing_affinity.commands.rebalance.owner import (
     refusal,
 )
 from sharing_affinity.engine.features.moves import steps
-from sharing_affinity.engine.features.moves.steps import Step
+from sharing_affinity.engine.features.moves.steps import MoveStep
 from sharing_affinity.kube.errors import THROTTLED, ApiError
 
 _QUOTA: Final = "exceeded quota"
@@ -82,7 +82,7 @@ async def until_placed(owner: Owner, old: Pod) -> Pod:
         if _QUOTA in status.failure or await _claims_lack_quota(owner, steps.new_pods(move, status.replicas)):
             raise OverQuotaError("a ResourceQuota allows no further pod")
         problem = status.failure
-        if due.step is Step.UNDO:
+        if due.step is MoveStep.UNDO:
             raise FailedError(problem or due.reason)
     raise FailedError(problem or f"its replacement got no node in {SCHEDULING:.0f}s")
 
@@ -94,9 +94,9 @@ async def finish(owner: Owner, olds: Sequence[Pod], seconds: float) -> None:
     async for _ in polls(inf):
         status = await _status(owner, olds)
         due = steps.next_step(open_moves, status.replicas, deadline, owner.now)
-        if due.step is Step.UNDO:
+        if due.step is MoveStep.UNDO:
             raise FailedError(due.reason)
-        if due.step is not Step.EVICT:
+        if due.step is not MoveStep.EVICT:
             continue
         try:
             for pod in _among(status.released, olds):

@@ -35,7 +35,7 @@ from sharing_affinity.commands.rebalance.owner import (
     released_pods,
 )
 from sharing_affinity.engine.features.rebalancing.devices import Counts
-from sharing_affinity.engine.features.rebalancing.planner import Move, Plan
+from sharing_affinity.engine.features.rebalancing.planner import Move, RebalancePlan
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import AccessError, Client
@@ -92,7 +92,7 @@ class Run:
         self._is_down = False
         self._writes_events = True
 
-    async def until_balanced(self, most: float) -> Plan:
+    async def until_balanced(self, most: float) -> RebalancePlan:
         """Begin at most so many moves, and return those that were finished.
 
         Raises `CommandError`, `ApiError` and `NoAnswerError`.
@@ -110,7 +110,7 @@ class Run:
                 elif was_open:
                     await self._wait(None, asyncio.FIRST_COMPLETED)
                 else:
-                    return Plan(self._done, plan.stays, self._before or plan.before, plan.before)
+                    return RebalancePlan(self._done, plan.stays, self._before or plan.before, plan.before)
         finally:
             await self._undo_all()
 
@@ -128,7 +128,7 @@ class Run:
                 self._tell(f"waiting for SharingAffinityDriver {name} to be Ready")
             told |= names
 
-    async def _plan(self, most: float) -> tuple[Plan, list[Move]]:
+    async def _plan(self, most: float) -> tuple[RebalancePlan, list[Move]]:
         """Return a plan, and those of its moves that can begin now."""
         is_told = False
         async for _ in polls(SCHEDULING):

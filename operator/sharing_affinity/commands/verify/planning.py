@@ -37,7 +37,7 @@ OTHER_NAMESPACE: Final = "-other"
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class VerificationPlan:
     """All pods run on ``node``. There are two sorts of pods, with ``configs``: samples, or parameters alone.
 
     ``requests`` has the fields of the request for each, and ``labels`` the labels of its pods.
@@ -127,7 +127,7 @@ def plan(
     configs: Sequence[Any],
     device_class: str | None,
     version: KubernetesVersion = DEFAULT_VERSION,
-) -> Plan:
+) -> VerificationPlan:
     """Choose two of the samples or parameters in ``configs``, and a free device that can serve both.
 
     Raises `CommandError` if there is none.
@@ -138,13 +138,13 @@ def plan(
     choices = Choices(engine, driver)
     found = choices.find([as_sample(config) for config in configs], device_class or "")
     for choice in islice(found, REHEARSALS):
-        if isinstance(test := _rehearsed(engine, driver, choice), Plan):
+        if isinstance(test := _rehearsed(engine, driver, choice), VerificationPlan):
             return test
         choices.note(Obstacle.REHEARSAL, f"node {choice.node} cannot run the test: {test}")
     raise choices.refusal
 
 
-def _rehearsed(engine: Engine, driver: str, choice: Choice) -> Plan | str:
+def _rehearsed(engine: Engine, driver: str, choice: Choice) -> VerificationPlan | str:
     """Play the test in the engine. Returns its plan, or the reason why it would fail."""
     # Of overlapping partitions, only some fit together.
     for count in range(min(choice.devices, names.MAX_RESULTS_PER_CLAIM), 0, -1):
@@ -174,7 +174,7 @@ def _rehearsed(engine: Engine, driver: str, choice: Choice) -> Plan | str:
     return problem
 
 
-def _plan_of(driver: str, choice: Choice, count: int) -> Plan:
+def _plan_of(driver: str, choice: Choice, count: int) -> VerificationPlan:
     first, second = (
         {
             "deviceClassName": sample.device_class,
@@ -187,12 +187,12 @@ def _plan_of(driver: str, choice: Choice, count: int) -> Plan:
     )
     a, b = (sample.configs[0] if len(sample.configs) == 1 else sample for sample in choice.pair)
     one, other = choice.pair
-    test = Plan(driver, one.device_class, choice.node, (a, b), (first, second))
+    test = VerificationPlan(driver, one.device_class, choice.node, (a, b), (first, second))
     return replace(test, labels=(one.labels, other.labels), other_namespace=other.other_namespace)
 
 
 @contextmanager
-def _pending(engine: Engine, test: Plan, config: int) -> Iterator[Decision]:
+def _pending(engine: Engine, test: VerificationPlan, config: int) -> Iterator[Decision]:
     """Decide on a new pod of the test. It holds its devices until the block ends."""
     name, namespace = str(uuid.uuid4()), test.namespace(names.VERIFY, config)
     objects = (test.claim(name, config), test.pod(name, "", config))

@@ -18,7 +18,7 @@ from itertools import product
 from typing import TYPE_CHECKING, Any, Final
 
 from sharing_affinity.api import names
-from sharing_affinity.checks.findings import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.checks.findings import OK, UNKNOWN, WRONG, CheckResult
 from sharing_affinity.commands.verify import outcomes, planning
 from sharing_affinity.commands.verify.outcomes import Outcome
 from sharing_affinity.kube import snapshot
@@ -62,7 +62,7 @@ async def check(
     device_class: str | None,
     image: str | None,
     yes: bool,
-) -> list[Finding]:
+) -> list[CheckResult]:
     """The findings, up to the first that is not ok. Raises `CommandError` if the test cannot start."""
     wanted = [("list", kind, "") for kind in (*ESSENTIAL, EVENTS, DEPLOYMENTS) if not kind.optional]
     wanted += product(("get", "create", "delete"), (NAMESPACES, PODS, CLAIMS), ("",))
@@ -99,7 +99,7 @@ class Trial:
     """The test's objects, in namespaces of its own."""
 
     client: Client
-    plan: planning.Plan
+    plan: planning.VerificationPlan
     image: str
     namespace: str = field(default_factory=lambda: f"{names.VERIFY}-{uuid.uuid4().hex[:6]}")
     _first: Mapping[str, Any] = field(default_factory=dict, init=False)
@@ -112,7 +112,7 @@ class Trial:
     def _namespace_of(self, name: str) -> str:
         return self.plan.namespace(self.namespace, int(name == "other"))
 
-    async def run(self, force: bool) -> list[Finding]:
+    async def run(self, force: bool) -> list[CheckResult]:
         """Take the steps, up to the first that is not ok."""
         steps: dict[str, Callable[[], Awaitable[Verdict]]] = {
             "start": self._start,
@@ -124,12 +124,12 @@ class Trial:
         findings = []
         for name, step in steps.items():
             try:
-                findings.append(Finding(name, *await step()))
+                findings.append(CheckResult(name, *await step()))
             except _InconclusiveError as error:
-                findings.append(Finding(name, UNKNOWN, *error.args))
+                findings.append(CheckResult(name, UNKNOWN, *error.args))
             except ApiError as error:
                 found = f"the API server refuses the test: {error.message}"
-                findings.append(Finding(name, UNKNOWN, found, f"allow it in namespaces {names.VERIFY}-*"))
+                findings.append(CheckResult(name, UNKNOWN, found, f"allow it in namespaces {names.VERIFY}-*"))
             if findings[-1].verdict != OK:
                 break
         return findings

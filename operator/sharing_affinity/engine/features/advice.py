@@ -43,11 +43,11 @@ def own_group(pod: Pod, nodes: Iterable[NodeVerdict], options: Options) -> Findi
     )
 
 
-def _group_against_evictions(state: Handle, waiter: Pod, devices: Collection[DeviceId]) -> Finding | None:
-    """Find a PodGroup on these devices, if the waiter outranks all their holders."""
+def _group_against_evictions(state: Handle, preemptor: Pod, devices: Collection[DeviceId]) -> Finding | None:
+    """Find a PodGroup on these devices, if the preemptor outranks all their holders."""
     pods = [pod for holder in holders_of(state, devices) for pod in holder.pods]
     member = next((pod for pod in pods if pod.group), None)
-    if member is None or any(pod.priority >= waiter.priority for pod in pods):
+    if member is None or any(pod.priority >= preemptor.priority for pod in pods):
         return None
     names = ", ".join("/".join(device[1:]) for device in devices)
     group = f"{member.meta.namespace}/{member.group}"

@@ -57,7 +57,7 @@ DECISIONS: Final = 2000
 """Decisions after which no further device is tried."""
 
 
-class Move(NamedTuple):
+class DrainedPod(NamedTuple):
     """An evicted pod, and the node of its replacement."""
 
     pod: PodKey
@@ -66,7 +66,7 @@ class Move(NamedTuple):
 
 class Drain(NamedTuple):
     device: DeviceUse
-    moves: tuple[Move, ...]
+    moves: tuple[DrainedPod, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +98,7 @@ class _JobLosses:
                 return False
         return True
 
-    def add(self, device: DeviceUse, moves: Sequence[planned.Move]) -> None:
+    def add(self, device: DeviceUse, moves: Sequence[planned.NewPlace]) -> None:
         self._pods = self._after(device, (move.mover for move in moves))
         for move in moves:
             devices = (held for held, _ in move.holds)
@@ -142,7 +142,7 @@ class DrainSearch:
                     return Drains(tuple(found), complete=False)
                 tried, decisions = tried + 1, decisions + len(movers)
                 if moves := at_once(until_ready(partial(self._try, device, movers, played), evaluate)):
-                    found.append(Drain(device, tuple(Move(m.mover.pod.key, m.node) for m in moves)))
+                    found.append(Drain(device, tuple(DrainedPod(m.mover.pod.key, m.node) for m in moves)))
                     self._emptied.add(device.id)
                     self._jobs.add(device, moves)
                     targets.update(held for move in moves for held, _ in move.holds)
@@ -177,7 +177,7 @@ class DrainSearch:
 
     def _try(
         self, device: DeviceUse, movers: list[planned.Mover], played: WhatIf
-    ) -> list[planned.Move] | None:
+    ) -> list[planned.NewPlace] | None:
         """The moves last as long as ``played``. Raises `NotReady`."""
         with suppress(Abort), self._state.what_if() as world:
             relocation = self._state.relocation(world, self._now, self._now)
@@ -194,7 +194,7 @@ class DrainSearch:
 
     def _drain(
         self, relocation: Relocation, device: DeviceUse, cordoned: set[DeviceId], movers: list[planned.Mover]
-    ) -> list[planned.Move] | None:
+    ) -> list[planned.NewPlace] | None:
         """None: the drain does not reduce the number of locked devices."""
         state, ledger, moves = self._state, self._state.ledger, []
         homes = {pod.key: state.nodes.get(state.usage.placements().get(pod.key, "")) for pod, _ in movers}

@@ -111,7 +111,7 @@ class Reservation:
 
 
 class Table:
-    """Reservations by device, namespace and waiter."""
+    """Reservations by device, namespace and preemptor."""
 
     def __init__(
         self,
@@ -125,7 +125,7 @@ class Table:
         self.exemptions = exemptions
         self.by_device: dict[DeviceId, list[Reservation]] = {}
         self.by_namespace: dict[str, dict[Reservation, None]] = {}
-        self.by_waiter: dict[PodKey, Reservation] = {}
+        self.by_preemptor: dict[PodKey, Reservation] = {}
         self.with_places: list[Reservation] = []
 
     def add(self, reservation: Reservation) -> Hints:
@@ -137,19 +137,19 @@ class Table:
             self.with_places.append(reservation)
         if reservation.pod is None:
             return frozenset()
-        self.by_waiter[reservation.pod] = reservation
+        self.by_preemptor[reservation.pod] = reservation
         return self._nominate(reservation.pod, reservation.node) if reservation.node else frozenset()
 
-    def dismiss_waiter(self, reservation: Reservation) -> Hints:
-        """End the waiter's part in a reservation. Returns the hints for the room that it leaves."""
-        if (waiter := reservation.pod) is None:
+    def dismiss_preemptor(self, reservation: Reservation) -> Hints:
+        """End the preemptor's part in a reservation. Returns the hints for the room that it leaves."""
+        if (preemptor := reservation.pod) is None:
             return frozenset()
         reservation.pod = None
-        del self.by_waiter[waiter]
-        return self._nominate(waiter, "") if reservation.node else frozenset()
+        del self.by_preemptor[preemptor]
+        return self._nominate(preemptor, "") if reservation.node else frozenset()
 
     def remove(self, reservation: Reservation) -> None:
-        """Remove a reservation without a waiter."""
+        """Remove a reservation without a preemptor."""
         for device in reservation.devices:
             self.by_device[device].remove(reservation)
             if not self.by_device[device]:
@@ -162,7 +162,7 @@ class Table:
 
     def awaits_victims(self, pod: Pod) -> bool:
         """Check whether other pods are evicted for a pod. It then counts on their node."""
-        return pod.key in self.by_waiter and bool(self.by_waiter[pod.key].victims)
+        return pod.key in self.by_preemptor and bool(self.by_preemptor[pod.key].victims)
 
     def on_counters_of(self, device: DeviceId) -> list[tuple[DeviceId, Reservation]]:
         """Find the reservations of other devices that draw on a counter set of an unused device."""

@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 from sharing_affinity.api.keys import cut, some
 from sharing_affinity.api.reasons import CHECKS_PASSED, KEYS_EFFECTIVE, DriverReason
 from sharing_affinity.checks.catalog import mistakes
-from sharing_affinity.checks.findings import Finding, title
+from sharing_affinity.checks.findings import CheckResult, title
 from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.engine.adoption.trial import OutOfTime
 from sharing_affinity.runtime.reporting.statuses import make_condition
@@ -24,7 +24,7 @@ _DOCTOR: Final = "run `sharing-affinity doctor`"
 class Checked(NamedTuple):
     """The findings on one driver. ``gaps`` has a sentence for each required key that misses its setting."""
 
-    findings: Sequence[Finding]
+    findings: Sequence[CheckResult]
     gaps: Sequence[str]
 
 
@@ -65,7 +65,7 @@ def _effective(gaps: Sequence[str]) -> tuple[str, str]:
     return DriverReason.UNREAD_SETTING, cut(" ".join(gaps), _LENGTH)
 
 
-def _passed(findings: Sequence[Finding]) -> tuple[str, str]:
+def _passed(findings: Sequence[CheckResult]) -> tuple[str, str]:
     subjects: dict[str, set[str]] = {}
     for one in findings:
         subjects.setdefault(one.code, set()).update([title(one.subject)] if one.subject else ())

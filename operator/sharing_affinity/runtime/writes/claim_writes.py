@@ -18,7 +18,7 @@ from weakref import WeakSet, WeakValueDictionary
 import structlog
 
 from sharing_affinity.api.reasons import NoticeReason
-from sharing_affinity.engine import ClaimWrite, Engine, Placed, Release
+from sharing_affinity.engine import ClaimWrite, Deallocation, Engine, Placed
 from sharing_affinity.engine.types import FollowUp, PlanOrder
 from sharing_affinity.kube.outcome import Outcome
 from sharing_affinity.runtime.reporting.metrics import Metrics
@@ -96,7 +96,7 @@ class ClaimWrites:
             self._withdrawn.add(self._written[uid])
             self._writer.hurry(uid)
 
-    def release(self, release: Release) -> None:
+    def release(self, release: Deallocation) -> None:
         """Free an allocation that nobody uses."""
         if release.uid not in self._releasing:
             self._releasing.add(release.uid)
@@ -218,7 +218,7 @@ class ClaimWrites:
 
     # --- releases -------------------------------------------------------------------------------------------
 
-    async def _release(self, release: Release) -> None:
+    async def _release(self, release: Deallocation) -> None:
         try:
             result = await self._writer.release(release)
             self._metrics.releases.labels(result.outcome.value).inc()

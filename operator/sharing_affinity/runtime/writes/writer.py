@@ -37,7 +37,7 @@ from sharing_affinity.api import names
 from sharing_affinity.api.parsing import quantity
 from sharing_affinity.api.stored import marks
 from sharing_affinity.api.stored import record as records
-from sharing_affinity.engine import ClaimWrite, Release
+from sharing_affinity.engine import ClaimWrite, Deallocation
 from sharing_affinity.kube import wire
 from sharing_affinity.kube.client import MERGE_PATCH, STRATEGIC_PATCH, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
@@ -207,7 +207,7 @@ class Writer:
                 raise NoAnswerError("the lease does not cover a request now", sent=False)
             return await self._client.request(method, path, within=within, **options)
 
-    async def release(self, order: Release) -> Result:
+    async def release(self, order: Deallocation) -> Result:
         """Take the next step to free an allocation: remove the reservation, or else the allocation, the
         record and the finalizer. An allocation that gives way is cleared at once, and keeps its record."""
         async with self._slot(order.namespace):
@@ -221,7 +221,7 @@ class Writer:
             except NoAnswerError as error:
                 return Result(order.uid, Outcome.RETRY, str(error))
 
-    async def _release(self, order: Release) -> Result:
+    async def _release(self, order: Deallocation) -> Result:
         found = await self._step(partial(self._fetch, order.namespace, order.name))
         if found is None or found["metadata"]["uid"] != order.uid:
             return Result(order.uid, Outcome.GONE)
@@ -252,7 +252,7 @@ class Writer:
             await self._remove_record(written)
         return Result(order.uid, Outcome.WRITTEN)
 
-    async def _unreserve(self, order: Release) -> None:
+    async def _unreserve(self, order: Deallocation) -> None:
         path = CLAIMS.item(order.namespace, order.name)
         claim = await self._step(partial(self._fetch_bytes, path, order.resource_version))
         await self._step(partial(self._put_bytes, f"{path}/status", wire.with_consumers(claim, ())))
@@ -272,7 +272,7 @@ class Writer:
             except _Ended as ended:  # a missing right must not pause allocations
                 raise _Ended(Outcome.CONFLICT, ended.message) from ended
 
-    async def _note_release(self, claim: Mapping[str, Any], order: Release, within: float) -> Any:
+    async def _note_release(self, claim: Mapping[str, Any], order: Deallocation, within: float) -> Any:
         """Add the node to the record first, so that no later leader misses the cool-down."""
         meta = claim["metadata"]
         stored = records.decode((meta.get("annotations") or {}).get(names.RECORD_ANNOTATION, ""))

@@ -16,11 +16,11 @@ from sharing_affinity.simulator.files import kinds, limits
 from sharing_affinity.simulator.files.errors import InputError
 from sharing_affinity.simulator.workloads import autoscalers
 from sharing_affinity.simulator.workloads.controllers import CONTROLLERS
-from sharing_affinity.simulator.workloads.workload import Plan as Plan
+from sharing_affinity.simulator.workloads.workload import PodChanges as PodChanges
 from sharing_affinity.simulator.workloads.workload import Surroundings, Workload
 
 
-def plans(inventory: Inventory, defaults: PodDefaults, version: KubernetesVersion) -> list[Plan]:
+def plans(inventory: Inventory, defaults: PodDefaults, version: KubernetesVersion) -> list[PodChanges]:
     """What the controllers would do for the workloads of the files, and for the targets of their autoscalers.
 
     Problems go to the inventory.
@@ -59,7 +59,7 @@ def plans(inventory: Inventory, defaults: PodDefaults, version: KubernetesVersio
     return found
 
 
-def _note_webhook(workload: Workload, plan: Plan) -> None:
+def _note_webhook(workload: Workload, plan: PodChanges) -> None:
     """Warn if the new pods lack the claims that a webhook has given to the present ones."""
     pods, stored = (*plan.current, *plan.old, *plan.surplus), workload.stored_view
     if plan.count and stored is not None and any(map(stored.injected_claims, pods)):
@@ -67,7 +67,7 @@ def _note_webhook(workload: Workload, plan: Plan) -> None:
         workload.note("spec.template", problem)
 
 
-def _admitted(workload: Workload, plan: Plan) -> Plan:
+def _admitted(workload: Workload, plan: PodChanges) -> PodChanges:
     """The plan, or what is left of it if the API server refuses the new pods."""
     verdict = workload.surroundings.defaults.judge(workload.template.obj("spec"))
     if not plan.count or not verdict.problem:

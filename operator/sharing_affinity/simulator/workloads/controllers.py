@@ -32,7 +32,7 @@ from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.nodes import fit
 from sharing_affinity.simulator.files import limits, naming
 from sharing_affinity.simulator.files.documents import JSON, Document
-from sharing_affinity.simulator.workloads.workload import Owner, Plan, Workload, controller_of, valid
+from sharing_affinity.simulator.workloads.workload import Owner, PodChanges, Workload, controller_of, valid
 
 _DELETION_COST: Final = "controller.kubernetes.io/pod-deletion-cost"
 _JOB_CONTROLLER: Final = "kubernetes.io/job-controller"
@@ -64,7 +64,7 @@ def _costs(objects: Iterable[JSON]) -> dict[tuple[str, str], int]:
     return costs
 
 
-def _replicas(workload: Workload, owner: Owner, labels: dict[str, str], pods: list[Pod]) -> Plan:
+def _replicas(workload: Workload, owner: Owner, labels: dict[str, str], pods: list[Pod]) -> PodChanges:
     """Bring the pods of one ReplicaSet to the wanted number."""
     wanted, stored = workload.replicas, workload.stored
     count = max(wanted - len(pods), 0)
@@ -73,15 +73,15 @@ def _replicas(workload: Workload, owner: Owner, labels: dict[str, str], pods: li
     scaled = (stored.get("spec") or {}).get("replicas") != wanted if stored else workload.is_applied
     excess = max(len(pods) - wanted, 0) if scaled or workload.is_rescaled else 0
     made = (workload.pod(name, labels, owner=owner) for name in names)
-    return Plan(workload.document, wanted, count, made, current=pods, excess=excess)
+    return PodChanges(workload.document, wanted, count, made, current=pods, excess=excess)
 
 
-def _replica_set(workload: Workload) -> Plan:
+def _replica_set(workload: Workload) -> PodChanges:
     objects = workload.owned() + workload.adopted()
     return replace(_replicas(workload, workload.as_owner, {}, _active(objects)), costs=_costs(objects))
 
 
-def _deployment(workload: Workload) -> Plan:
+def _deployment(workload: Workload) -> PodChanges:
     sets = {
         Owner("ReplicaSet", raw["metadata"]["name"], raw["metadata"]["uid"]): raw
         for raw in workload.owned("ReplicaSet")
@@ -154,10 +154,10 @@ def _has_template(replica_set: JSON, workload: Workload) -> bool:
     return template_digest(template) == template_digest(workload.template)
 
 
-def _stateful_set(workload: Workload) -> Plan:
+def _stateful_set(workload: Workload) -> PodChanges:
     wanted = workload.replicas
     if (spec := _stored_spec(workload)) is None:
-        return Plan(workload.document, wanted, 0, ())
+        return PodChanges(workload.document, wanted, 0, ())
     update = read_stateful_update(Reader({**spec, "replicas": wanted}, "spec", workload.spec.document))
     ordinals, rolling = update.ordinals, update.updated
     pods: dict[int, Pod] = {}
@@ -179,7 +179,7 @@ def _stateful_set(workload: Workload) -> Plan:
     )
     status = {"status": {"updateRevision": revision}} if is_new else {}
     scaled, outdated = workload.is_applied or workload.is_rescaled, set(replaced)
-    plan = Plan(
+    plan = PodChanges(
         workload.document,
         wanted,
         len(missing) + len(replaced),
@@ -253,7 +253,7 @@ def _member(
     yield workload.pod(name, labels, {"volumes": [*volumes.values(), *others]}, turn=turn)
 
 
-def _daemon_set(workload: Workload) -> Plan:
+def _daemon_set(workload: Workload) -> PodChanges:
     added = [*_DAEMON_TOLERATIONS]
     if workload.pod_spec.get("hostNetwork"):
         added.append(("network-unavailable", "NoSchedule"))
@@ -293,7 +293,7 @@ def _daemon_set(workload: Workload) -> Plan:
 
     update = strategy.obj("rollingUpdate")
     surge = read_share(update, "maxSurge", 0, len(wanted), round_up=True)
-    return Plan(
+    return PodChanges(
         workload.document,
         len(wanted),
         len(nodes),
@@ -329,7 +329,7 @@ def _node_of_daemon(pod: Pod) -> str:
     return pod.node_name or (pod.node_affinity and pod.node_affinity.single_node()) or ""
 
 
-def _job(workload: Workload) -> Plan:
+def _job(workload: Workload) -> PodChanges:
     spec, status = workload.spec, workload.root.obj("status")
     objects = workload.owned() + workload.adopted()
     pods = _active(objects)
@@ -364,7 +364,7 @@ def _job(workload: Workload) -> Plan:
             for turn, index in enumerate(islice(_open_indexes(workload, pods + done), count))
         )
     surplus = pods[: max(len(pods) - wanted, 0)] if workload.is_applied else []
-    return Plan(workload.document, wanted, count, made, surplus)
+    return PodChanges(workload.document, wanted, count, made, surplus)
 
 
 def _open_indexes(workload: Workload, pods: list[Pod]) -> Iterator[int]:
@@ -380,7 +380,7 @@ def _open_indexes(workload: Workload, pods: list[Pod]) -> Iterator[int]:
     yield from range(start, end)
 
 
-CONTROLLERS: Final[dict[str, Callable[[Workload], Plan]]] = {
+CONTROLLERS: Final[dict[str, Callable[[Workload], PodChanges]]] = {
     "Deployment": _deployment,
     "ReplicaSet": _replica_set,
     "StatefulSet": _stateful_set,

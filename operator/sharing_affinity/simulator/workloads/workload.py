@@ -26,7 +26,7 @@ from sharing_affinity.simulator.workloads.autoscalers import TARGET, Autoscaler
 
 
 @dataclass(slots=True)
-class Plan:
+class PodChanges:
     """The steps of a controller. ``new`` yields ``count`` pods, each after its volume claims.
 
     The ``surplus`` goes at once, and so do ``excess`` of the ``current`` pods. The ``old`` pods go one by

@@ -4,12 +4,12 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from sharing_affinity.checks.findings import WARNING, WRONG, Finding
+from sharing_affinity.checks.findings import WARNING, WRONG, CheckResult
 from sharing_affinity.commands.doctor import cluster
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 
-STARTING = [Finding("leader", WRONG, "no operator leads")]
-STARTED = [Finding("webhook", WARNING, "not installed")]
+STARTING = [CheckResult("leader", WRONG, "no operator leads")]
+STARTED = [CheckResult("webhook", WARNING, "not installed")]
 
 
 @pytest.fixture(autouse=True)

@@ -7,7 +7,7 @@ import re
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from typing import Any, Final
 
-from sharing_affinity.checks.findings import UNKNOWN, WARNING, Finding
+from sharing_affinity.checks.findings import UNKNOWN, WARNING, CheckResult
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.components.conversion import CHECK, EXTEND_RULE
 from sharing_affinity.kube import kinds
@@ -22,17 +22,17 @@ _KINDS: Final = (
 )
 
 
-async def check(reader: ClusterReader, resources: Sequence[str]) -> AsyncIterator[Finding]:
+async def check(reader: ClusterReader, resources: Sequence[str]) -> AsyncIterator[CheckResult]:
     sight = await reader.look(_KINDS)
     for finding in findings(sight.objects, resources):
         yield finding
     if unseen := ", ".join(kind.resource for kind in sight.unseen):
-        yield Finding(
+        yield CheckResult(
             CHECK, UNKNOWN, f"cannot list {unseen}: permission denied", "ask a cluster administrator"
         )
 
 
-def findings(policies: Iterable[dict[str, Any]], resources: Sequence[str]) -> Iterator[Finding]:
+def findings(policies: Iterable[dict[str, Any]], resources: Sequence[str]) -> Iterator[CheckResult]:
     """A policy that also mentions the claims of pods counts as adapted."""
     for raw in policies:
         text, metadata = json.dumps(raw.get("spec")), raw["metadata"]
@@ -40,4 +40,4 @@ def findings(policies: Iterable[dict[str, Any]], resources: Sequence[str]) -> It
         for resource in resources:
             if re.search(rf"{re.escape(resource)}(?![-.]?\w)", text) and "resourceClaims" not in text:
                 found = f"{raw['kind']} {name} mentions {resource}, which converted pods do not name"
-                yield Finding(CHECK, WARNING, found, EXTEND_RULE)
+                yield CheckResult(CHECK, WARNING, found, EXTEND_RULE)

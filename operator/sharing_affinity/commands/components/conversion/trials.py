@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.api.parsing.selectors import read_label_selector
-from sharing_affinity.checks.findings import OK, UNKNOWN, WRONG, Finding
+from sharing_affinity.checks.findings import OK, UNKNOWN, WRONG, CheckResult
 from sharing_affinity.commands.components.conversion import CHECK, EXTEND_RULE, OPT_OUT
 from sharing_affinity.commands.components.conversion.samples import Sample, containers
 from sharing_affinity.commands.components.dry_run import WEBHOOK_FAILED, dry_run
@@ -51,7 +51,7 @@ async def check(
     samples: Sequence[Sample],
     active: Collection[str],
     namespaces: Mapping[str, Mapping[str, str]],
-) -> AsyncIterator[Finding]:
+) -> AsyncIterator[CheckResult]:
     """``active`` are the classes that the API server converts. ``namespaces`` has their labels."""
     slots = asyncio.Semaphore(_AT_ONCE)
     places: dict[_Result, set[str]] = defaultdict(set)
@@ -68,18 +68,20 @@ async def check(
 
     if (webhooks := await unless_forbidden(snapshot.read(client, [_WEBHOOKS]))) is None:
         remedy = f"repeat as a user who may create pods and list {_WEBHOOKS.plural}"
-        yield Finding(CHECK, UNKNOWN, "no dry run has tried webhooks and policies: permission denied", remedy)
+        yield CheckResult(
+            CHECK, UNKNOWN, "no dry run has tried webhooks and policies: permission denied", remedy
+        )
         return
     await asyncio.gather(*map(run, samples[:MOST_SAMPLES]))
     for (verdict, found, remedy), names in sorted(places.items()):
-        yield Finding(CHECK, verdict, f"in namespace {some(sorted(names))}, {found}", remedy)
+        yield CheckResult(CHECK, verdict, f"in namespace {some(sorted(names))}, {found}", remedy)
     by_hand = "try a pod of yours there with kubectl create --dry-run=server"
     if untried:
         found = f"no dry runs could be compared in namespace {some(sorted(untried))}: {untried[min(untried)]}"
-        yield Finding(CHECK, UNKNOWN, found, by_hand)
+        yield CheckResult(CHECK, UNKNOWN, found, by_hand)
     if rest := sorted({sample.namespace for sample in samples[MOST_SAMPLES:]}):
         found = f"only {MOST_SAMPLES} of {len(samples)} pods were tried; the others are in {some(rest)}"
-        yield Finding(CHECK, UNKNOWN, found, by_hand)
+        yield CheckResult(CHECK, UNKNOWN, found, by_hand)
 
 
 class _Trial:

@@ -23,7 +23,7 @@ from sharing_affinity.engine import durations
 from sharing_affinity.engine.workloads.reader import Replicas
 
 
-class Step(Enum):
+class MoveStep(Enum):
     AWAIT_NODE = auto()
     AWAIT_AVAILABLE = auto()
     EVICT = auto()
@@ -33,7 +33,7 @@ class Step(Enum):
 class NextStep(NamedTuple):
     """``reason`` says why moves are undone, in a clause about an old pod."""
 
-    step: Step
+    step: MoveStep
     reason: str = ""
     lacks_quota: bool = False
     """Whether the new pod could start if fewer pods ran."""
@@ -69,12 +69,12 @@ def next_step(moves: Collection[OpenMove], replicas: Replicas, deadline: float, 
         if failure := _failure(move, replicas, now):
             return failure
     if not unplaced and replicas.is_whole(now):
-        return NextStep(Step.EVICT)
+        return NextStep(MoveStep.EVICT)
     if now <= earliest_deadline(moves, deadline):
-        return NextStep(Step.AWAIT_NODE if unplaced else Step.AWAIT_AVAILABLE)
+        return NextStep(MoveStep.AWAIT_NODE if unplaced else MoveStep.AWAIT_AVAILABLE)
     if unplaced:
-        return NextStep(Step.UNDO, "its replacement got no node in time")
-    return NextStep(Step.UNDO, "its workload was not available in time")
+        return NextStep(MoveStep.UNDO, "its replacement got no node in time")
+    return NextStep(MoveStep.UNDO, "its workload was not available in time")
 
 
 def earliest_deadline(moves: Collection[OpenMove], latest: float) -> float:
@@ -86,14 +86,14 @@ def _failure(move: OpenMove, replicas: Replicas, now: float) -> NextStep | None:
     new = new_pods(move, replicas)
     if len(replicas.live) >= replicas.wanted:
         if not new:
-            return NextStep(Step.UNDO, "its workload changed during the move")
+            return NextStep(MoveStep.UNDO, "its workload changed during the move")
         if all(pod.node_name for pod in new):
-            return NextStep(Step.UNDO, "its replacement got another node than planned")
+            return NextStep(MoveStep.UNDO, "its replacement got another node than planned")
     for pod in new:
         if pod.gates and now > (parse_time(pod.meta.created) or 0.0) + durations.MOVE_GATE_WAIT:
             return NextStep(
-                Step.UNDO, f"scheduling gate {pod.gates[0]} holds a further pod", lacks_quota=True
+                MoveStep.UNDO, f"scheduling gate {pod.gates[0]} holds a further pod", lacks_quota=True
             )
         if pod.told and not pod.node_name:  # before an autoscaler adds a node for it
-            return NextStep(Step.UNDO, "the operator found no device for its replacement")
+            return NextStep(MoveStep.UNDO, "the operator found no device for its replacement")
     return None

@@ -14,7 +14,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import durations
-from sharing_affinity.engine.features.moves.steps import Step, next_step
+from sharing_affinity.engine.features.moves.steps import MoveStep, next_step
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.types import Notice
 from sharing_affinity.engine.workloads.reader import Replicas
@@ -47,7 +47,7 @@ class UnfinishedMoves:
             moves = [pod.move for pod in released if pod.move]
             deadline = inf if all(move.deadline for move in moves) else watch.seen_at + durations.MOVE_TIMEOUT
             replicas = self._replicas(deployment, replica_set, uid, now)
-            if next_step(moves, replicas, deadline, now).step not in (Step.EVICT, Step.UNDO):
+            if next_step(moves, replicas, deadline, now).step not in (MoveStep.EVICT, MoveStep.UNDO):
                 watch.report_at = inf
             elif now < watch.report_at:
                 watch.report_at = min(watch.report_at, now + durations.UNFINISHED_MOVE_DELAY)

@@ -36,7 +36,7 @@ from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.holders import allowance_beside, has_evicted
 from sharing_affinity.engine.features.preemption.outcome import can_follow, devices_of, is_served_soon, note
-from sharing_affinity.engine.features.preemption.planner import Planner, Scope
+from sharing_affinity.engine.features.preemption.planner import Planner, SearchLimits
 from sharing_affinity.engine.features.preemption.plans import DOUBLINGS, Plan, Plans, rank
 from sharing_affinity.engine.features.preemption.victims import NODES, Option, Progress, UnfinishedError
 from sharing_affinity.engine.placement.filters.attempt import Attempt
@@ -151,8 +151,8 @@ class Admission:
             return None if isinstance(reason, NotReady) else Changes()
         return self._begin(*proposal, now) if proposal is not None else Changes()
 
-    def scope(self, now: float, nodes: int, searches: dict[str, Progress] | None = None) -> Scope:
-        return Scope(lambda *key: now < self._backoff[key].until, self._offset, nodes, searches)
+    def scope(self, now: float, nodes: int, searches: dict[str, Progress] | None = None) -> SearchLimits:
+        return SearchLimits(lambda *key: now < self._backoff[key].until, self._offset, nodes, searches)
 
     def _plan(self, searches: dict[str, Progress], attempt: Attempt) -> tuple[Plan, list[Plan]] | None:
         """Return a new plan, and those that have to end for it."""
@@ -208,13 +208,13 @@ class Admission:
         self.closings += sum(device not in self.plans.by_device for device in plan.devices)
         for rival in replaced:
             changes |= self.end(rival, now, OUTRANKED)
-        self._state.activate(plan.waiter.key)  # its answer has changed
+        self._state.activate(plan.preemptor.key)  # its answer has changed
         return changes | self.plans.begin(plan)
 
     def end(self, plan: Plan, now: float, why: str, reason: NoticeReason | None = None) -> Changes:
-        """End a plan. Its waiter gets a new answer, and perhaps another plan. It gets an Event if there is a
+        """End a plan. Its preemptor gets a new answer, and perhaps another plan. It gets an Event if there is a
         ``reason``, or if pods were evicted in vain."""
-        state, pod = self._state, plan.waiter
+        state, pod = self._state, plan.preemptor
         if has_evicted(state, plan):
             why += f"; the pod may evict again in {self.plans.rest(pod, now):.0f} s"
             reason = reason or NoticeReason.REOPENED
@@ -228,15 +228,17 @@ class Admission:
         pod, state = attempt.pod, self._state
         like = state.likeness(pod.key)
         for plan in self.plans.by_pod.values():
-            if plan.waiter.key == pod.key:
+            if plan.preemptor.key == pod.key:
                 continue
             # A new leader may plan before it has checked the stored plans.
-            if like == (plan.like or state.likeness(plan.waiter.key)):
-                if rank(pod) < rank(plan.waiter):
-                    state.activate(plan.waiter.key)  # this pod was tried for both, and may have been kept out
+            if like == (plan.like or state.likeness(plan.preemptor.key)):
+                if rank(pod) < rank(plan.preemptor):
+                    state.activate(
+                        plan.preemptor.key
+                    )  # this pod was tried for both, and may have been kept out
                 yield plan
             elif plan.locks and plan.locks >= planner.locks and (node := state.nodes.get(plan.content.node)):
-                if rank(plan.waiter) < rank(pod):
+                if rank(plan.preemptor) < rank(pod):
                     follows = attempt.fixed(node) is None
                 else:  # it may get the device first, so both have to fit
                     follows = bool(plan.content.victims) and can_follow(state, attempt, node, plan)
@@ -255,10 +257,10 @@ class Admission:
         others = [
             plan
             for plan in self.plans.by_pod.values()
-            if plan.waiter.meta.namespace == pod.meta.namespace
-            and plan.waiter.key != pod.key
+            if plan.preemptor.meta.namespace == pod.meta.namespace
+            and plan.preemptor.key != pod.key
             # A less important pod waits for the bind, after which it may close that device too.
-            and not (self._state.is_served(plan.waiter) and plan.priority <= pod.priority)
+            and not (self._state.is_served(plan.preemptor) and plan.priority <= pod.priority)
             and wanted.isdisjoint(plan.content.devices)
         ]
         ended: list[Plan] = []
@@ -269,10 +271,12 @@ class Admission:
             total = sum(len(pool.listed) for pool in self._state.pools.values() if pool.driver == driver)
             allowed = total * self._state.options.closed_share
             excess = count + sum(len(p.content.devices) for p in rivals) - allowed
-            for plan in sorted(rivals, key=lambda p: (not p.content.victims, rank(p.waiter)), reverse=True):
+            for plan in sorted(
+                rivals, key=lambda p: (not p.content.victims, rank(p.preemptor)), reverse=True
+            ):
                 if excess <= 0:
                     break
-                if plan.content.victims or rank(plan.waiter) < rank(pod):
+                if plan.content.victims or rank(plan.preemptor) < rank(pod):
                     return None
                 ended.append(plan)
                 excess -= len(plan.content.devices)
@@ -287,8 +291,8 @@ class Admission:
             return True
         pod, left = attempt.pod, attempt.view.headroom
         others = (p for key, p in self.plans.by_pod.items() if key[0] == pod.key[0] and key != pod.key)
-        ahead = (p for p in others if p.victims or rank(p.waiter) < rank(pod))
-        planned = [d for plan in ahead if not self._state.is_served(plan.waiter) for d in plan.devices]
+        ahead = (p for p in others if p.victims or rank(p.preemptor) < rank(pod))
+        planned = [d for plan in ahead if not self._state.is_served(plan.preemptor) for d in plan.devices]
         return all(
             left(driver, (one for one in planned if one[0] == driver)) > 0
             and left(driver, (one for one in (*planned, *devices) if one[0] == driver)) >= 0

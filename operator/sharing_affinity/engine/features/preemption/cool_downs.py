@@ -34,9 +34,9 @@ class KeptShares(Reservation):
     The pod cannot take it yet, because kube-scheduler may still be binding it to its previous node.
     """
 
-    def __init__(self, waiter: Pod, holds: _Holds) -> None:
-        self._rank, self._holds = rank(waiter), holds
-        self.owner, self.priority = Ref("Pod", *waiter.key), waiter.priority
+    def __init__(self, preemptor: Pod, holds: _Holds) -> None:
+        self._rank, self._holds = rank(preemptor), holds
+        self.owner, self.priority = Ref("Pod", *preemptor.key), preemptor.priority
         self.devices = tuple(dict.fromkeys(device for device, _ in holds))
 
     def finding(self) -> Finding:

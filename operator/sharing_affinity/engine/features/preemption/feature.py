@@ -16,7 +16,7 @@ from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.preemption.outlook import describe, outlook
-from sharing_affinity.engine.features.preemption.planner import Planner, Scope
+from sharing_affinity.engine.features.preemption.planner import Planner, SearchLimits
 from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.preemption.supervisor import Execution, Supervisor
 from sharing_affinity.engine.features.preemption.victims import NODES
@@ -92,7 +92,7 @@ class Preemption(Feature):
             return False
 
         def has_victims(attempt: Attempt) -> bool:
-            planner = Planner(self.plans, attempt, Scope(lambda *_: False, 0, NODES, None))
+            planner = Planner(self.plans, attempt, SearchLimits(lambda *_: False, 0, NODES, None))
             option = planner.to_evict(_Recovered(self._state)) if self.admission.may_close(attempt) else None
             return option is not None and bool(option.victims)
 

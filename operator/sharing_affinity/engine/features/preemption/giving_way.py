@@ -46,7 +46,7 @@ from sharing_affinity.engine.queue.backoff import Backoff
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.devices.device_index import NotReady
-from sharing_affinity.engine.types import Changes, PodKey, Reason, Release, Unplaced
+from sharing_affinity.engine.types import Changes, Deallocation, PodKey, Reason, Unplaced
 
 DOUBLINGS: Final = 5
 """How often a preemptor's back-off doubles while its victims lose their devices in vain."""
@@ -63,7 +63,7 @@ class Precedence(Reservation):
     eviction already reserves the devices.
     """
 
-    waiter: Pod
+    preemptor: Pod
     option: Option | None
     held: list[tuple[Claim, tuple[DeviceId, ...]]]
     """The claims of the victims, with their devices."""
@@ -73,7 +73,7 @@ class Precedence(Reservation):
     """When the release of each claim was last ordered."""
 
     def __post_init__(self) -> None:
-        self.owner, self.priority = Ref("Pod", *self.waiter.key), self.waiter.priority
+        self.owner, self.priority = Ref("Pod", *self.preemptor.key), self.preemptor.priority
         self.devices = self.option.devices if self.option else ()
 
     def finding(self) -> Finding:
@@ -193,17 +193,17 @@ class GivingWay(Feature):
 
     # --- taking ---
 
-    def spare_victims(self, waiter: Pod, victims: Iterable[Pod], now: float) -> list[Pod]:
+    def spare_victims(self, preemptor: Pod, victims: Iterable[Pod], now: float) -> list[Pod]:
         """Deallocate the claims of unbound victims instead of evicting them. Returns the other victims."""
         state, holders, evicted = self._state, [], []
         for pod in victims:
             held = [claim for claim in state.claims_of(pod) if claim not in state.open_claims(pod)]
-            if len(found := unbound.yielding(state, held, waiter)) == len(held):
+            if len(found := unbound.yielding(state, held, preemptor)) == len(held):
                 holders += found
             else:
                 evicted.append(pod)
-        if holders and waiter.key not in self.by_pod:
-            self._begin(waiter, None, holders, now)
+        if holders and preemptor.key not in self.by_pod:
+            self._begin(preemptor, None, holders, now)
         return evicted
 
     def _begin(self, pod: Pod, option: Option | None, holders: Sequence[Holder], now: float) -> None:
@@ -213,7 +213,7 @@ class GivingWay(Feature):
         self._state.reservations.add(precedence)
         self._state.revocable.cancel_writes(claim for claim, _ in held)
 
-    def releases(self, now: float) -> list[Release]:
+    def releases(self, now: float) -> list[Deallocation]:
         """List the claims to deallocate. Each request is repeated until the watch shows its effect."""
         if not self.by_pod:
             return []
@@ -226,7 +226,7 @@ class GivingWay(Feature):
                     precedence.ordered[meta.uid] = now
                     identity = (*meta.key, meta.uid, meta.resource_version)
                     pods = {pod.meta.uid: pod.meta.name for pod in self._state.live_pods(claim)}
-                    found.append(Release(*identity, _WHY, pods, node=allocation.node or ""))
+                    found.append(Deallocation(*identity, _WHY, pods, node=allocation.node or ""))
         return found
 
     def _remaining(self, precedence: Precedence) -> list[Claim]:
@@ -240,7 +240,9 @@ class GivingWay(Feature):
             claims, answer = self._remaining(one), state.pending.answer(key)
             # The lost write of a withdrawn allocation is settled in a moment.
             can_go = [claim for claim in claims if claim.allocation is not None]
-            if len(unbound.yielding(state, can_go, one.waiter)) < len(can_go) or not (claims or one.devices):
+            if len(unbound.yielding(state, can_go, one.preemptor)) < len(can_go) or not (
+                claims or one.devices
+            ):
                 self._end(key, retry_at=now)
             elif now >= one.deadline or (one.is_free and answer and answer.reason is Reason.NO_NODE):
                 self._end(key, retry_at=self._fail(key, now))

@@ -32,15 +32,15 @@ class Holder(NamedTuple):
         """Whether all its pods end by themselves, and no controller keeps such pods running."""
         return self.known and all(pod.ends_by_itself for pod in (*self.pods, *self.leaving))
 
-    def victim_for(self, state: Handle, waiter: Pod, now: float) -> Pod | None:
-        """The pod whose eviction releases the claim, if the waiter outranks it.
+    def victim_for(self, state: Handle, preemptor: Pod, now: float) -> Pod | None:
+        """The pod whose eviction releases the claim, if the preemptor outranks it.
 
         A claim that pods share by name is not released: replacements join it past the operator.
         """
         if not self.known or len(self.pods) != 1:
             return None
         pod = self.pods[0]
-        if pod.group or pod.priority >= waiter.priority:
+        if pod.group or pod.priority >= preemptor.priority:
             return None
         if self.claim.owner_pod or not pod.controller:
             return pod

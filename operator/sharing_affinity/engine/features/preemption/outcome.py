@@ -1,8 +1,8 @@
-"""What a waiter gets once a plan is carried out. The planner and the check of a plan both ask here.
+"""What a preemptor gets once a plan is carried out. The planner and the check of a plan both ask here.
 
-The devices of a plan are those that the waiter gets, and those whose holders have to go for another reason:
+The devices of a plan are those that the preemptor gets, and those whose holders have to go for another reason:
 they have its CPU, or draw on its counters. So devices and victims say exactly which holders leave. If the
-node is full all the same, kube-scheduler preempts there once the waiter has its devices.
+node is full all the same, kube-scheduler preempts there once the preemptor has its devices.
 """
 
 from __future__ import annotations
@@ -93,7 +93,7 @@ def carried_out(
 
 
 def can_follow(state: Handle, attempt: Attempt, node: Node, plan: Plan) -> bool:
-    """Whether a pod fits beside the waiter of a plan that evicts, at no further cost. Raises `Abort`."""
+    """Whether a pod fits beside the preemptor of a plan that evicts, at no further cost. Raises `Abort`."""
     victims = plan.content.victims
     gone = [
         holder
@@ -101,7 +101,7 @@ def can_follow(state: Handle, attempt: Attempt, node: Node, plan: Plan) -> bool:
         if holder.ending or any(pod.meta.uid in victims for pod in holder.pods)
     ]
     with state.what_if() as world:
-        world.hold(f"planned/{plan.waiter.meta.uid}", plan.holds)
+        world.hold(f"planned/{plan.preemptor.meta.uid}", plan.holds)
         beside = attempt.overriding(lambda reservation: reservation is plan)
         outcome = without(state, beside.only_on(plan.devices), node, gone)
     return outcome is not None and {pod.key for pod in outcome.preempted.pods} <= {*plan.preempted}
@@ -116,7 +116,7 @@ def is_served_soon(state: Handle, pod: Pod, now: float) -> bool:
 
 
 def note(plan: Plan, attempt: Attempt, outcome: Outcome) -> Plan:
-    """Keep in a plan what its waiter will get."""
+    """Keep in a plan what its preemptor will get."""
     results = chain.from_iterable(outcome.solution.results)
     plan.like = plan.plans.state.likeness(attempt.pod.key)
     plan.locks = frozenset((one.candidate.id[0], one.keys) for one in results if one.share and one.keys)

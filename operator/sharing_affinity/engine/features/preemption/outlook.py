@@ -16,31 +16,35 @@ from sharing_affinity.engine.types import LockPreemption, Preempting
 
 
 def describe(state: Handle, plan: Plan) -> Preempting:
-    (since, node, devices, uids, *_), waiter = plan.content, plan.waiter
+    (since, node, devices, uids, *_), preemptor = plan.content, plan.preemptor
     holders = holders_of(state, devices)
-    others = {holder.claim.key for holder in holders} - {(waiter.key[0], one.claim) for one in waiter.claims}
+    others = {holder.claim.key for holder in holders} - {
+        (preemptor.key[0], one.claim) for one in preemptor.claims
+    }
     pods = {pod.meta.uid: pod.key for holder in holders for pod in holder.pods + holder.leaving}
     victims = tuple(pods[uid] for uid in uids if uid in pods)
-    return Preempting(waiter.key, node, devices, since, len(others), bool(uids), victims, plan.preempted)
+    return Preempting(preemptor.key, node, devices, since, len(others), bool(uids), victims, plan.preempted)
 
 
 def outlook(state: Handle, plan: Plan, now: float) -> Finding:
-    """What the waiter of a plan is told."""
+    """What the preemptor of a plan is told."""
     found, devices = describe(state, plan), device_names(plan)
     if plan.problem:
         return Cause.PLAN_PAUSED(devices=devices, problem=plan.problem)
-    view = View(state.reservations, plan.waiter, now)
+    view = View(state.reservations, plan.preemptor, now)
     if any(map(expires, filter(None, map(view.closing, plan.devices)))):
         return Cause.PLAN_PAUSED(devices=devices, problem="a workload that is restarting there goes first")
     if found.evicts:
         progress = plan.progress(len(found.victims))
     else:
         progress = Cause.AWAITS_HOLDERS(devices=devices, holders=found.holders)
-        progress = progress.lasts(stay_held(state, plan.waiter, found.devices, plan.locks))
-        if state.options.lock_preemption == LockPreemption.EVICT and plan.waiter.preempts:
+        progress = progress.lasts(stay_held(state, plan.preemptor, found.devices, plan.locks))
+        if state.options.lock_preemption == LockPreemption.EVICT and plan.preemptor.preempts:
             holders = holders_of(state, found.devices)
-            victims = [holder.victim_for(state, plan.waiter, now) for holder in holders if not holder.ending]
-            if all(victims) and (budget := budget_against(state, [*filter(None, victims)], plan.waiter)):
+            victims = [
+                holder.victim_for(state, plan.preemptor, now) for holder in holders if not holder.ending
+            ]
+            if all(victims) and (budget := budget_against(state, [*filter(None, victims)], plan.preemptor)):
                 return Cause.BUDGET_IN_THE_WAY(situation=progress, budget=budget).lasts(progress.lasting)
     if plan.preempted:
         full = Cause.ALSO_FULL(situation=progress, victims=len(plan.preempted), problem=plan.shortage)
@@ -49,23 +53,25 @@ def outlook(state: Handle, plan: Plan, now: float) -> Finding:
 
 
 def stay_held(
-    state: Handle, waiter: Pod, devices: Iterable[DeviceId], locks: Container[tuple[str, KeyMap]]
+    state: Handle, preemptor: Pod, devices: Iterable[DeviceId], locks: Container[tuple[str, KeyMap]]
 ) -> bool:
     """Check whether one of these devices stays held until somebody stops a pod.
 
-    On a device with one of the waiter's ``locks``, the end of any holder may leave enough.
+    On a device with one of the preemptor's ``locks``, the end of any holder may leave enough.
     """
     for device in devices:
-        others = ([pod for pod in one.pods if pod.key != waiter.key] for one in holders_of(state, [device]))
+        others = (
+            [pod for pod in one.pods if pod.key != preemptor.key] for one in holders_of(state, [device])
+        )
         stays = [state.outlast(pods) for pods in others]
         if any(stays) and (all(stays) or (device[0], state.ledger.occupancy(device).keys) not in locks):
             return True
     return False
 
 
-def budget_against(state: Handle, victims: Collection[Pod], waiter: Pod) -> str:
-    """The budget that forbids these evictions, as the waiter's owner may know it. Empty: there is none."""
+def budget_against(state: Handle, victims: Collection[Pod], preemptor: Pod) -> str:
+    """The budget that forbids these evictions, as the preemptor's owner may know it. Empty: there is none."""
     if (budget := Allowance(state).obstacle(victims)) is None:
         return ""
-    own = budget.meta.namespace == waiter.meta.namespace
+    own = budget.meta.namespace == preemptor.meta.namespace
     return f"PodDisruptionBudget {budget.meta.name}" if own else "a PodDisruptionBudget of another namespace"

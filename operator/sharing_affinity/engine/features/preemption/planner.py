@@ -43,7 +43,7 @@ _SETS: Final = 256
 """Combinations of devices, or of victims, to try. Up to eight, that is all of them."""
 
 
-class Scope(NamedTuple):
+class SearchLimits(NamedTuple):
     """The limits of a search for victims: it begins at node number ``offset``, and compares ``nodes`` nodes.
 
     ``rests`` tells whether a device is in back-off after a failed preemption. ``searches`` stores the
@@ -59,7 +59,7 @@ class Scope(NamedTuple):
 class Planner(VictimSearch):
     """Finds the running pods that one preemptor should evict, or wait for, to get their devices."""
 
-    def __init__(self, plans: Plans, attempt: Attempt, scope: Scope) -> None:
+    def __init__(self, plans: Plans, attempt: Attempt, scope: SearchLimits) -> None:
         super().__init__(plans.state, attempt, scope.searches)
         self._plans, self._given, self.scope, self._rests = plans, attempt, scope, scope.rests
         claims = attempt.pod_claims

@@ -2,16 +2,16 @@
 
 A closed device is open to:
 
-1. its waiter, and pods of higher priority (`Plan.yields`);
-2. everybody, while the claims of the waiter are allocated;
-3. a workload of at least the waiter's priority that restarts on it.
+1. its preemptor, and pods of higher priority (`Plan.yields`);
+2. everybody, while the claims of the preemptor are allocated;
+3. a workload of at least the preemptor's priority that restarts on it.
 
 If the plan evicts, that is all: any other holder would make the evictions useless. For the same reason, its
-waiter counts on the node, and its shared counters are reserved. A device of a plan that does not evict is
+preemptor counts on the node, and its shared counters are reserved. A device of a plan that does not evict is
 also open to:
 
 4. replacements for holders (:mod:`services`);
-5. older pods of the waiter's priority;
+5. older pods of the preemptor's priority;
 6. younger pods of that priority, during the first minute, unless the device is empty. In the mode `jobs`,
    always;
 7. pods whose Job has the same controller as the Job of a holder, if that holder was created before the end
@@ -22,7 +22,7 @@ Every replica follows the plans in the conditions of pods. So a new leader has t
 A more important pod that was already waiting does not get a device that evictions have freed. kube-scheduler
 would give it the room, but then the evictions would have been in vain.
 
-A restarting workload outranks a waiter of equal priority. A workload that runs loses more than a pod that
+A restarting workload outranks a preemptor of equal priority. A workload that runs loses more than a pod that
 only waits.
 """
 
@@ -66,11 +66,11 @@ def awaited_by(pod: Ref) -> Finding:
 
 @dataclass(eq=False)
 class Plan(Reservation):
-    """``content`` is what the waiter's condition has to store. A new leader finds the rest out again."""
+    """``content`` is what the preemptor's condition has to store. A new leader finds the rest out again."""
 
     plans: Plans
     """A weak proxy."""
-    waiter: Pod
+    preemptor: Pod
     content: StoredPlan
     progress_at: float
     """When a holder last left for good."""
@@ -78,12 +78,12 @@ class Plan(Reservation):
     stored: bool = False
     like: Hashable = None
     locks: frozenset[tuple[str, KeyMap]] = frozenset()
-    """The drivers and keys of the devices that the waiter will share."""
+    """The drivers and keys of the devices that the preemptor will share."""
     holds: tuple[tuple[DeviceId, Hold], ...] = ()
-    """What the claims of the waiter will hold."""
+    """What the claims of the preemptor will hold."""
     preempted: tuple[PodKey, ...] = ()
     shortage: Finding | None = None
-    """The pods that kube-scheduler will preempt for the waiter, and why."""
+    """The pods that kube-scheduler will preempt for the preemptor, and why."""
     problem: str = ""
     """Why the plan is paused."""
     paused_at: float = 0.0
@@ -104,7 +104,7 @@ class Plan(Reservation):
     yields_to_restarts: ClassVar[bool] = True
 
     def __post_init__(self) -> None:
-        self.pod, self.priority = self.waiter.key, self.waiter.priority
+        self.pod, self.priority = self.preemptor.key, self.preemptor.priority
         self.owner = Ref("Pod", *self.pod)
         self.devices, self.victims = self.content.devices, frozenset(self.content.victims)
         self.node, self.keeps_counters = self.content.node if self.victims else "", bool(self.victims)
@@ -123,7 +123,7 @@ class Plan(Reservation):
 
     def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         state, pod = self.plans.state, view.pod
-        if pod.key == self.pod or self.yields(pod) or state.is_served(self.waiter):
+        if pod.key == self.pod or self.yields(pod) or state.is_served(self.preemptor):
             return False
         if pod.priority >= self.priority and self.yields_to_restarts and view.own(device):
             return False
@@ -136,7 +136,7 @@ class Plan(Reservation):
         early = (
             view.now < self.content.since + state.options.close_after and state.ledger.occupancy(device).holds
         )
-        is_behind = pod.priority < self.priority or (not early and rank(self.waiter) < rank(pod))
+        is_behind = pod.priority < self.priority or (not early and rank(self.preemptor) < rank(pod))
         return is_behind and not (job_of(pod) and self._has_sibling(pod, device, view.now))
 
     def _has_sibling(self, pod: Pod, device: DeviceId, now: float) -> bool:
@@ -152,7 +152,9 @@ class Plan(Reservation):
     def counts_for(self, view: View) -> bool:
         outranks = bool(self.victims) and self.priority >= view.pod.priority
         return (
-            outranks and self.pod not in (None, view.pod.key) and not self.plans.state.is_served(self.waiter)
+            outranks
+            and self.pod not in (None, view.pod.key)
+            and not self.plans.state.is_served(self.preemptor)
         )
 
     def yields(self, pod: Pod) -> bool:
@@ -168,7 +170,7 @@ class Plan(Reservation):
         return False
 
     def progress(self, victims: int) -> Finding:
-        """Return what the waiter is told while so many victims are left."""
+        """Return what the preemptor is told while so many victims are left."""
         return Cause.AWAITS_VICTIMS(devices=device_names(self), victims=victims)
 
     def reopening(self) -> str:
@@ -187,7 +189,7 @@ class Plan(Reservation):
 
 
 class Plans:
-    """Plans by waiter and by device. Methods return the changes, for refused pods and for views."""
+    """Plans by preemptor and by device. Methods return the changes, for refused pods and for views."""
 
     def __init__(self, state: Handle) -> None:
         self.state, self.services = state, Services()
@@ -198,7 +200,7 @@ class Plans:
         self.by_pod: dict[PodKey, Plan] = {}
         self.by_device: dict[DeviceId, Plan] = {}
         self.returning: dict[str, Plan] = {}
-        """The ended plans that still owe a replica, by the waiter's UID. They keep their devices."""
+        """The ended plans that still owe a replica, by the preemptor's UID. They keep their devices."""
         self._by_victim: dict[str, Plan] = {}
         self.with_condition: dict[PodKey, Pod] = {}
         self.evicted: set[str] = set()
@@ -207,8 +209,8 @@ class Plans:
         self._ended: dict[str, float] = {}
         """The start of the last plan that has ended, by UID. The watch may still bring it."""
 
-    def new(self, waiter: Pod, content: StoredPlan, now: float) -> Plan:
-        return Plan(weakref.proxy(self), waiter, content, now)
+    def new(self, preemptor: Pod, content: StoredPlan, now: float) -> Plan:
+        return Plan(weakref.proxy(self), preemptor, content, now)
 
     def rest(self, pod: Pod, now: float) -> float:
         """Pods were evicted for a pod that still waits. Returns the seconds until it may evict again."""
@@ -224,20 +226,20 @@ class Plans:
         return max(float(int(now)), last + 1, pod.plan.since + 1 if pod.plan else 0.0)
 
     def begin(self, plan: Plan) -> Changes:
-        """Add a plan. The waiter and the devices have none."""
-        self.by_pod[plan.waiter.key] = plan
+        """Add a plan. The preemptor and the devices have none."""
+        self.by_pod[plan.preemptor.key] = plan
         self.by_device |= dict.fromkeys(plan.devices, plan)
         self._by_victim |= dict.fromkeys(plan.victims, plan)
         return Changes(self.state.reservations.add(plan), frozenset(device[:2] for device in plan.devices))
 
     def end(self, plan: Plan, now: float) -> Changes:
-        """Take a plan from its waiter."""
-        del self.by_pod[plan.waiter.key]
-        self._ended[plan.waiter.meta.uid] = plan.content.since
-        hints = self.state.reservations.dismiss_waiter(plan) | {plan_ended(plan.like)}
+        """Take a plan from its preemptor."""
+        del self.by_pod[plan.preemptor.key]
+        self._ended[plan.preemptor.meta.uid] = plan.content.since
+        hints = self.state.reservations.dismiss_preemptor(plan) | {plan_ended(plan.like)}
         return Changes(hints) | self._wind_up(plan, now)
 
-    def _outlasts_waiter(self, content: StoredPlan) -> bool:
+    def _outlasts_preemptor(self, content: StoredPlan) -> bool:
         """Check whether a stored plan may still keep its devices when its pod no longer waits for them."""
         return False
 
@@ -281,7 +283,7 @@ class Plans:
         waits = not (pod.node_name or pod.finished or pod.meta.deleting)
         news = pod.plan if pod.plan is not None and pod.plan.since > self._ended.get(uid, -1.0) else None
         if plan is not None:
-            plan.waiter = pod
+            plan.preemptor = pod
             if waits and pod.plan == plan.content:
                 plan.stored = True
                 return changes
@@ -297,7 +299,7 @@ class Plans:
         resumes = free and waits and not news.has_failed
         if waits and uid not in self.evicted and (news.evicted or (news.victims and not resumes)):
             self.rest(pod, now)
-        if resumes or (free and plan is None and self._outlasts_waiter(news)):
+        if resumes or (free and plan is None and self._outlasts_preemptor(news)):
             restored = self.new(pod, news, now)
             restored.restored_at, restored.stored = now, True
             changes |= self.begin(restored)
@@ -328,9 +330,9 @@ class Plans:
         plan = self._by_victim.get(pod.meta.uid)
         if plan is None or not plan.stored or not pod.evicted or pod.meta.uid in plan.told:
             return
-        same = plan.waiter.meta.namespace == pod.meta.namespace
-        waiter = f"pod {plan.waiter.meta.name}" if same else "a pod of another namespace"
-        message = f"evicted to free {device_names(plan)} for {waiter}{plan.note_eviction(pod, now)}"
+        same = plan.preemptor.meta.namespace == pod.meta.namespace
+        preemptor = f"pod {plan.preemptor.meta.name}" if same else "a pod of another namespace"
+        message = f"evicted to free {device_names(plan)} for {preemptor}{plan.note_eviction(pod, now)}"
         self.state.record_event(pod, NoticeReason.EVICTED, message)
 
 

@@ -11,25 +11,25 @@
 | evicting | a victim is still live after `eviction_deadline`     | failed   | REFUSED   |
 | evicting | victims outlast their grace period by `reopen_after` | failed   | STALLED   |
 | both     | another check fails                                  | none     | UNFIT     |
-| both     | a higher priority takes the waiter's place           | failed   | OUTRANKED |
+| both     | a higher priority takes the preemptor's place           | failed   | OUTRANKED |
 | paused   | a check passes                                       | as before |          |
 | paused   | `eviction_deadline` has passed                       | failed   | UNFIT     |
-| any      | the claims of the waiter are allocated               | served   |           |
+| any      | the claims of the preemptor are allocated               | served   |           |
 | served   | a claim loses its allocation                         | as before |          |
 | served   | no bind for `reopen_after`                           | failed   | STALLED   |
-| any      | the waiter is bound or gone (:mod:`plans`)           | none     |           |
+| any      | the preemptor is bound or gone (:mod:`plans`)           | none     |           |
 | failed   | at once if nobody was evicted, or else after a rest  | none     |           |
 
 In the mode `jobs`, a closing is never STALLED. It is UNFIT once a holder does not end by itself.
 
 Devices are closed while a plan is closing, evicting or paused. A paused plan evicts nobody, and its deadlines
-stand still. The waiter of a failed plan gets an Event if pods were evicted for it, and can only close.
+stand still. The preemptor of a failed plan gets an Event if pods were evicted for it, and can only close.
 
 Each request follows from the observed objects. It is repeated until the watch shows its effect, so a new
 leader continues where the last one stopped.
 
 * A plan is stored first, for one resourceVersion of its pod. So no plan replaces one that was not seen.
-* Victims are evicted only while the stored plan names them, and the waiter would fit without them.
+* Victims are evicted only while the stored plan names them, and the preemptor would fit without them.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ class Execution:
     """The steps of a plan that closes or evicts, at one moment."""
 
     checks_priorities = True
-    """Whether the waiter has to outrank its victims."""
+    """Whether the preemptor has to outrank its victims."""
 
     def __init__(self, admission: Admission, plan: Plan, now: float) -> None:
         self._state, self._admission, self._plan, self._now = admission.plans.state, admission, plan, now
@@ -95,10 +95,10 @@ class Execution:
         if not plan.victims:
             if mode == LockPreemption.JOBS:
                 holders = holders_of(self._state, plan.devices)
-                return self._admission.closes_for(plan.waiter) and all(one.will_end for one in holders)
+                return self._admission.closes_for(plan.preemptor) and all(one.will_end for one in holders)
             return mode != LockPreemption.OFF
         is_own_kind = plan.content.reason is PlanReason.EVICTING
-        return is_own_kind and mode == LockPreemption.EVICT and plan.waiter.preempts
+        return is_own_kind and mode == LockPreemption.EVICT and plan.preemptor.preempts
 
     def follow(self) -> None:
         """Follow the progress of the plan."""
@@ -121,7 +121,7 @@ class Execution:
 
     def to_evict_now(self, victims: list[Pod]) -> list[Pod]:
         """Leave out the victims that have no node yet, and can give way instead."""
-        return self._admission.giving_way.spare_victims(self._plan.waiter, victims, self._now)
+        return self._admission.giving_way.spare_victims(self._plan.preemptor, victims, self._now)
 
     def evicted_together(self, victims: list[Pod]) -> list[Pod]:
         """Select the victims for which budgets have to allow evictions at one time."""
@@ -131,7 +131,7 @@ class Execution:
         return durations.PLAN_REQUEST_RETRY if self._plan.problem else durations.PLAN_RECHECK
 
     def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
-        """Return what the waiter gets, or why no pod may be evicted now. Raises `NotReady`."""
+        """Return what the preemptor gets, or why no pod may be evicted now. Raises `NotReady`."""
         outcome, unread = (
             self.play(attempt, node, self._plan.devices),
             self._state.workload_objects.of_holders,
@@ -196,7 +196,7 @@ class Supervisor:
     def _advance(self, plan: Plan, now: float, orders: list[PlanOrder]) -> Ending | None:
         """Add the evictions of a plan that are due, or say why it has to end. Raises `NotReady`."""
         state = self._state
-        if (served := state.is_served(plan.waiter)) != plan.served:
+        if (served := state.is_served(plan.preemptor)) != plan.served:
             plan.served, plan.progress_at, plan.check_at = served, now, 0.0
             state.note(plan.opened())
             plan.pause("", now)
@@ -234,11 +234,11 @@ class Supervisor:
         if not all(left) or len(holders) < plan.fewest:
             plan.progress_at, plan.fewest = now, min(plan.fewest, len(holders))
         if (left or before is None) and not plan.served:
-            state.activate(plan.waiter.key)  # without a back-off
+            state.activate(plan.preemptor.key)  # without a back-off
         joined = [
             pod for h in holders if before is not None and h.claim.meta.uid not in before for pod in h.pods
         ]
-        return not plan.served and any(pod.priority > plan.waiter.priority for pod in joined)
+        return not plan.served and any(pod.priority > plan.preemptor.priority for pod in joined)
 
     def _overdue(self, plan: Plan, execution: Execution, now: float) -> Ending | None:
         if plan.problem:
@@ -251,7 +251,7 @@ class Supervisor:
 
     def _check(self, plan: Plan, execution: Execution, now: float, *, outranked: bool) -> Ending | None:
         """Check a plan as if it were new: tenants with the right to write a pod's status can forge one."""
-        state, pod, content = self._state, plan.waiter, plan.content
+        state, pod, content = self._state, plan.preemptor, plan.content
         if (content.victims and content.evicted) or not execution.is_allowed():
             return Ending.UNFIT
         if plan.like is None and content.since > now + durations.PLAN_RECHECK:
@@ -279,7 +279,7 @@ class Supervisor:
         return None
 
     def _problem(self, plan: Plan, execution: Execution, attempt: Attempt) -> str:
-        """Why the waiter would not get its devices. Empty: it would."""
+        """Why the preemptor would not get its devices. Empty: it would."""
         state, content = self._state, plan.content
         node, devices, victims = state.nodes[content.node], set(content.devices), content.victims
         # The plan may take its own devices. A closing also outlasts the restarts on them.
@@ -294,7 +294,7 @@ class Supervisor:
         if attempt.pod.group or outcome is None:
             verdict = attempt.verdicts.get(node.name)
             return f"node {node.name} does not fit ({verdict.reason})" if verdict else _UNFIT
-        # A plan that this leader did not make has to need each device that its waiter does not get.
+        # A plan that this leader did not make has to need each device that its preemptor does not get.
         if plan.like is None and (not victims or live_victims(state, plan)):
             for device in devices - devices_of(outcome.solution):
                 smaller = execution.play(attempt, node, devices - {device})
@@ -313,7 +313,7 @@ class Supervisor:
         budgets_of = Allowance(self._state).of
         victims = sorted(victims, key=lambda pod: (not budgets_of(pod), pod.key))
         untried = [] if has_evicted(self._state, plan) else live_victims(self._state, plan)
-        return Evict(plan.waiter.key, _named(victims), _named(untried))
+        return Evict(plan.preemptor.key, _named(victims), _named(untried))
 
     def _end(self, plan: Plan, ending: Ending, now: float) -> Changes:
         self._endings.append(ending)
@@ -327,7 +327,7 @@ class Supervisor:
             remaining = live_victims(self._state, plan)
             why = f"{len(remaining)} of {len(plan.content.victims)} holders could not be evicted in time"
             due = self._execution(plan, now).evicted_together(remaining)
-            if budget := budget_against(self._state, due, plan.waiter):
+            if budget := budget_against(self._state, due, plan.preemptor):
                 why += f", and {budget} does not allow it"
             return self._admission.end(plan, now, why, NoticeReason.EVICTION_REFUSED)
         if ending is Ending.STALLED:
@@ -338,7 +338,9 @@ class Supervisor:
     def _unstored(self) -> Iterator[tuple[Pod, StoredPlan | None]]:
         """The pods whose condition differs from their plan."""
         plans = self._plans
-        for pod in ({key: plan.waiter for key, plan in plans.by_pod.items()} | plans.with_condition).values():
+        for pod in (
+            {key: plan.preemptor for key, plan in plans.by_pod.items()} | plans.with_condition
+        ).values():
             plan = plans.by_pod.get(pod.key) or plans.returning.get(pod.meta.uid)
             wanted = plan.content if plan is not None else None
             if wanted is None and pod.meta.uid in plans.evicted and not pod.node_name:

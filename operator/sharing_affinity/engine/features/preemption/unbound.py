@@ -35,15 +35,15 @@ Candidates = dict[str | None, list[tuple[Pod, tuple[str, str]]]]
 """Unbound pods with the key of a claim, by node. None stands for devices that several nodes can use."""
 
 
-def yielding(state: Handle, claims: Iterable[Claim], waiter: Pod) -> list[Holder]:
+def yielding(state: Handle, claims: Iterable[Claim], preemptor: Pod) -> list[Holder]:
     """Select the claims that a preemptor may deallocate: their pods are unbound and of lower priority."""
     table = state.reservations
     moved = {one.owner for one in table.with_places}
 
     def stays(pod: Pod) -> bool:
-        plan = table.by_waiter.get(pod.key)
-        has_cost_others = (isinstance(plan, Plan) and not plan.yields(waiter)) or service_of(pod) in moved
-        return bool(pod.priority >= waiter.priority or pod.node_name or pod.group or has_cost_others)
+        plan = table.by_preemptor.get(pod.key)
+        has_cost_others = (isinstance(plan, Plan) and not plan.yields(preemptor)) or service_of(pod) in moved
+        return bool(pod.priority >= preemptor.priority or pod.node_name or pod.group or has_cost_others)
 
     revocable = (c for c in claims if c in state.revocable and state.ledger.devices_of(c.meta.uid))
     holders = (Holder(claim, tuple(state.live_pods(claim)), (), known=True) for claim in revocable)

@@ -23,7 +23,7 @@ from sharing_affinity.engine.features.preemption.holders import Holder
 from sharing_affinity.engine.features.preemption.outcome import Outcome, without
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.relocation import Move
+from sharing_affinity.engine.relocation import NewPlace
 from sharing_affinity.nodes.preemption import Victims, ranked
 
 NODES: Final = 200
@@ -60,7 +60,7 @@ class Option(NamedTuple):
     devices: tuple[DeviceId, ...]
     outcome: Outcome
     victims: tuple[Pod, ...]
-    moves: tuple[Move, ...] = ()
+    moves: tuple[NewPlace, ...] = ()
     released: tuple[Holder, ...] = ()
     """The claims to deallocate, if the victims are unbound."""
 

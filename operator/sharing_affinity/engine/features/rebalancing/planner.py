@@ -45,7 +45,7 @@ class Move(NamedTuple):
     keeps_node: bool = False
 
 
-class Plan(NamedTuple):
+class RebalancePlan(NamedTuple):
     """``stays`` has the pods whose move would help, each with the reason against it."""
 
     moves: list[Move]
@@ -65,7 +65,7 @@ class Planner:
         self._world, self._most = state.what_if(), inf
         self._moves: list[Move] = []
 
-    def plan(self, most: float = inf) -> Plan:
+    def plan(self, most: float = inf) -> RebalancePlan:
         """Plan at most so many moves, once. If that limit ends the plan, it does not say who stays."""
         before, self._most = self._devices.counts(), most
         self._evaluated(lambda: self._room.next_pods)
@@ -77,7 +77,7 @@ class Planner:
             if not self._is_full():
                 reasons = Stays(self._state, self._scope, self._candidates, self._devices, self._benefit)
                 stays = reasons.find(self._evaluated)
-            return Plan(self._moves, stays, before, self._devices.counts())
+            return RebalancePlan(self._moves, stays, before, self._devices.counts())
 
     def side_by_side(self, moves: Sequence[Move]) -> list[Move]:
         """Select the first move of a plan, and the later ones that can run beside it.

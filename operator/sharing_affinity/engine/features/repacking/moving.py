@@ -104,7 +104,7 @@ class Moving(Execution):
         return self._victims[:1]
 
     def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
-        """What the waiter gets, or why no pod may move now. Raises `NotReady`."""
+        """What the preemptor gets, or why no pod may move now. Raises `NotReady`."""
         outcome = self.rehearse(attempt, node)
         if {pod.meta.uid for pod in self._victims} != self._plan.remaining():
             return "the holders have changed"
@@ -122,7 +122,7 @@ class Moving(Execution):
         return problem
 
     def rehearse(self, attempt: Attempt, node: Node) -> Outcome | str | None:
-        """Find places for the replacements again. Returns what the waiter gets, or `NO_ROOM`."""
+        """Find places for the replacements again. Returns what the preemptor gets, or `NO_ROOM`."""
         content, repacker = self._plan.content, self._repacker(attempt.now, -inf)
         under_way = filter(None, map(self._stand_in, self._plan.unplaced()))
         movers = [*under_way, *map(repacker.movers.mover, self._victims)]

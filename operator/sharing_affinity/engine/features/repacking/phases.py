@@ -6,9 +6,9 @@ workloads that has fewer bound pods than it wants.
 The plan's devices are open to these pods:
 
 * `DUE` and `STARTING`: newer pods of higher priority, unless an eviction is under way.
-* `ENDING` and `OWED`: none, unless the waiter already has one of them.
+* `ENDING` and `OWED`: none, unless the preemptor already has one of them.
 * `RETURNING`: the replacements.
-* `DONE`: the waiter, and newer pods of higher priority.
+* `DONE`: the preemptor, and newer pods of higher priority.
 """
 
 from __future__ import annotations

@@ -3,11 +3,11 @@
 1. While a plan owes a replica to a workload (:mod:`phases`), each waiting pod of that workload is the
    *replacement*. It gets the place of the move, and no other pod gets that place.
 2. Meanwhile the plan's devices are open to nobody, and count for the lock limit of that workload.
-3. The waiter itself is kept out until the last replacement is bound.
+3. The preemptor itself is kept out until the last replacement is bound.
 4. If the plan ends while it owes a replica, it is *returning*: its devices are open to that replica alone,
    for the grace period and `reopen_after` at most.
 
-Nothing is reserved if the waiter is deleted during a move and the operator fails over too.
+Nothing is reserved if the preemptor is deleted during a move and the operator fails over too.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from sharing_affinity.engine.features.repacking.past_moves import PastMoves
 from sharing_affinity.engine.features.repacking.phases import Phase
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.hints import plan_ended, room_left
-from sharing_affinity.engine.relocation import Move
+from sharing_affinity.engine.relocation import NewPlace
 from sharing_affinity.engine.reservations.table import Place, Reservation
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.types import Changes, PodKey
@@ -46,7 +46,7 @@ class RepackPlan(Plan):
 
     plans: RepackPlans
     origins: frozenset[DeviceId] = frozenset()
-    moves: tuple[Move, ...] = ()
+    moves: tuple[NewPlace, ...] = ()
     lineages: dict[str, Lineage | None] = field(default_factory=dict)
     """The names of the controllers, by UID. They are needed also when no pod is left to show them."""
     moved: dict[Ref, MovedWorkload] = field(default_factory=dict)
@@ -90,10 +90,10 @@ class RepackPlan(Plan):
         return [replicas for replicas in self.owed() if missing(self.plans.state, replicas) > 0]
 
     def goes_on(self) -> bool:
-        """Check whether the waiter still needs the devices."""
-        return not (self.content.has_failed or self.plans.state.is_served(self.waiter))
+        """Check whether the preemptor still needs the devices."""
+        return not (self.content.has_failed or self.plans.state.is_served(self.preemptor))
 
-    def open(self) -> list[Move]:
+    def open(self) -> list[NewPlace]:
         """List the moves whose replacement needs its place: those under way, and then those to come."""
         remaining = self.remaining()
         coming = [move for move in self.moves if move.mover.pod.meta.uid in remaining]
@@ -108,8 +108,8 @@ class RepackPlan(Plan):
         return next((one for one in self.owed() if one.workload == workload_of(pod)), None)
 
     def has_devices(self) -> bool:
-        """Check whether the waiter holds one of the devices."""
-        return any(device in self.devices for device in self.plans.state.devices_of(self.waiter))
+        """Check whether the preemptor holds one of the devices."""
+        return any(device in self.devices for device in self.plans.state.devices_of(self.preemptor))
 
     def owes(self) -> bool:
         return self.content.has_failed or (
@@ -155,9 +155,9 @@ class RepackPlan(Plan):
         return "; its replacement has room elsewhere"
 
     def wake(self) -> None:
-        """Decide again on the pods that may be replacements, and on the waiter."""
+        """Decide again on the pods that may be replacements, and on the preemptor."""
         state, pods = self.plans.state, (pod for replicas in self.workloads() for pod in replicas.live)
-        for key in (self.waiter.key, *(pod.key for pod in pods if not state.is_served(pod))):
+        for key in (self.preemptor.key, *(pod.key for pod in pods if not state.is_served(pod))):
             state.activate(key)
 
 
@@ -221,13 +221,13 @@ class RepackPlans(Plans):
         self.revision = 0
         """Grows with each change of a pod."""
         self.moved = self.freed = 0
-        """The pods that were evicted, and the devices that waiters have got, since the last review."""
+        """The pods that were evicted, and the devices that preemptors have got, since the last review."""
 
-    def new(self, waiter: Pod, content: StoredPlan, now: float) -> Plan:
+    def new(self, preemptor: Pod, content: StoredPlan, now: float) -> Plan:
         if not (content.victims and content.replicas):
-            return super().new(waiter, content, now)
+            return super().new(preemptor, content, now)
         origins = frozenset(content.devices).union(*(self.past.origins.get(v, ()) for v in content.victims))
-        return RepackPlan(weakref.proxy(self), waiter, content, now, origins=origins)
+        return RepackPlan(weakref.proxy(self), preemptor, content, now, origins=origins)
 
     def begin(self, plan: Plan) -> Changes:
         if isinstance(plan, RepackPlan):
@@ -235,7 +235,7 @@ class RepackPlans(Plans):
             plan.reserve()  # learns the names of the controllers while their pods exist
         return super().begin(plan)
 
-    def _outlasts_waiter(self, content: StoredPlan) -> bool:
+    def _outlasts_preemptor(self, content: StoredPlan) -> bool:
         return bool(content.replicas)
 
     def _wind_up(self, plan: Plan, now: float) -> Changes:
@@ -245,7 +245,7 @@ class RepackPlans(Plans):
             plan.progress_at, plan.grace = now, max([plan.grace, *(pod.grace for pod in pods)])
             plan.wake()
             if self._is_returning(plan, now):
-                self.returning[plan.waiter.meta.uid] = plan
+                self.returning[plan.preemptor.meta.uid] = plan
                 return plan.opened()
         return self._remove(plan)
 
@@ -259,7 +259,7 @@ class RepackPlans(Plans):
         """Open the devices whose replica is bound, unwanted or overdue."""
         changes = Changes()
         for plan in [one for one in self.active if one.pod is None and not self._is_returning(one, now)]:
-            changes |= self._remove(self.returning.pop(plan.waiter.meta.uid))
+            changes |= self._remove(self.returning.pop(plan.preemptor.meta.uid))
         return changes
 
     def _remove(self, plan: Plan) -> Changes:

@@ -5,7 +5,7 @@ Moves are played one after the other, as they are carried out. Beside the rules 
 1. joins devices that have its lock, but none that it came from;
 2. takes the fullest device, which is the last that would be emptied in turn;
 3. uses no more of its namespace's lock limit than spreading may;
-4. takes nothing that is reserved for others, whatever its priority. It may join a device that the waiter has
+4. takes nothing that is reserved for others, whatever its priority. It may join a device that the preemptor has
    only closed, because the moves replace that plan.
 
 The holders are judged for the plan, and again before each eviction. So the survey of devices may be outdated,
@@ -49,7 +49,7 @@ from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
 from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.placement.ranking.sample import ALL_NODES
 from sharing_affinity.engine.placement.ranking.thrift import is_affordable
-from sharing_affinity.engine.relocation import Lock, Move, Mover, Relocation
+from sharing_affinity.engine.relocation import Lock, Mover, NewPlace, Relocation
 from sharing_affinity.engine.reports.capacity import DeviceUse
 
 _COMPARED: Final = 8
@@ -136,8 +136,8 @@ class Repacker:
         devices: Collection[DeviceId],
         movers: Sequence[Mover],
         before: RedundancyOf,
-    ) -> tuple[list[Move] | None, Outcome | None]:
-        """The moves, and what the waiter then gets. Raises `Abort` and `NotReady`."""
+    ) -> tuple[list[NewPlace] | None, Outcome | None]:
+        """The moves, and what the preemptor then gets. Raises `Abort` and `NotReady`."""
         state, own = self._state, self._plans.by_pod.get(attempt.pod.key)
         replaced = own if own is not None and not own.victims else None
         with state.what_if() as world:
@@ -163,7 +163,7 @@ class Repacker:
         node: str,
         before: RedundancyOf,
         replaced: Plan | None = None,
-    ) -> list[Move] | None:
+    ) -> list[NewPlace] | None:
         """Move pods off devices of a node. None: one has no place. Raises `Abort` and `NotReady`."""
         state, moves = self._state, []
         for mover in movers:

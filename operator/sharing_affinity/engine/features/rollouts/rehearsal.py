@@ -26,7 +26,7 @@ from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
 from sharing_affinity.engine.placement.ranking import node_choice
 from sharing_affinity.engine.placement.ranking.contest import Winner
-from sharing_affinity.engine.relocation import Move, Mover
+from sharing_affinity.engine.relocation import Mover, NewPlace
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires
 from sharing_affinity.engine.state.what_if import WhatIf
@@ -170,7 +170,7 @@ class Rehearsal:
         patient: bool = False,
         like: Pod | None = None,
         without: Collection[str] = (),
-    ) -> Move | None:
+    ) -> NewPlace | None:
         """Place a further new pod, anywhere or on one node, but not on the devices of the nodes ``without``.
 
         ``patient``: after other workloads' restarts.

@@ -203,7 +203,7 @@ class Stalls:
         """
         state, numbers = self._state, observed.proved[0]
         stopped = numbers if observed.finding and numbers in observed.counted else None
-        closing = state.reservations.by_waiter
+        closing = state.reservations.by_preemptor
         for key in [key for key in state.pending if key[0] == workload.namespace or key in closing]:
             if (other := service_of(pod := state.pods[key])) != workload and waits(state, pod):
                 state.activate(pod.key)

@@ -160,7 +160,7 @@ class Verdict:
     def _let_end(self, rehearsal: Rehearsal) -> Steps[bool]:
         """Take the pods away that end anyway. Returns whether the workload then has room."""
         state, matching = self._state, rehearsal.matching_nodes()
-        victims = {uid for plan in state.reservations.by_waiter.values() for uid in plan.victims}
+        victims = {uid for plan in state.reservations.by_preemptor.values() for uid in plan.victims}
         for workload in sorted(self._with_ending_pods("StatefulSet")):
             victims.update(pod.meta.uid for pod in self._courses.surplus(workload))
         priority = self._waiters[0].priority  # unbound pods below it give way
@@ -224,7 +224,7 @@ class Verdict:
         pods = (pod for pod in state.workload_objects.pods_of(rollout.workload) if pod.key not in old)
         late = self._now - state.options.grace
         names = sorted(p.meta.name for p in pods if not p.ready and (parse_time(p.started) or inf) < late)
-        if not names or any(pod.key in state.reservations.by_waiter for pod in rollout.waiters):
+        if not names or any(pod.key in state.reservations.by_preemptor for pod in rollout.waiters):
             return None
         return cause(workload=rollout.title, pods=len(names), pod=names[0])
 

@@ -23,7 +23,7 @@ def wait(attempt: Attempt, node: Node) -> NotServed | None:
     state, pod = attempt.state, attempt.pod
     if (
         not attempt.neighbours.matter
-        or not (state.options.bind_wait or state.reservations.by_waiter)
+        or not (state.options.bind_wait or state.reservations.by_preemptor)
         or pod.group
     ):
         return None

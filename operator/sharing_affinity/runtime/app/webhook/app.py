@@ -145,7 +145,7 @@ class Admission:
         await self.client.close()
         log.info("stopped")
 
-    async def judge(self, raw: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[judging.Finding]:
+    async def judge(self, raw: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[judging.FieldError]:
         """Call `judging.judge` in a thread, because compiling an expression of 10 KiB takes time."""
         started = time.perf_counter()
         if raw.get("kind") == names.DRIVER_KIND:

@@ -29,7 +29,7 @@ from sharing_affinity.api import (
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class FieldError:
     """An invalid field: its path, the kind of error, the value (None if it is of no help), and the reason."""
 
     path: str
@@ -47,7 +47,7 @@ def judge(
     old: Mapping[str, Any] | None,
     peers: Iterable[MetadataSlice],
     environment: Environment,
-) -> list[Finding]:
+) -> list[FieldError]:
     """All problems of the slice ``raw``. ``old`` is the stored slice, ``peers`` are the slices of the pool.
 
     Peers of other generations, and the stored version of the slice itself, do not count.
@@ -57,7 +57,7 @@ def judge(
     try:
         found = parse_metadata_slice(raw)
     except BadObject as problem:
-        return [Finding(problem.path, "Invalid value", None, problem.problem)]
+        return [FieldError(problem.path, "Invalid value", None, problem.problem)]
     findings = list(_extractors(found, environment))
     same = [
         peer for peer in peers if peer.generation == found.generation and peer.meta.name != found.meta.name
@@ -68,52 +68,56 @@ def judge(
 
 def judge_driver(
     raw: Mapping[str, Any], old: Mapping[str, Any] | None, environment: Environment
-) -> list[Finding]:
+) -> list[FieldError]:
     """All problems of the SharingAffinityDriver ``raw``. ``old`` is the stored object."""
     if old is not None and old.get("spec") == raw.get("spec"):
         return []
     try:
         found = parse_affinity_driver(raw)
     except BadObject as problem:
-        return [Finding(problem.path, "Invalid value", None, problem.problem)]
+        return [FieldError(problem.path, "Invalid value", None, problem.problem)]
     together = pools.extractor_problems([found], pools.estimates(environment))
     return [
         *_extractors(found, environment),
-        *(Finding("spec.sharingAffinity", "Forbidden", None, problem.message) for problem in together),
+        *(FieldError("spec.sharingAffinity", "Forbidden", None, problem.message) for problem in together),
     ]
 
 
-def message(name: str, findings: Sequence[Finding], kind: str = names.SLICE_KIND) -> str:
+def message(name: str, findings: Sequence[FieldError], kind: str = names.SLICE_KIND) -> str:
     """All problems in one line, as the API server writes them."""
     texts = list(map(str, findings))
     said = texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"
     return f'{kind}.{names.GROUP} "{name}" is invalid: {said}'
 
 
-def _extractors(found: MetadataSlice | AffinityDriver, environment: Environment) -> Iterator[Finding]:
+def _extractors(found: MetadataSlice | AffinityDriver, environment: Environment) -> Iterator[FieldError]:
     for index, extractor in enumerate(found.extractors):
         path = f"spec.sharingAffinity[{index}].expression"
         try:
             estimate = environment.compile(extractor.expression, output="string").estimate.max
         except CompileError as error:
-            yield Finding(path, "Invalid value", extractor.expression, f"compilation failed: {error.message}")
+            yield FieldError(
+                path, "Invalid value", extractor.expression, f"compilation failed: {error.message}"
+            )
             continue
         if estimate > names.POOL_COST_BUDGET:
             detail = (
                 f"too complex, exceeds cost limit: {estimated_cost(estimate)}, the budget of a pool is "
                 f"{names.POOL_COST_BUDGET}; {cost_advice(extractor.expression)}"
             )
-            yield Finding(path, "Forbidden", None, detail)
+            yield FieldError(path, "Forbidden", None, detail)
 
 
 def _together(
     found: MetadataSlice, peers: Sequence[MetadataSlice], environment: Environment
-) -> Iterator[Finding]:
+) -> Iterator[FieldError]:
     for problem in pools.extractor_problems([*peers, found], pools.estimates(environment)):
         if problem.owner is not found:
             continue
         if problem.index is None:
-            yield Finding("spec.sharingAffinity", "Forbidden", None, f"pool {found.pool}: {problem.message}")
+            yield FieldError(
+                "spec.sharingAffinity", "Forbidden", None, f"pool {found.pool}: {problem.message}"
+            )
         else:
             name = found.extractors[problem.index].name
-            yield Finding(problem.path, "Duplicate value", name, f"pool {found.pool}: {problem.message}")
+            yield FieldError(problem.path, "Duplicate value", name, f"pool {found.pool}: {problem.message}")

@@ -122,7 +122,7 @@ def _by_likeness(state: Handle, keys: Collection[PodKey]) -> Collection[list[Pod
 
 def _is_on_its_way(state: Handle, key: PodKey) -> bool:
     """Whether a pod has a node, or gets one when its victims have ended."""
-    pod, plan = state.pods[key], state.reservations.by_waiter.get(key)
+    pod, plan = state.pods[key], state.reservations.by_preemptor.get(key)
     if plan is None or not plan.victims:
         return bool(pod.node_name or pod.nominated_node)
     holders = (holder for device in plan.devices for holder in state.pods_on(device))
