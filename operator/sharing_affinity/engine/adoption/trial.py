@@ -110,8 +110,9 @@ class Trial:
         copy also needs its resources and heeds other pods; none needs volumes. With ``keep``, a placement
         takes its devices. With either, nodes that are down do not count.
         """
-        for node in sorted(self.state.down_nodes) if keep or whole else ():
-            self.state.routes["Node"].remove(("", node), _NOW)
+        if keep or whole:
+            for node in sorted(self.state.down_nodes):
+                self.state.routes["Node"].remove(("", node), _NOW)
         namespace, tag = pod.meta.namespace, f"copy-{next(self._serial)}"
         new: dict[str, Claim] = {}
         named: list[PodClaim] = []

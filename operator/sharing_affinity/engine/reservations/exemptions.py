@@ -88,7 +88,9 @@ class Exemptions:
     def of(self, driver: str, namespace: str) -> Iterator[tuple[DeviceId, Exemption]]:
         """Yield the devices on which all claims of a namespace are exempt, or will be, also in a `WhatIf`."""
         for device, claims in self._by_namespace.get(namespace, {}).items():
-            holds = self._ledger.occupancy(device).holds if device[0] == driver else ()
+            if device[0] != driver:
+                continue
+            holds = self._ledger.occupancy(device).holds
             own = [hold for hold in holds if hold.namespace == namespace]
             names = [hold.claim for hold in own if hold.uid != KEPT]
             if own and all(name in claims for name in names):
@@ -150,9 +152,11 @@ class Exemptions:
 
     def _cordoned_in(self, key: PoolId) -> frozenset[str]:
         pool = self._pools.get(key) if key[0] in self.drivers else None
+        if pool is None:
+            return frozenset()
         return frozenset(
             device.name
-            for device in (pool.listed if pool is not None else ())
+            for device in pool.listed
             if any((t.key, t.value, t.effect) == (CORDON.key, "", CORDON.effect) for t in device.taints)
         )
 
@@ -193,7 +197,7 @@ class Exemptions:
             return {}
         since = self._exempt_by_nodes(claim, allocation, nodes)
         cordoned = [device for device in devices if device[2] in self._cordoned.get(device[:2], ())]
-        times = dict.fromkeys(devices if since < inf else (), since)
+        times = dict.fromkeys(devices, since) if since < inf else {}
         if cordoned and not _tolerates_cordon(claim):
             times |= dict.fromkeys(cordoned, -inf)
         if not times:

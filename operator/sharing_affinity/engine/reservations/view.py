@@ -121,12 +121,14 @@ class View:
             rivals = [(device, r) for device, r in rivals if r.priority >= self.pod.priority]
         empty = ((d, r) for d, r in rivals if not table.ledger.occupancy(d).holds)
         unused = {d: r for d, r in empty if r.closes(self, d, keys) and self._is_in_the_way(r)}
+        if not unused:
+            return None
         drawn: Counter[tuple[str, str]] = Counter()
-        for entry in pool.devices if unused else ():
+        for entry in pool.devices:
             if (device := (*pool.id, entry.name)) in unused or table.ledger.occupancy(device).holds:
                 for use in entry.device.counters:
                     drawn.update({(use.counter_set, name): n.nano for name, n in use.counters.items()})
-        for use in one.entry.device.counters if unused else ():
+        for use in one.entry.device.counters:
             for name, amount in use.counters.items():
                 total = pool.counter_sets[use.counter_set][name].nano
                 if drawn[use.counter_set, name] + wanted * amount.nano > total:

@@ -128,7 +128,9 @@ class GivingWay(Feature):
             message = f"claim {claim.meta.name} was deallocated before the pod had a node: {_WHY}"
             for pod in (pod for pod in state.live_pods(claim) if not pod.node_name):
                 state.record_event(pod, NoticeReason.GAVE_WAY, message)
-        for device in state.ledger.devices_of(uid) if self._state.revocable.may_exist(now) else ():
+        if not state.revocable.may_exist(now):
+            return
+        for device in state.ledger.devices_of(uid):
             others = [(h.namespace, h.claim) for h in state.ledger.occupancy(device).holds if h.uid != uid]
             if others and all(c and c in state.revocable for c in map(state.claims.get, others)):
                 state.note(Changes(frozenset({hints.unlocked(device[0])})))  # for a higher priority

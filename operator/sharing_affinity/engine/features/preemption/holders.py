@@ -69,7 +69,9 @@ def _holder(state: Handle, claim: Claim, evicted: Collection[str]) -> Holder:
 def live_victims(state: Handle, plan: Plan) -> list[Pod]:
     """The victims of a plan that hold its devices, and have not begun to end."""
     victims = plan.victims
-    holders = holders_of(state, plan.content.devices) if victims else ()
+    if not victims:
+        return []
+    holders = holders_of(state, plan.content.devices)
     pods = {pod.key: pod for holder in holders for pod in holder.pods if pod.meta.uid in victims}
     return list(pods.values())
 

@@ -216,11 +216,13 @@ class Planner(VictimSearch):
             certain = [h for device in devices if not self._has_own_keys(device) for h in held[device]]
             if len(devices) == 1 and self._cost(devices, self._victims(certain)) >= bound:
                 continue
-            needs_help = self._needs_help(node) if needs_help is None else needs_help
+            if needs_help is None:
+                needs_help = self._needs_help(node)
             if not needs_help:
                 return None
             found = self._fewest(node, {device: held[device] for device in devices}, bound, allowance)
-            best, bound = (found, found.cost) if found is not None else (best, bound)
+            if found is not None:
+                best, bound = found, found.cost
         return best
 
     def _has_own_keys(self, device: DeviceId) -> bool:

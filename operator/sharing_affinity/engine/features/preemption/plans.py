@@ -318,7 +318,9 @@ class Plans:
         self.evicted.clear()
         self.backoff.clear()
         self.with_condition = {key: pod for key, pod in self.state.pods.items() if pod.plan is not None}
-        pods = self.with_condition.values() if self.enabled else ()
+        if not self.enabled:
+            return changes
+        pods = self.with_condition.values()
         for pod in sorted(pods, key=lambda pod: (not (pod.plan and pod.plan.victims), rank(pod))):
             changes |= self._follow_condition(pod, now)
             if pod.key in self.by_pod:

@@ -216,7 +216,8 @@ class Supervisor:
         if ending is None and victims and not plan.problem and self._may_start(plan, victims):
             plan.sent_at, plan.evict_at = now, now + durations.PLAN_REQUEST_RETRY
             victims = execution.to_evict_now(victims)
-            orders += [self._evictions(plan, victims)] if victims else []
+            if victims:
+                orders.append(self._evictions(plan, victims))
         execution.follow()
         return ending
 
@@ -273,7 +274,8 @@ class Supervisor:
         if plan.problem and (not patient or now >= plan.paused_at + state.options.eviction_deadline):
             return Ending.UNFIT
         plan.check_at = now + execution.check_interval()
-        plan.evict_at = plan.check_at if plan.problem else plan.evict_at
+        if plan.problem:
+            plan.evict_at = plan.check_at
         if self._admission.may_escalate(pod, now):
             self._admission.offer(pod)  # a budget may allow evictions now
         return None

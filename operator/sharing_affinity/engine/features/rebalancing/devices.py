@@ -76,6 +76,8 @@ class Devices:
         state = self._state
         keys = ((hold.namespace, hold.claim) for hold in state.ledger.occupancy(device).holds)
         for key in dict.fromkeys(keys):
-            users = state.live_pods(state.claims[key]) if key in state.claims else ()
+            if key not in state.claims:
+                continue
+            users = state.live_pods(state.claims[key])
             if pods := [pod for pod in users if not pod.meta.deleting]:
                 yield "/".join(key), pods

@@ -53,7 +53,9 @@ class Room:
                 return False
             return _could_start(attempt, there)
 
-        for key in self._waiting if clean else ():
+        if not clean:
+            return None
+        for key in self._waiting:
             with suppress(NodeError):
                 if self._state.placer.attempt(key, self._now, needs):
                     return key

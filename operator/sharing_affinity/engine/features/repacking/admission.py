@@ -88,7 +88,8 @@ class RepackAdmission(Admission):
             return super().step(now)
         except _UnreadError:
             self._reading[key] = before  # the step is repeated after the reads, at the same nodes
-            self._offset -= 0 if before else NODES
+            if not before:
+                self._offset -= NODES
             return Changes()
         finally:
             if key not in self._queued and key not in self._reading:
@@ -107,7 +108,8 @@ class RepackAdmission(Admission):
         now, began, searches = attempt.now, self._began[attempt.pod.key], planner.scope.searches
         repacker = Repacker(self.plans, now, began - durations.WORKLOAD_READ_FRESH)
         survey = self._survey[2] if searches else self._recent_survey(attempt.pod, repacker, now)
-        self._offset += 0 if searches else NODES
+        if not searches:
+            self._offset += NODES
         scope = self.scope(now, NODES, searches)
         if len(survey) <= NODES // 4:  # all are tried, so let the same one win as in a simulation
             scope = scope._replace(offset=0)
@@ -161,7 +163,8 @@ class RepackAdmission(Admission):
     def _planned(self, pod: Pod, serving: list[Plan]) -> None:
         """Note whether repacking helps. The plan for new nodes depends on it."""
         helps = any(isinstance(plan, RepackPlan) for plan in serving)
-        self.revision += self.plans.helps.get(pod.key) != helps
+        if self.plans.helps.get(pod.key) != helps:
+            self.revision += 1
         self.plans.helps[pod.key] = helps
 
 

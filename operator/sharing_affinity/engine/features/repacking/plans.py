@@ -279,7 +279,8 @@ class RepackPlans(Plans):
         for plan in self.active:
             if pod is not None and (before is None or pod.meta.uid != before.meta.uid):
                 plan.reserve()
-                self.past.origins |= {pod.meta.uid: plan.origins} if plan.replaces(pod) else {}
+                if plan.replaces(pod):
+                    self.past.origins[pod.meta.uid] = plan.origins
             elif pod is not None and pod.key == plan.pod and pod.node_name == plan.content.node and plan.told:
                 self.freed += len(plan.devices)
         changes = super().follow(before, pod, now)
