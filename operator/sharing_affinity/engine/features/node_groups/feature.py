@@ -51,7 +51,8 @@ class NodeGroups(Feature):
         """A spare node has a block pod in place of its keep pod. A tenant can forge only the former."""
         for group in (one for one in self.groups.values() if one.consolidates):
             blocked = {pod.node_name for pod in self.placeholders(group.name, BLOCK)}
-            blocked -= {pod.node_name for pod in self.placeholders(group.name, KEEP)} if blocked else blocked
+            if blocked:
+                blocked -= {pod.node_name for pod in self.placeholders(group.name, KEEP)}
             for node in filter(None, map(self._state.nodes.get, blocked)):
                 is_member = node.labels.items() >= group.node_selector.items()
                 if is_member and has_holder(self._state, group, node.name, inf):

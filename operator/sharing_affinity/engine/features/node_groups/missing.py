@@ -37,9 +37,10 @@ class Missing:
         marked: dict[str, deque[Pod]] = {}
         for pod in asks:
             marked.setdefault(pod.labels.get(WISH_LABEL, ""), deque()).append(pod)
-        for index, need in self._needs.items() if marked else ():
-            if pods := marked.get(need.wish.mark()):
-                self._asks[index] = pods.popleft()
+        if marked:
+            for index, need in self._needs.items():
+                if pods := marked.get(need.wish.mark()):
+                    self._asks[index] = pods.popleft()
         return [pod for pods in marked.values() for pod in pods]
 
     def _pair_by_room(self, asks: Iterable[Pod]) -> None:

@@ -19,7 +19,9 @@ def has_holder(state: Handle, group: NodeGroup, node: str, now: float) -> bool:
     A pool that is missing counts too, because a kubelet deletes its slices when it restarts.
     """
     for pod in state.usage.load(node).pods.values():
-        for device in state.devices_of(pod) if pod.claims and _is_worth_a_node(pod, group, now) else ():
+        if not (pod.claims and _is_worth_a_node(pod, group, now)):
+            continue
+        for device in state.devices_of(pod):
             pool = state.pools.get(device[:2])
             if pool is None or pool.affinity:
                 return True

@@ -241,7 +241,8 @@ class Steering:
                 if whole and name in fleet.keeps and name not in needs.held and not awaits_driver:
                     released.add(name)
                     self._on_trial.discard(name)
-                    self._old |= set() if unused.bare else {name}
+                    if not unused.bare:
+                        self._old.add(name)
             elif now >= since + timeout and untried_since.get(name, since) >= since:
                 released.add(name)
                 self._on_trial.discard(name)
@@ -270,8 +271,10 @@ class Steering:
             if self._is_better_informed(pod, needs) and _age(pod, now) < group.startup_timeout:
                 asks.append(pod)
                 unasked = [need for need in unasked if need.wish.nodes != pod.node_affinity]
+            elif whole:
+                orders.delete.append(pod)
             else:
-                (orders.delete if whole else asks).append(pod)
+                asks.append(pod)
         # A new node and its pending ask pod count twice, which is no reason to delete the pod.
         idle = fleet.unused.keys() - fleet.keeps.keys() - set(orders.keep)
         most = group.max_nodes - len(fleet.nodes)

@@ -63,7 +63,9 @@ class Backlog:
         for workload, pods in list(self.unsorted.items()):
             controller, is_awaited = objects.controller(workload, -inf)
             is_awaited = is_awaited or objects.awaits_owners(pods[0])
-            for pod in self.unsorted.pop(workload) if not is_awaited or now >= self._until else ():
+            if is_awaited and now < self._until:
+                continue
+            for pod in self.unsorted.pop(workload):
                 # A read may have shown that the pod's ReplicaSet is one revision of a workload.
                 top = service_of(state.pods[pod.key]) if pod.key in pending else None
                 if top and top != workload and (top in self._restarting or objects.has_revisions(top)):

@@ -132,7 +132,8 @@ class Courses:
         if top.kind == "DaemonSet":
             # It wants a pod on each node. While it surges, the old pod is there beside the waiting one.
             wanted = len({pod.node_name for pod in live if pod.node_name})
-            wanted += sum(not pod.node_name for pod in live) * (not self._surges(rollout))
+            if not self._surges(rollout):
+                wanted += sum(not pod.node_name for pod in live)
         staying = len(available - {pod.key for pod in old})
         rollout = replace(rollout, down=max(wanted - len(available), 0), down_at_most=wanted - staying)
         if top.kind == "Deployment":

@@ -65,7 +65,12 @@ class DaemonSetRemedies:
             needed = [device[0] for devices in stopped.values() for device in devices]
             add = f"add {sum(lacking.values())} clean device(s) on node(s) {some([*lacking], 8)}"
             limits = higher_limits(state, self._waiter, len(needed) + for_rivals, set(needed), self._now)
-            if steps := [add] * bool(lacking) + [wording.raise_limits(limits)] * bool(limits):
+            steps: list[str] = []
+            if lacking:
+                steps.append(add)
+            if limits:
+                steps.append(wording.raise_limits(limits))
+            if steps:
                 found.append(Remedy(" and ".join(steps)))
         if surges and fit_alone:
             found.append(Remedy("set maxSurge to 0 and maxUnavailable to 1", max(rollout.down, 1)))

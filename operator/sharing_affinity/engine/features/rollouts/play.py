@@ -118,7 +118,10 @@ class _Stage:
         return False
 
     def _leave(self, part: Part) -> bool:
-        count = part.unavailable * (part.down <= 0) if part.in_batches else int(part.down < part.unavailable)
+        if part.in_batches:
+            count = part.unavailable if part.down <= 0 else 0
+        else:
+            count = 1 if part.down < part.unavailable else 0
         leaving = [self._next_old(part) for _ in range(min(count, len(part.old)))]
         self.rehearsal.leave(leaving)
         part.kept.update(pod.node_name for pod in leaving if pod.node_name)
@@ -172,7 +175,9 @@ class Play:
     def finishes(self, relief: Relief) -> Steps[bool]:
         """Let the relief grow until it is enough in every order."""
         count = len(self._all)
-        orders = [(first, False) for first in range(count)] + [(0, True)] * (count > 1)
+        orders = [(first, False) for first in range(count)]
+        if count > 1:
+            orders.append((0, True))
         enough = 0
         for order in orders * ROUNDS:
             yield

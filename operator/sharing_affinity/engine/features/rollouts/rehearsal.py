@@ -107,7 +107,8 @@ class Rehearsal:
 
     def _recall(self, node: str | None) -> None:
         """Make the changes again that a node depends on, or all."""
-        for name in [node] if node is not None and self._undone and self.is_local else list(self._undone):
+        names = [node] if node is not None and self._undone and self.is_local else list(self._undone)
+        for name in names:
             if name in self._undone:
                 del self._undone[name]
                 for change in self._played[name]:
@@ -296,8 +297,9 @@ class Rehearsal:
             self._cleaned.add(device)
             for hold in state.ledger.occupancy(device).holds:
                 self._world.hold(hold.uid, ())
-        for pod in tuple(state.usage.load(node.name).pods.values()) if of_pods else ():
-            self._world.count(pod, "")
+        if of_pods:
+            for pod in tuple(state.usage.load(node.name).pods.values()):
+                self._world.count(pod, "")
 
     def _attempt(self, mover: Mover) -> Attempt | None:
         attempt = self._relocation.attempt(mover, self._is_lost)

@@ -184,10 +184,12 @@ class Remedies:
             has_room = yield from rehearsal.has_room(self._models, relief.pods)
         if self._waiter.spread:
             text, found.devices = self._in_each_domain(clean, relief)
-            text += "" if has_room else ", on new nodes"
+            if not has_room:
+                text += ", on new nodes"
         else:
             text, found.devices = f"add {relief.count} clean device(s)", relief.count
-            text += "" if has_room else f" on {-(-relief.pods // need.per_node)} new node(s)"
+            if not has_room:
+                text += f" on {-(-relief.pods // need.per_node)} new node(s)"
         locked = relief.locked + int(found.devices) - relief.count
         if limits := higher_limits(state, self._waiter, locked, need.drivers, self._now):
             enough = not relief.has_rivals or are_there(state, self._waiter, locked, self._now)
@@ -234,7 +236,8 @@ class Remedies:
             # The member of a gang may fit alone, and still wait.
             served = yield from rehearsal.served(pod for pod in higher if not pod.group)
             waiting = [pod for pod in higher if pod not in served]
-            yield from rehearsal.leave_all(rollouts if waiting else ())
+            if waiting:
+                yield from rehearsal.leave_all(rollouts)
             self._outranked = bool((yield from rehearsal.served(waiting, unreserved=True)))
         return self._outranked
 

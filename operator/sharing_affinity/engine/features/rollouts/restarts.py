@@ -243,9 +243,12 @@ class Restarts:
 
     def _forget(self, pod: Pod, workload: Ref | None) -> None:
         """Release what an ending pod has reserved before its topmost controller, or its end, was known."""
-        for kept in [*self.by_workload.get(workload, {}).values()] if workload else ():
+        if not workload:
+            return
+        for kept in [*self.by_workload.get(workload, {}).values()]:
             kept.left = {uid: share for uid, share in kept.left.items() if share.pod_uid != pod.meta.uid}
-            self._release([] if kept.left else [kept])
+            if not kept.left:
+                self._release([kept])
 
     def catch_up(self, now: float) -> None:
         """Follow the ending pods again. The first lists may have shown them before their claims and pools."""
@@ -256,10 +259,11 @@ class Restarts:
         """Follow a claim that loses its devices. The watch may show that before the end of its pod."""
         pods = self._state.users_of(claim.key)
         is_awaited = self.by_workload and all(pod.ends_by_itself for pod in pods)
-        for device in self._state.ledger.devices_of(claim.meta.uid) if is_awaited else ():
-            for kept in filter(KeptDevice.awaits_holders, _kept_on(self._table, device)):
-                kept.progress.until = max(kept.progress.until, now)
-                self._state.pending.advance(kept.waiting())
+        if is_awaited:
+            for device in self._state.ledger.devices_of(claim.meta.uid):
+                for kept in filter(KeptDevice.awaits_holders, _kept_on(self._table, device)):
+                    kept.progress.until = max(kept.progress.until, now)
+                    self._state.pending.advance(kept.waiting())
         for pod in pods:
             self._leave(pod, [claim], now, now, is_release=True)
 
@@ -364,7 +368,8 @@ class Restarts:
         for device in state.devices_of(pod):
             if (kept := own.get(device)) is not None:
                 del kept.left[min(kept.left, key=lambda uid: bool(state.ledger.devices_of(uid)))]
-                self._release([] if kept.left else [kept])
+                if not kept.left:
+                    self._release([kept])
         if own and not state.workload_objects.has_revisions(workload):
             pods = state.workload_objects.pods_of(workload)
             are_back = all(one.node_name and not _ends(one) for one in pods)
@@ -409,7 +414,9 @@ class Restarts:
         """Find the revisions of the pods that have a node, and are not available yet."""
         objects, found = self._state.workload_objects, set[Revision]()
         min_ready = getattr(objects.views.get(workload), "min_ready", 0)
-        for pod in objects.pods_of(workload) if objects.has_revisions(workload) else ():
+        if not objects.has_revisions(workload):
+            return found
+        for pod in objects.pods_of(workload):
             since = parse_time(pod.replica.ready_since if pod.ready else pod.started) or -inf
             available_at = since + (min_ready if pod.ready else durations.RESTART_POD_STARTUP)
             if pod.node_name and not _ends(pod) and now < available_at:
@@ -420,7 +427,9 @@ class Restarts:
         """Await no pod on a node that is down, and keep no device there."""
         state = self._state
         for workload, progress in self._progress.items():
-            for pod in state.workload_objects.pods_of(workload) if progress.awaited else ():
+            if not progress.awaited:
+                continue
+            for pod in state.workload_objects.pods_of(workload):
                 if pod.meta.uid in progress.awaited and self._is_given_up(pod, now):
                     progress.note(pod.meta.uid, now, now)
         self._release([k for k in self._all() if self._is_lost(k.devices[0], k.owner)])

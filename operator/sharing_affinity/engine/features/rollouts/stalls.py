@@ -154,8 +154,9 @@ class Stalls:
 
     def review(self, now: float, more: Callable[[], bool], *, only_owed: bool = False) -> None:
         """Look at the workloads that are due. If a finding changes, the waiting pods get a new answer."""
-        for workload, observed in self._observed.items() if self._left else ():
-            observed.has_waited |= workload.namespace in self._left and observed.counts_on_others
+        if self._left:
+            for workload, observed in self._observed.items():
+                observed.has_waited |= workload.namespace in self._left and observed.counts_on_others
         self._left.clear()
         self._look_at_due(now, more, only_owed)
         self._owed_at = min((one.due_at for one in self._observed.values() if one.is_owed), default=inf)
@@ -184,8 +185,9 @@ class Stalls:
                     if not more():
                         observed.judging = steps
                         break
-            for pod in waiters if observed.finding != before else ():
-                self._state.activate(pod.key)
+            if observed.finding != before:
+                for pod in waiters:
+                    self._state.activate(pod.key)
             if observed.rolls and observed.finding != before:
                 self._tell_neighbours(workload, observed)
 

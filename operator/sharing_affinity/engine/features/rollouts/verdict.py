@@ -239,9 +239,10 @@ class Verdict:
             near = [one for one in near if one.waiters or self._has_equal_values(one)]
         with self._rehearsal(near) as rehearsal:
             yield from rehearsal.leave_all(near)
-            for rollout in near if self.own is None else ():
-                if rollout.waiters and not (yield from rehearsal.replace(rollout)):
-                    return None
+            if self.own is None:
+                for rollout in near:
+                    if rollout.waiters and not (yield from rehearsal.replace(rollout)):
+                        return None
             node = rehearsal.fits(self._waiters[0]) if near else ""
         there = (one for one in near if any(pod.node_name == node for pod in one.old))
         return next(there, near[0]) if node else None

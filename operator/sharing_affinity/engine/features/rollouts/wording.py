@@ -41,12 +41,14 @@ def titles(rollouts: Iterable[Rollout]) -> str:
 
 
 def max_unavailable(rollout: Rollout, number: int, *, named: bool) -> str:
-    return f"set maxUnavailable{f' of {rollout.title}' * named} to {number}"
+    if named:
+        return f"set maxUnavailable of {rollout.title} to {number}"
+    return f"set maxUnavailable to {number}"
 
 
 def all_at_once(rollout: Rollout, *, named: bool) -> str:
     if rollout.kind == "Deployment":
-        return "use the strategy Recreate" + f" for {rollout.title}" * named
+        return f"use the strategy Recreate for {rollout.title}" if named else "use the strategy Recreate"
     pods = f"{len(rollout.old)} old pod(s)"
     return f"delete the {pods} of {rollout.title} at once" if named else f"delete its {pods} at once"
 

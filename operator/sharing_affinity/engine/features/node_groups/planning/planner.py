@@ -261,10 +261,13 @@ class _Packing:
             look = partial(find_offers, self._existing_nodes, self._sample_devices, group.samples, pods)
             if offers := (yield from self._when_ready(first, look)):
                 found[group] = offers
-                group.needs.unmatched += len(pods) * offers.unmatched
+                if offers.unmatched:
+                    group.needs.unmatched += len(pods)
+        if not found:
+            return
         candidates = ((group, planned) for group in found for planned in group.nodes.candidates(found[group]))
         place = next(candidates, None)
-        for pod in pods if found else ():
+        for pod in pods:
             if not still_waits(self._state, pod):
                 continue
             if self._sharing.keys() & (named := self._named_claims(pod)):

@@ -29,8 +29,9 @@ def request_for(state: Handle, known: NodeGroups, key: PodKey, autoscaler: str, 
     for group in asking:
         if not group.overdue:
             return Cause.NODE_REQUESTED(group=group.name, nodes=group.asked_nodes)
-    for group in (one for one in groups if one.limited and not asking):
-        if at_once(planner.would_serve(pod, group.name, now)):
-            return Variant.AT_MAX_NODES(group=group.name, nodes=group.max_nodes)
+    if not asking:
+        for group in groups:
+            if group.limited and at_once(planner.would_serve(pod, group.name, now)):
+                return Variant.AT_MAX_NODES(group=group.name, nodes=group.max_nodes)
     cause = Cause.NODE_OVERDUE if asking else Cause.NO_NODE_REQUESTED
     return cause(group=some([group.name for group in asking or groups]))

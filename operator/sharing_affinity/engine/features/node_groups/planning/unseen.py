@@ -45,7 +45,9 @@ class Unseen:
     def add(self, pod: Pod, offers: Offers) -> bool:
         """Add a pod that fits on no planned node, if another kind of node may help it."""
         fit, node = offers.fit.of(pod), blank(offers.group.node_selector)
-        if constraints := () if fit.volumes and fit.volumes.is_taken else self._constraints(fit, offers):
+        if fit.volumes and fit.volumes.is_taken:
+            return False
+        if constraints := self._constraints(fit, offers):
             if (constraints, offers.short_of) not in self.kinds:
                 if not self._locks.allows_node(pod):
                     return False
