@@ -543,8 +543,14 @@ class Controller:
             else:
                 answer.set_result(value)
         self._remaining, self._next_at, self._postponed = result.remaining, result.next_at, result.postponed
-        (self.wants_workloads.set if result.wants_workloads else self.wants_workloads.clear)()
-        (self.wants_costs.set if result.wants_costs else self.wants_costs.clear)()
+        if result.wants_workloads:
+            self.wants_workloads.set()
+        else:
+            self.wants_workloads.clear()
+        if result.wants_costs:
+            self.wants_costs.set()
+        else:
+            self.wants_costs.clear()
         if result.evaluations:
             self._metrics.extractor_evaluations.inc(result.evaluations)
         for seconds in result.durations:
@@ -570,14 +576,16 @@ class Controller:
             self.writes.join(members)
         self.delayed_pods.decided(result.let_go)
         self.writes.withdraw(result.withdrawn)
-        for release in result.releases if may_write else ():
-            self.writes.release(release)
-        for order in result.follow_ups if may_write else ():
-            self.writes.follow_up(order)
+        if may_write:
+            for release in result.releases:
+                self.writes.release(release)
+            for order in result.follow_ups:
+                self.writes.follow_up(order)
         if result.review is not None:
             self._metrics.show_review(result.review)
-            for request in result.review.orders if may_write else ():
-                self.writes.plan_order(request)
+            if may_write:
+                for request in result.review.orders:
+                    self.writes.plan_order(request)
 
     def _forget(self, placed: Placed) -> None:
         def forget(engine: Engine) -> None:

@@ -205,8 +205,10 @@ def _add_devices(values: dict[str, Counter[Labels]], label: str, sums: Counter[L
         values["devices"][label, state] += sums["devices", state]
     for why in Obstacle:
         values["unusable_devices"][label, why] += sums["unusable_devices", why]
+    if label == OTHER:
+        return
     names = sorted({key[1] for key in sums if key[0] == "capacity"})
-    for name in names[:CAPACITIES] if label != OTHER else ():
+    for name in names[:CAPACITIES]:
         for use in Use:
             parts = reported_as(use, is_consumed=("consumed", name) in sums)
             values["capacity"][label, name, use] = sum(sums["capacity", name, one] for one in parts)

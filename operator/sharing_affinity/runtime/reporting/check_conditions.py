@@ -68,7 +68,9 @@ def _effective(gaps: Sequence[str]) -> tuple[str, str]:
 def _passed(findings: Sequence[CheckResult]) -> tuple[str, str]:
     subjects: dict[str, set[str]] = {}
     for one in findings:
-        subjects.setdefault(one.code, set()).update([title(one.subject)] if one.subject else ())
+        titles = subjects.setdefault(one.code, set())
+        if one.subject:
+            titles.add(title(one.subject))
     if not subjects:
         return DriverReason.NO_FINDINGS, "the checks that the operator can run have found no mistake"
     listed = "; ".join(f"{code}: {some(sorted(titles))}" for code, titles in subjects.items())

@@ -182,9 +182,10 @@ class DriverConditions:
         while True:
             await asyncio.sleep(INTERVAL)
             if self._revisions is not None:
-                await (
-                    revisions.wait(seen, _TOPICS, CHECK) if found else revisions.wait(seen, [DRIVERS.kind])
-                )
+                if found:
+                    await revisions.wait(seen, _TOPICS, CHECK)
+                else:
+                    await revisions.wait(seen, [DRIVERS.kind])
             seen, latest = UNSEEN, revisions.latest
             if not self._leading():
                 self._written.clear()

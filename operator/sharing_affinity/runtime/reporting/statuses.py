@@ -123,9 +123,14 @@ def make_condition(kind: str, status: bool, reason: str, message: str) -> dict[s
 
 
 def _summary(device: DeviceLock) -> str:
-    marks = ["closed"] * bool(device.closed_for) + ["node down"] * device.node_down
+    marks: list[str] = []
+    if device.closed_for:
+        marks.append("closed")
+    if device.node_down:
+        marks.append("node down")
     if not device.holders:
-        marks += [f"last {_setting(device.last_setting)}"] if device.last_setting else []
+        if device.last_setting:
+            marks.append(f"last {_setting(device.last_setting)}")
         return f"{device.device} ({', '.join(marks)})" if marks else ""
     count = ", ".join([str(len(device.holders)), *marks])
     if device.state is DeviceState.LOCKED:
@@ -166,7 +171,12 @@ def _device(device: DeviceLock) -> dict[str, Any]:
     }
     if device.closed_for:
         view["closed"] = True  # without the pod: more people may read pools than pods
-    if texts := [NODE_DOWN] * device.node_down + [device.reason] * bool(device.reason):
+    texts: list[str] = []
+    if device.node_down:
+        texts.append(NODE_DOWN)
+    if device.reason:
+        texts.append(device.reason)
+    if texts:
         view["message"] = cut("; ".join(texts), 1024)
     if device.state is DeviceState.LOCKED:
         view["lock"] = {key: cut(value, VALUE) for key, value in device.keys}

@@ -55,10 +55,11 @@ class Delays:
 
     def follow(self, engine: Engine, decided: Iterable[Decided], *, deciding: bool) -> None:
         """Note the result of a turn, in the engine's thread."""
-        for one in decided if self._undecided else ():
-            if isinstance(one.decision, Placed) or one.decision.reason is not Reason.EXTRACTION_PENDING:
-                for pod in one.pods:
-                    self._undecided.pop(pod, None)
+        if self._undecided:
+            for one in decided:
+                if isinstance(one.decision, Placed) or one.decision.reason is not Reason.EXTRACTION_PENDING:
+                    for pod in one.pods:
+                        self._undecided.pop(pod, None)
         if not (now := self._clock()) - LOOK < self._looked_at <= now:
             pods = engine.undecided() if deciding else ()
             self._undecided = {pod: self._undecided.get(pod, now) for pod in pods}
