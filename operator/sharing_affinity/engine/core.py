@@ -205,8 +205,9 @@ class Engine:
         pending = self._state.pending
 
         def make_plans() -> None:
-            for feature in (self._giving_way, *([self._preemption] if self._preempts() else ())):
-                feature.spare_time(now, lambda: True)
+            self._giving_way.spare_time(now, lambda: True)
+            if self._preempts():
+                self._preemption.spare_time(now, lambda: True)
 
         self._read_pending_pods()
         while True:
@@ -219,7 +220,9 @@ class Engine:
 
     def _read_pending_pods(self) -> None:
         """Evaluate their selectors and keys. The first pod that spreads then knows what the others need."""
-        for key in self.undecided() if self._state.spreading else ():
+        if not self._state.spreading:
+            return
+        for key in self.undecided():
             with suppress(TooManySignatures):
                 final_answer(partial(self.claim_keys, key), self.extract)
 

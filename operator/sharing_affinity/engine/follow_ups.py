@@ -188,10 +188,11 @@ def needs_guard(state: ClusterState, pod: Pod, placed: Placed, now: float) -> bo
 
     After a clear, this refusal makes sure that the next ones differ from those in its cache.
     """
-    for write in placed.writes if state.node_backoff.cleared else ():
-        cleared = state.node_backoff.cleared.get(write.uid)
-        if cleared is not None and cleared.gave_way_at is not None and cleared.node != placed.node:
-            return False  # a late bind to the old node would add the pod a second time, which is invalid
+    if state.node_backoff.cleared:
+        for write in placed.writes:
+            cleared = state.node_backoff.cleared.get(write.uid)
+            if cleared is not None and cleared.gave_way_at is not None and cleared.node != placed.node:
+                return False  # a late bind to the old node would add the pod a second time, which is invalid
     was_cleared = pod.refusal is not None and pod.refusal.deallocated
     may_give_way = state.guards_all(now) and not (pod.node_name or pod.group)
     is_shared = not pod.node_name and any(

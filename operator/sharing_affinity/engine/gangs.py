@@ -59,7 +59,9 @@ def _advice(refusal: Decision, finding: Finding) -> Finding:
 
 def _lock_limit(refusal: Unplaced | NotServed, group: str) -> Finding | None:
     """If a member was refused for the lock limit, no further node or device would help the gang."""
-    for reason in refusal.diagnosis.counts() if isinstance(refusal, Unplaced) else ():
+    if not isinstance(refusal, Unplaced):
+        return None
+    for reason in refusal.diagnosis.counts():
         if reason.cause is Cause.LOCK_LIMIT:
             names = dict(reason.names)
             names["held"] = f"{names['held']} with the other pods of PodGroup {group}"

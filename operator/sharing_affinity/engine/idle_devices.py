@@ -56,11 +56,15 @@ class IdleReason(NamedTuple):
 def idle_reasons(state: ClusterState, placer: Placer, now: float) -> dict[DeviceId, IdleReason]:
     """Return the idle devices that no sharing pod would take. Raises `NotReady`."""
     found: dict[DeviceId, IdleReason] = {}
-    for driver in sorted(state.spreading) if state.options.scoring else ():
+    if not state.options.scoring:
+        return found
+    for driver in sorted(state.spreading):
         uses = list(device_uses(state, [pool.id for pool in state.pool_cache.published_by(driver)]))
         idle = [use for use in uses if use.availability is Availability.CLEAN]
+        if not idle:
+            continue
         reasons: dict[DeviceId, IdleReason] = {}
-        for mover in islice(_sharing(state, uses), _WORKLOADS) if idle else ():
+        for mover in islice(_sharing(state, uses), _WORKLOADS):
             if (own := mover and _reasons_of(state, placer, mover, idle, now)) is None:
                 break
             reasons = {device: min(reason, reasons.get(device, reason)) for device, reason in own.items()}
@@ -74,7 +78,9 @@ def _sharing(state: ClusterState, uses: Sequence[DeviceUse]) -> Iterator[Mover |
     seen: set[Hashable] = set()
     for use in sorted(uses, key=lambda use: -len(use.occupancy.holds)):
         claims = dict.fromkeys((hold.namespace, hold.claim) for hold in use.occupancy.holds)
-        for claim in claims if len(claims) > 1 else ():
+        if len(claims) < 2:
+            continue
+        for claim in claims:
             pod = min(state.users_of(claim), key=lambda pod: pod.key, default=None)
             if pod is None:
                 yield None

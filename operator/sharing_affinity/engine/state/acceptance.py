@@ -32,7 +32,8 @@ def accept(state: ClusterState, extractors: Collection[Extractor], *, declared: 
             message = f"the expression of key {extractor.name} does not compile: {problem}"
             return Acceptance(False, SliceReason.DOES_NOT_COMPILE, message, None, extractor.name)
         total += cost
-        too_dear += [extractor] if cost > budget else []
+        if cost > budget:
+            too_dear.append(extractor)
     if total <= budget:
         return Acceptance(True, SliceReason.COMPILES, "all expressions compile within their cost", total)
     subject, cost, blamed = "its expressions", total, extractors

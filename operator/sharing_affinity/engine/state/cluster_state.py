@@ -281,7 +281,9 @@ class ClusterState:
 
     def switch(self, feature: Feature, *, on: bool) -> None:
         """Begin or stop calling a feature at the extension points."""
-        self.features = [one for one in self.features if one != feature] + [weakref.proxy(feature)] * on
+        self.features = [one for one in self.features if one != feature]
+        if on:
+            self.features.append(weakref.proxy(feature))
 
     def await_classes(self, classes: dict[str, Finding]) -> Changes:
         """Let the pods of these DeviceClasses wait for the operator, although no device is published yet."""

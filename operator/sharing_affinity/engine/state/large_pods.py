@@ -86,7 +86,9 @@ class LargePods:
         devices: Counter[str] = Counter()
         for entry in pod.claims:
             claim = self._claims.get((pod.meta.namespace, entry.claim))
-            for request in claim.requests if claim is not None else ():
+            if claim is None:
+                continue
+            for request in claim.requests:
                 for _, spec in request.alternatives()[:1]:
                     if not spec.admin:
                         devices[spec.device_class] += ALL if spec.mode == "All" else spec.count

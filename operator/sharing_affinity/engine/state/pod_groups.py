@@ -56,7 +56,10 @@ class PodGroups:
         members = self._members.setdefault(key, Members())
         changed = ready != (pod.key in members.ready)
         for pods, belongs in ((members.ready, ready), (members.placed, ready and placed)):
-            (pods.add if belongs else pods.discard)(pod.key)
+            if belongs:
+                pods.add(pod.key)
+            else:
+                pods.discard(pod.key)
         members.arrived[pod.key] = None
         return frozenset({hints.members(*key)} if changed else ())
 

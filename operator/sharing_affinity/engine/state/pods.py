@@ -89,8 +89,9 @@ class PodTracker:
             self._queued.pop(pod.key, None)
         else:
             self._queued.setdefault(pod.key, now)
-        for key in self._claim_keys(before) - self._claim_keys(pod) if before is not None else ():
-            self._unlink(key, pod.key)
+        if before is not None:
+            for key in self._claim_keys(before) - self._claim_keys(pod):
+                self._unlink(key, pod.key)
         for key in self._claim_keys(pod):
             self._link(key, pod)
         if pod.node_name:

@@ -244,8 +244,9 @@ class Workloads:
             return Stay.OPEN_MOVE
         if pod.storage.ephemeral:
             return Stay.NEW_VOLUME
-        for ref in references(pod) if self.objects.on_demand else ():
-            self._view(ref)  # so that one round of reads is enough
+        if self.objects.on_demand:
+            for ref in references(pod):
+                self._view(ref)  # so that one round of reads is enough
         if (controller := self._maker(pod)) is None or controller.template.node_name:
             return Stay.UNKNOWN
         successor = self.successor(pod)

@@ -40,7 +40,8 @@ def from_template(pod: Pod, controller: Controller, classes: Converting, injecte
     claims = tuple(_claims(pod, template, classes, injected, as_made=as_made))
     shapes = filter(None, (shape_of(entry.template) for entry in claims))
     claimed = {r for s in shapes if s.device_class in classes for r in resources_of(classes[s.device_class])}
-    claimed.update(controller.replaced_resources(pod) if injected else ())
+    if injected:
+        claimed.update(controller.replaced_resources(pod))
     asked = _requests(pod, template, as_made=as_made)
     requests = {name: amount for name, amount in asked.items() if name not in claimed}
     pod = replace(pod, claims=claims, requests=requests, gates=template.gates)

@@ -171,7 +171,9 @@ class DeviceIndex:
     def follow_holders(self, wanted: Iterable[Signature]) -> None:
         """Apply all changes of holders now. Waiting would not help with those that a trial makes again."""
         for entry in filter(None, map(self._entries.get, wanted)):
-            for pool_id in () if entry.changed else tuple(entry.touched):
+            if entry.changed:
+                continue
+            for pool_id in tuple(entry.touched):
                 self._locate(entry, pool_id)
 
     def matches(self, device_class: DeviceClass, spec: RequestSpec) -> Matches:
@@ -223,7 +225,8 @@ class DeviceIndex:
         pools = [self._pools[i] for i in (*entry.changed, *entry.touched) if i in self._pools]
         if (devices := sum(len(pool.listed) for pool in pools)) > AT_ONCE and len(pools) > 1:
             return False
-        self._debts.add(asker, LOOK_UP * devices * (1 + len(key) * bool(entry.changed)))
+        look_ups = 1 + len(key) if entry.changed else 1
+        self._debts.add(asker, LOOK_UP * devices * look_ups)
         for pool_id in tuple(entry.changed):
             pool = self._pools.get(pool_id)
             if pool is not None and any(self._unknown(key, pool.driver, d) for d in pool.listed):

@@ -206,8 +206,10 @@ def recorded_devices(claim: Claim, record: Record) -> Iterator[tuple[str, str, s
 
 def _holding_results(claim: Claim, record: Record | None) -> Iterator[RecordedResult]:
     """The results of a record without those for admin access."""
+    if record is None:
+        return
     asked = _asked(claim)
-    for result in record.results if record is not None else ():
+    for result in record.results:
         spec = asked.get(result.request)
         if spec is None or not spec.admin:
             yield result

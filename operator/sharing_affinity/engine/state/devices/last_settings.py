@@ -80,8 +80,10 @@ class LastSettings:
     def holder_ending(self, uid: str) -> None:
         """Note the settings of a claim that is about to lose its devices. An unknown pod has run."""
         use = self.uses.pop(uid, Use.BOUND)
+        if use is Use.UNBOUND:
+            return
         has_started = use is Use.BOUND
-        for device in dict.fromkeys(self._ledger.devices_of(uid) if use is not Use.UNBOUND else ()):
+        for device in dict.fromkeys(self._ledger.devices_of(uid)):
             if (known := self.by_pool.get(device[:2])) is not None:
                 occupancy, before = self._ledger.occupancy(device), known.devices.get(device[2], UNUSED)
                 lock = occupancy.keys if has_started and occupancy.state is LockState.LOCKED else ()
@@ -112,7 +114,7 @@ class LastSettings:
         for name, last in missing.items():
             has_ended = name in stored.locked and not self._ledger.occupancy((*pool.id, name)).holds
             # It has had a holder more, and is newer than those with as many.
-            retention = last.retention + 2 * has_ended
+            retention = last.retention + 2 if has_ended else last.retention
             known.devices[name] = LastSetting(retention, setting_of(last.keys, pool.label_keys), last.keys)
         self.pool_changed(pool.id)
         return True

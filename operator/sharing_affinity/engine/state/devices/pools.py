@@ -90,7 +90,10 @@ class PoolTracker:
             return Changes()  # only its status, which this operator writes
         pools = self._pool_cache.put_driver(driver)
         self._set_limits(driver.meta.name, driver.lock_limits)
-        (self.spreading.add if driver.spreads else self.spreading.discard)(driver.meta.name)
+        if driver.spreads:
+            self.spreading.add(driver.meta.name)
+        else:
+            self.spreading.discard(driver.meta.name)
         self.breaches.look_again(driver.meta.name, self._claims.values())
         return self._refresh_or_mark(pools, now)
 
