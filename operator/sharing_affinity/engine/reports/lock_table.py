@@ -50,7 +50,9 @@ def pool_locks(state: ClusterState, pool_id: PoolId) -> PoolLocks:
     listed = {d.name: d.device.capacity for d in pool.listed} if pool is not None else {}
     here = [*listed, *unpublished(state.ledger, pool_id, pool)]
     incomplete = "its pool is not complete; what it holds stays held" if pool and not pool.complete else ""
-    cordoned = {d.name for d in (pool.listed if pool else ()) for t in d.taints if t.key == CORDON.key}
+    cordoned: set[str] = set()
+    if pool is not None:
+        cordoned = {d.name for d in pool.listed for t in d.taints if t.key == CORDON.key}
     rows = tuple(
         _device(
             state,

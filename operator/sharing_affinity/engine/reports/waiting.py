@@ -102,7 +102,9 @@ def waiting_pods(state: ClusterState) -> Iterator[Waiting]:
 
 def _specs(state: ClusterState, key: PodKey) -> Iterator[RequestSpec]:
     """Yield what the unallocated claims of a pod ask for."""
-    for claim in state.open_claims(state.pods[key]) if key in state.pods else ():
+    if key not in state.pods:
+        return
+    for claim in state.open_claims(state.pods[key]):
         yield from (spec for request in claim.requests for _, spec in request.alternatives())
 
 
@@ -125,7 +127,9 @@ def _decisive(answer: Unplaced | NotServed) -> Finding | None:
 def _of_node(verdict: NodeVerdict) -> Finding:
     """The reason of a node. Of several drivers, those with a suitable device are not to blame."""
     served = {device.driver for device in verdict.devices if device.reason.cause is Cause.TOGETHER}
-    others = [device.reason for device in verdict.devices if device.driver not in served] if served else ()
+    if not served:
+        return verdict.reason
+    others = [device.reason for device in verdict.devices if device.driver not in served]
     return others[0] if others and verdict.reason not in others else verdict.reason
 
 
@@ -157,10 +161,11 @@ class _Drivers:
         self._of_class: dict[str, str] = {}
 
     def of(self, key: PodKey, answer: Unplaced | NotServed, finding: Finding) -> str:
-        for verdict in answer.diagnosis.nodes if isinstance(answer, Unplaced) else ():
-            for device in verdict.devices:
-                if device.reason == finding:
-                    return device.driver
+        if isinstance(answer, Unplaced):
+            for verdict in answer.diagnosis.nodes:
+                for device in verdict.devices:
+                    if device.reason == finding:
+                        return device.driver
         if finding.cause is not Cause.NO_CSI_DRIVER and (named := dict(finding.names).get("driver")):
             return named
         classes = (spec.device_class for spec in _specs(self._state, key))

@@ -49,7 +49,9 @@ def affinity_problem(
     holding = [leaf for claim in requests for request in claim for leaf in request if not leaf.spec.admin]
     pools = [node_pool.pool for node_pool in node_pools if node_pool.pool.affinity]
     settles_at = state.pool_cache.settles_at
-    doubtful = () if state.pool_cache.is_settled(now) else holding
+    unsettled: dict[DeviceId, float] = {}
+    if not state.pool_cache.is_settled(now):
+        unsettled = {c.id: at for leaf in holding for c in leaf.candidates if (at := settles_at(c.id)) > now}
     keeps_setting = state.last_settings.by_pool and any(pool.keeps_setting for pool in pools)
     # A plan was made without regard to last settings. Another device may take the counters of a second plan.
     keeps_setting = keeps_setting and not state.reservations.awaits_victims(pod_claims.pod)
@@ -63,7 +65,7 @@ def affinity_problem(
             for leaf in holding
             for pool in pools
         },
-        {c.id: at for leaf in doubtful for c in leaf.candidates if (at := settles_at(c.id)) > now},
+        unsettled,
         state.options.kubernetes_version,
         node.features,
         {c.id for leaf in holding for c in leaf.candidates if is_excluded(c.id)} if is_excluded else (),

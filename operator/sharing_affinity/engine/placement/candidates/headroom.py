@@ -158,7 +158,9 @@ class Headroom:
         are left to one of the attempts that each refused pod gets anyway.
         """
         exemptions, namespace, now = self._state.exemptions, self._pod.meta.namespace, self._view.now
-        for driver in self.short() if namespace in exemptions else ():
+        if namespace not in exemptions:
+            return
+        for driver in self.short():
             times = (one.since for _, one in exemptions.of(driver, namespace))
             yield from (time for time in times if now < time <= now + 2 * durations.MAX_IN_UNSCHEDULABLE)
 

@@ -53,7 +53,9 @@ def devices_to_return_to(state: ClusterState, view: View) -> dict[DeviceId, str]
                 found[device] = other.node_name
     for device in sorted(view.own_devices()):
         own = view.own(device)
-        for departure in own.departures() if own else ():
+        if not own:
+            continue
+        for departure in own.departures():
             if _are_alike(state, device, pod, departure.pod) and _was_mixed_alike(state, device, departure):
                 found[device] = departure.pod.node_name
     return found

@@ -149,11 +149,13 @@ def _supply(
     only: Collection[str] | None,
     now: float,
 ) -> Supply:
+    state, spec, locks = reader.state, alternative.spec, set()
+    if spec.admin:  # admin access neither sets nor joins a lock
+        return Supply(alternative, Tier([], only), Tier([], only), frozenset(), max(spec.count, 1))
     packed: list[Fitting | Sequence[str]] = []
     free: list[Fitting | Sequence[str]] = []
-    state, spec, locks = reader.state, alternative.spec, set()
     sets_locks = takes_clean = not pod_claims.ours[alternative.claim].only_joins
-    for matches in () if spec.admin else alternative.matches:
+    for matches in alternative.matches:
         for extractors, pools in matches.sets.items():
             pool = state.pools[next(iter(pools))]
             extraction = reader.keys_of(pod_claims, pool, alternative.claim, alternative.name)
@@ -177,7 +179,7 @@ def _supply(
     )
     if state.lock_limits and locks:
         supply = _within_limits(state, pod_claims.pod.meta.namespace, supply, now)
-    if not pod_claims.preferred or spec.admin:
+    if not pod_claims.preferred:
         return supply
     liked, preferred_keys = _liked_nodes(reader, pod_claims, alternative)
     return supply._replace(liked=Tier(liked, only), preferred_keys=preferred_keys)
@@ -257,11 +259,13 @@ def reaching(state: ClusterState, devices: Iterable[PoolDevice]) -> Iterator[str
     """Yield the nodes that have access to these devices. A node may come several times."""
     nodes, locations = state.nodes, (one.device if one.slice.per_device else one.slice for one in devices)
     for location in {id(location): location for location in locations}.values():
-        if (selector := location.node_selector) is None:
-            yield from sorted(nodes) if location.all_nodes else (location.node_name,)
-        else:
+        if (selector := location.node_selector) is not None:
             names = nodes if (named := _named(state, selector)) is None else named & nodes.keys()
             yield from sorted(name for name in names if selector.matches(name, nodes[name].labels))
+        elif location.all_nodes:
+            yield from sorted(nodes)
+        else:
+            yield location.node_name
 
 
 def _all_nodes(state: ClusterState, pod_claims: PodClaims) -> list[str]:

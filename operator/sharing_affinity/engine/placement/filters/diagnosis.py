@@ -60,7 +60,9 @@ def _are_enough(leaves: Sequence[Leaf], more: int) -> bool:
 def _withdrawn(state: ClusterState, node: Node, leaves: Sequence[Leaf]) -> list[DeviceVerdict]:
     """The withdrawn devices of a node that may match one of these alternatives."""
     by_pool = state.withdrawals.by_pool()
-    pools = (node_pool.pool for node_pool in state.pool_cache.node_pools(node)) if by_pool else ()
+    if not by_pool:
+        return []
+    pools = (node_pool.pool for node_pool in state.pool_cache.node_pools(node))
     return [
         DeviceVerdict(*pool.id, name, Cause.WITHDRAWN_DEVICE(driver=pool.driver))
         for pool in pools
@@ -181,9 +183,10 @@ def _affinity_reason(
                     return Variant.LOCKED_WITHOUT_LABEL(
                         keys=differing, labels=", ".join(absent), values=values
                     )
-                labels = ", ".join(
-                    f"{f'{key} is ' * (len(keys) > 1)}pod label {label_keys[key]}" for key in of_labels
-                )
+                if len(keys) > 1:
+                    labels = ", ".join(f"{key} is pod label {label_keys[key]}" for key in of_labels)
+                else:
+                    labels = f"pod label {label_keys[of_labels[0]]}"
                 return Variant.LOCKED_BY_LABEL(keys=differing, labels=labels, values=values)
             cause = Cause.NO_LOCK if joins else Cause.LOCKED
             return cause(keys=differing, values=f"claim has {render(extraction.keys)}")

@@ -66,7 +66,9 @@ class Avoidance:
     def _may_join(self, locks: Collection[object], name: str) -> bool:
         """Whether a node has a device with one of these locks and some room, on which pods start."""
         state = self._state
-        node_pools = state.pool_cache.node_pools(state.nodes[name]) if name in state.nodes else ()
+        if name not in state.nodes:
+            return False
+        node_pools = state.pool_cache.node_pools(state.nodes[name])
         for pool, device in ((one.pool, d) for one in node_pools if one.pool.affinity for d in one.devices):
             occupancy = state.ledger.occupancy(device_id := (*pool.id, device.name))
             compatible = (

@@ -127,7 +127,9 @@ class Contest:
     def ranked(self, nodes: Iterable[Node]) -> Iterator[tuple[Rank, NodeScore]]:
         """Yield the exact rank and scores of each of these nodes that has devices, for ``-o wide``."""
         entries = list(map(self._estimate, sorted(nodes, key=_NAME)))
-        entries = [entry for entry in entries if self._search(entry) or not entry.failed]
+        for entry in entries:
+            self._search(entry)
+        entries = [entry for entry in entries if not entry.failed]
         gauge = self._scorer.gauge
         for entry in entries:
             entry.waste = gauge.waste(entry.node, entry.ways, entry.on_idle) if gauge else None
@@ -241,10 +243,11 @@ class Contest:
             order = sorted(entries, key=key)
             first, alike = next(groupby(order, lambda entry: entry.rank[BEFORE_WASTE]))
             tied, is_sorted = list(alike), key is _RANK  # the entries come by name
-            for entry in tied if len(tied) > 1 else ():
-                if entry.waste is None and self._scorer.gauge is not None:
-                    entry.waste = self._scorer.gauge.waste(entry.node, entry.ways, entry.on_idle)
-                    entry.rank, is_sorted = self._rank(entry), False
+            if len(tied) > 1 and self._scorer.gauge is not None:
+                for entry in tied:
+                    if entry.waste is None:
+                        entry.waste = self._scorer.gauge.waste(entry.node, entry.ways, entry.on_idle)
+                        entry.rank, is_sorted = self._rank(entry), False
             if not is_sorted:
                 order[: len(tied)] = sorted(tied, key=lambda entry: (entry.rank, entry.node.meta.name))
             best = self._confirm(order)
@@ -272,8 +275,14 @@ class Contest:
         Otherwise return None. The next call then checks twice as many nodes, which limits the rounds of
         scoring.
         """
-        unsearched = [entry for entry in order if entry.solution is None] if order[0].solution is None else []
-        if False in [self._search(entry) for entry in unsearched[: self._batch]]:
+        if order[0].solution is not None:
+            return order[0]
+        unsearched = [entry for entry in order if entry.solution is None]
+        scores_were_right = True
+        for entry in unsearched[: self._batch]:
+            if not self._search(entry):
+                scores_were_right = False
+        if not scores_were_right:
             self._batch *= 2
             return None
         return order[0]

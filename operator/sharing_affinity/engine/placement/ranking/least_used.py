@@ -92,8 +92,9 @@ class LeastUsed:
             if is_open and left == 1 and not idle_claims:  # nothing is less used
                 on_idle.append(supply)
                 continue
-            tiers = self.in_use(supply) if name in supply.packed else ()
-            joined = next((use for use, tier in tiers if name in tier), None)
+            joined = None
+            if name in supply.packed:
+                joined = next((use for use, tier in self.in_use(supply) if name in tier), None)
             spare = bool(supply.preferred_keys) and self._attempt.spare
             idle = device_use.of_idle(idle_claims, supply.preferred_keys, spare=spare)
             if joined is None or (is_open and idle < joined):
@@ -164,10 +165,13 @@ class LeastUsed:
 
     def _further_claims(self, node: Node) -> dict[DeviceId, float]:
         state, owner, kept = self._state, self._attempt.pod.owner, self._kept
-        pods = state.usage.load(node.meta.name).pods.values() if owner else ()
-        further = {one: _REPLICA for pod in pods if pod.owner == owner for one in state.devices_of(pod)}
-        for device in filter(kept, self._attempt.matching_devices(node)) if kept else ():
-            further[device] = _KEPT if state.ledger.occupancy(device).holds else 2 * _KEPT
+        further: dict[DeviceId, float] = {}
+        if owner:
+            pods = state.usage.load(node.meta.name).pods.values()
+            further = {one: _REPLICA for pod in pods if pod.owner == owner for one in state.devices_of(pod)}
+        if kept:
+            for device in filter(kept, self._attempt.matching_devices(node)):
+                further[device] = _KEPT if state.ledger.occupancy(device).holds else 2 * _KEPT
         return further
 
     def _are_kept(self, supply: Supply, node: str) -> bool:

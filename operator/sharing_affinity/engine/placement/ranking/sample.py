@@ -189,7 +189,9 @@ class Sample:
 
     def _joinable(self, supply: Supply) -> Sequence[Tier]:
         """List the tiers with devices that a request may join, the most promising first."""
-        least = self._least_used.in_use(supply)[:1] if self._least_used is not None else ()
+        if self._least_used is None:
+            return supply.liked, supply.packed
+        least = self._least_used.in_use(supply)[:1]
         return *(tier for _, tier in least), supply.liked, supply.packed
 
     def _in_use(self, way: Alternative) -> list[str]:

@@ -85,7 +85,9 @@ def _on_held_devices(
 
     @cache
     def has_held(name: str) -> bool:
-        pools = state.pool_cache.node_pools(state.nodes[name]) if name in state.nodes else ()
+        if name not in state.nodes:
+            return False
+        pools = state.pool_cache.node_pools(state.nodes[name])
         return any(one.pool.id in reserved_in or headroom.held_in(one.pool) for one in pools)
 
     def narrowed(way: Supply) -> Supply:

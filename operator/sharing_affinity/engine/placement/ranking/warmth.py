@@ -95,7 +95,9 @@ class Warmth:
         self._settings = {id(own.way): _settings_of(attempt, own) for own in ways}
         self._drivers = {driver for settings in self._settings.values() for driver, _ in settings}
         requests = attempt.pod_claims.alternatives
-        self.size = sum(max(_devices(way) * (id(way) in self._settings) for way in own) for own in requests)
+        self.size = sum(
+            max(_devices(way) if id(way) in self._settings else 0 for way in own) for own in requests
+        )
 
     @cached_property
     def _room(self) -> Room:
@@ -130,7 +132,10 @@ class Warmth:
 
     def _nodes_of(self, pools: Iterable[PoolId]) -> Iterator[str]:
         for pool in map(self._state.pools.__getitem__, pools):
-            yield from (pool.node_name,) if pool.node_name else reaching(self._state, pool.devices)
+            if pool.node_name:
+                yield pool.node_name
+            else:
+                yield from reaching(self._state, pool.devices)
 
     # --- their ranks ---
 
@@ -188,7 +193,11 @@ class Warmth:
         if larger := self._room.short_for:
             size, is_whole = self._room.of(name)
             share = 0 if is_whole and size >= larger else len(warm) / count
-            needed = _LARGE_NODE + _LARGEST_NODE * self._room.suits_largest(node) if size >= larger else 0
+            needed = 0.0
+            if size >= larger:
+                needed = _LARGE_NODE
+                if self._room.suits_largest(node):
+                    needed += _LARGEST_NODE
             return Rank(waste=needed - _WARM * share)
         steps = 0.0
         for pressures, least in self._pressures:

@@ -216,7 +216,9 @@ def _room(place: Place, supply: Supply, share: int) -> int:
     """The free part of the device that a request gets: one with its lock, or else a clean one."""
     room = DEVICE
     for _, keys in supply.lock or (("", ()),):
-        for name, (left, _) in place.keys[keys].items() if keys in place.keys else ():
+        if keys not in place.keys:
+            continue
+        for name, (left, _) in place.keys[keys].items():
             if name in place.total and (total := place.total[name][0]):
                 room = min(room, DEVICE * left // total)
     return room if room >= share else DEVICE

@@ -64,12 +64,13 @@ def corrected(state: ClusterState, reader: ClaimReader, key: PodKey, decision: D
                 name, subject = claims.ours[way.claim].meta.name, _subject(claims, way)
                 own = [keys for keys in requests if (keys.claim, keys.request) == (name, way.name)]
                 has_keys = any(isinstance(keys.extraction, Extracted) for keys in own)
-                for keys in () if has_keys and causes.isdisjoint(_OF_KEYS) else own:
-                    found += _of_labels(keys)
-                    if lack := _lack(keys):
-                        change = _in_class(claims, way) or _RECREATE
-                        found.append(Correction(f"for {subject}, {change} {lack.text}"))
-                        claim = name if lack.misspelt and decision.finding else claim
+                if not has_keys or not causes.isdisjoint(_OF_KEYS):
+                    for keys in own:
+                        found += _of_labels(keys)
+                        if lack := _lack(keys):
+                            change = _in_class(claims, way) or _RECREATE
+                            found.append(Correction(f"for {subject}, {change} {lack.text}"))
+                            claim = name if lack.misspelt and decision.finding else claim
                 if has_keys or not causes.issubset(_OF_KEYS):
                     found += _of_amounts(subject, list(_offers(state, reader, claims, way, devices)))
             return replace(decision, corrections=tuple(dict.fromkeys(found)), claim=claim)
@@ -124,8 +125,9 @@ def _above_limit(state: ClusterState, claims: PodClaims, way: Alternative) -> It
 
 
 def _of_labels(keys: RequestKeys) -> Iterator[Correction]:
-    missing = keys.extraction.missing if isinstance(keys.extraction, Unsatisfied) else ()
-    for label in filter(None, map(label_keys(keys.extractors).get, missing)):
+    if not isinstance(keys.extraction, Unsatisfied):
+        return
+    for label in filter(None, map(label_keys(keys.extractors).get, keys.extraction.missing)):
         yield Correction(f"add the label {label} to the pod, or to the pod template of its workload")
 
 
