@@ -49,16 +49,16 @@ def replay(
 ) -> Outlook:
     """Find the effects of changing the classes ``before`` to those in ``inventory``."""
 
-    def play(setting: Inventory) -> Outlook:
+    def simulate(setting: Inventory) -> Outlook:
         trial, known = Trial(setting, drivers, lambda: True), known_objects(templates, controllers)
         walk = _ClassReplay(trial, setting, known, ())
         walk.classes = before.keys()
         return Outlook(tuple(sorted(set(walk.effects()))), walk.tried)
 
-    outlook = play(inventory)
+    outlook = simulate(inventory)
     if not outlook.effects:
         return outlook
-    anyway = {(effect.kind, effect.name) for effect in play(_undone(inventory, before)).effects}
+    anyway = {(effect.kind, effect.name) for effect in simulate(_undone(inventory, before)).effects}
     return replace(outlook, effects=tuple(e for e in outlook.effects if (e.kind, e.name) not in anyway))
 
 

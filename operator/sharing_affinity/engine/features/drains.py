@@ -132,7 +132,7 @@ class DrainSearch:
         targets: set[DeviceId] = set()
         candidates = [(lock, device) for lock in at_once(state.loose_locks()) for device in lock.emptiable]
         evaluate = partial(state.evaluations.run, 1000)
-        with state.what_if() as played:
+        with state.what_if() as simulation:
             for lock, device in sorted(candidates, key=lambda c: (len(c[1].occupancy.holds), c[1].id)):
                 if device.id in targets or not (movers := self._movers(lock, device)):
                     continue
@@ -141,7 +141,7 @@ class DrainSearch:
                 if len(found) >= DRAINS or tried >= DEVICES or decisions >= DECISIONS:
                     return Drains(tuple(found), complete=False)
                 tried, decisions = tried + 1, decisions + len(movers)
-                if moves := at_once(until_ready(partial(self._try, device, movers, played), evaluate)):
+                if moves := at_once(until_ready(partial(self._try, device, movers, simulation), evaluate)):
                     found.append(Drain(device, tuple(DrainedPod(m.mover.pod.key, m.node) for m in moves)))
                     self._emptied.add(device.id)
                     self._jobs.add(device, moves)
@@ -176,9 +176,9 @@ class DrainSearch:
         return any(all(user.key in leaving for user in self._state.live_pods(claim)) for claim in named)
 
     def _try(
-        self, device: DeviceUse, movers: list[planned.Mover], played: WhatIf
+        self, device: DeviceUse, movers: list[planned.Mover], simulation: WhatIf
     ) -> list[planned.NewPlace] | None:
-        """The moves last as long as ``played``. Raises `NotReady`."""
+        """The moves last as long as ``simulation``. Raises `NotReady`."""
         with suppress(Abort), self._state.what_if() as world:
             relocation = self._state.relocation(world, self._now, self._now)
             closed = {*self._emptied, device.id}
@@ -188,7 +188,7 @@ class DrainSearch:
             else:
                 moves = self._drain(relocation, device, closed, movers)
             if moves:
-                world.keep(played)
+                world.keep(simulation)
             return moves
         return None
 

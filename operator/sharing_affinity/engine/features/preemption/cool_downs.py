@@ -73,12 +73,12 @@ class CoolDowns:
         if self.is_running_for(pod, now):
             holds = self._state.placer.attempt(pod.key, now, self._best_holds, soon=True)
         kept = KeptShares(pod, holds) if holds else None
-        self.release(pod.key, still_kept=kept.devices if kept else ())
+        self.unreserve(pod.key, still_kept=kept.devices if kept else ())
         if kept is not None:
             state.reservations.add(self.kept.setdefault(pod.key, kept))
         return kept is not None
 
-    def release(self, key: PodKey, still_kept: Sequence[DeviceId] = ()) -> None:
+    def unreserve(self, key: PodKey, still_kept: Sequence[DeviceId] = ()) -> None:
         if (kept := self.kept.pop(key, None)) is not None:
             self._state.reservations.remove(kept)
             self._state.note(Changes(self._state.freed(set(kept.devices).difference(still_kept))))
@@ -86,7 +86,7 @@ class CoolDowns:
     def follow(self, now: float) -> None:
         self._state.revocable.review(now)
         for pod in [pod for pod in self.kept if not self._is_refused(pod)]:
-            self.release(pod)
+            self.unreserve(pod)
 
     def _is_refused(self, key: PodKey) -> bool:
         """Check that a pod is still pending only for lack of devices, and not because a claim is gone."""

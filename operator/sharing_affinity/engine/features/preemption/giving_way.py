@@ -165,8 +165,8 @@ class GivingWay(Feature):
             if any(p.option and {p.option.node, None} & candidates.keys() for p in self.by_pod.values()):
                 self._later[pod.key] = inf
             return
-        if option.released:
-            self._begin(pod, option, option.released, now)
+        if option.to_deallocate:
+            self._begin(pod, option, option.to_deallocate, now)
         else:
             self._later[pod.key] = self._fail(pod.key, now)  # it fits, unless its turn says otherwise
         self._state.activate(pod.key)  # its answer has changed
@@ -191,7 +191,7 @@ class GivingWay(Feature):
         if option is None and not attempt.pod.group:
             candidates = unbound.candidates_for(self._state, attempt.pod)
             option = UnboundSearch(self._state, attempt, None).find(candidates)
-        return _outlook(option) if option and option.released else None
+        return _outlook(option) if option and option.to_deallocate else None
 
     # --- taking ---
 
@@ -270,7 +270,7 @@ class GivingWay(Feature):
             self._later[key] = retry_at
 
     def assumed(self, pod: Pod, now: float) -> None:
-        self._cool_downs.release(pod.key)
+        self._cool_downs.unreserve(pod.key)
         self._end(pod.key)
 
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
@@ -293,4 +293,4 @@ class GivingWay(Feature):
 
 
 def _outlook(option: Option) -> Finding:
-    return Cause.AWAITS_UNBOUND(claims=len(option.released), node=option.node)
+    return Cause.AWAITS_UNBOUND(claims=len(option.to_deallocate), node=option.node)

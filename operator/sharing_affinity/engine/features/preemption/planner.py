@@ -92,11 +92,13 @@ class Planner(VictimSearch):
         ``emptied`` lists the devices of the victims. The last device is the first to be given back.
         """
         uids, devices = {pod.meta.uid for pod in victims}, {*emptied, *devices_of(found.solution)}
-        play = partial(carried_out, self._state, self._attempt, node, victims=uids, by_priority=by_priority)
-        if (outcome := play(devices)) is None:
+        simulate = partial(
+            carried_out, self._state, self._attempt, node, victims=uids, by_priority=by_priority
+        )
+        if (outcome := simulate(devices)) is None:
             return None
         for device in (*reversed(emptied), *sorted(devices.difference(emptied))):
-            smaller = play(devices - {device}) if len(devices) > 1 else None
+            smaller = simulate(devices - {device}) if len(devices) > 1 else None
             if smaller is not None and smaller.costs_no_more(outcome):
                 devices, outcome = devices - {device}, smaller
         pods = {pod.meta.uid: pod for holder in holders_of(self._state, devices) for pod in holder.pods}

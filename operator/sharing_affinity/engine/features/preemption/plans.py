@@ -99,7 +99,7 @@ class Plan(Reservation):
     """When an eviction was ordered that the watch has not shown."""
     grace: int = 0
     """The longest grace period of a victim."""
-    told: set[str] = field(default_factory=set)
+    reported: set[str] = field(default_factory=set)
     """The victims that have an Event."""
     yields_to_restarts: ClassVar[bool] = True
 
@@ -183,7 +183,7 @@ class Plan(Reservation):
 
     def note_eviction(self, pod: Pod, now: float) -> str:
         """Note that a victim is ending. Returns the end of its Event."""
-        self.told.add(pod.meta.uid)
+        self.reported.add(pod.meta.uid)
         self.sent_at = NEVER
         return ", which has a higher priority"
 
@@ -262,7 +262,7 @@ class Plans:
         if self.enabled:
             self.services.follow(before, pod, now)
         if before is not None and (pod is None or pod.meta.uid != before.meta.uid):
-            self._tell_victim(before, now)
+            self._report_eviction(before, now)
             if (plan := self.by_pod.get(before.key)) is not None:
                 changes = self.end(plan, now)
             self.with_condition.pop(before.key, None)
@@ -271,7 +271,7 @@ class Plans:
         if pod is None:
             return changes
         if pod.meta.deleting:
-            self._tell_victim(pod, now)
+            self._report_eviction(pod, now)
         if pod.plan is not None:
             self.with_condition[pod.key] = pod
         else:
@@ -309,7 +309,7 @@ class Plans:
 
     def take_over(self, now: float) -> Changes:
         """Replace all plans by the stored ones, for a new leader."""
-        changes, told = Changes(), {key: plan.told for key, plan in self.by_pod.items()}
+        changes, reported = Changes(), {key: plan.reported for key, plan in self.by_pod.items()}
         for plan in tuple(self.by_pod.values()):
             changes |= self.end(plan, now)
         while self.returning:
@@ -324,13 +324,13 @@ class Plans:
         for pod in sorted(pods, key=lambda pod: (not (pod.plan and pod.plan.victims), rank(pod))):
             changes |= self._follow_condition(pod, now)
             if pod.key in self.by_pod:
-                self.by_pod[pod.key].told = told.get(pod.key, set())
+                self.by_pod[pod.key].reported = reported.get(pod.key, set())
         return changes
 
-    def _tell_victim(self, pod: Pod, now: float) -> None:
+    def _report_eviction(self, pod: Pod, now: float) -> None:
         """Report from the watch, and not from the eviction: the leader that sent it may be dead."""
         plan = self._by_victim.get(pod.meta.uid)
-        if plan is None or not plan.stored or not pod.evicted or pod.meta.uid in plan.told:
+        if plan is None or not plan.stored or not pod.evicted or pod.meta.uid in plan.reported:
             return
         same = plan.preemptor.meta.namespace == pod.meta.namespace
         preemptor = f"pod {plan.preemptor.meta.name}" if same else "a pod of another namespace"

@@ -115,7 +115,7 @@ class Execution:
         """List the pods to evict if the plan passes its check."""
         return live_victims(self._state, self._plan)
 
-    def play(self, attempt: Attempt, node: Node, devices: Collection[DeviceId]) -> Outcome | None:
+    def simulate(self, attempt: Attempt, node: Node, devices: Collection[DeviceId]) -> Outcome | None:
         victims = self._plan.victims
         return carried_out(self._state, attempt, node, devices, victims, by_priority=self.checks_priorities)
 
@@ -133,7 +133,7 @@ class Execution:
     def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
         """Return what the preemptor gets, or why no pod may be evicted now. Raises `NotReady`."""
         outcome, unread = (
-            self.play(attempt, node, self._plan.devices),
+            self.simulate(attempt, node, self._plan.devices),
             self._state.workload_objects.of_holders,
         )
         if outcome is None and any(controller_of(pod) in unread for pod in self.next_victims()):
@@ -257,13 +257,13 @@ class Supervisor:
             return Ending.UNFIT
         if plan.like is None and content.since > now + durations.PLAN_RECHECK:
             return Ending.UNFIT
-        away, told = _absence(state, plan, execution.places()), (plan.problem, plan.preempted)
+        away, before = _absence(state, plan, execution.places()), (plan.problem, plan.preempted)
         problem = away or self._admission.attempt(
             pod.key, now, partial(self._problem, plan, execution), soon=True
         )
         lost = _loss(state, plan, now) if problem != "" else ""
         plan.pause(lost or (_UNFIT if problem is None else problem), now)
-        if told != (plan.problem, plan.preempted):
+        if before != (plan.problem, plan.preempted):
             state.activate(pod.key)  # its answer has changed
         if plan.problem and outranked:
             return Ending.OUTRANKED
@@ -299,7 +299,7 @@ class Supervisor:
         # A plan that this leader did not make has to need each device that its preemptor does not get.
         if plan.like is None and (not victims or live_victims(state, plan)):
             for device in devices - devices_of(outcome.solution):
-                smaller = execution.play(attempt, node, devices - {device})
+                smaller = execution.simulate(attempt, node, devices - {device})
                 if smaller is not None and smaller.costs_no_more(outcome):
                     return _UNFIT
         note(plan, attempt, outcome)

@@ -101,24 +101,26 @@ class UnboundSearch(VictimSearch):
         if not units or (best := self._try(node, holders)) is None:
             return None
 
-        def play(gone: Iterable[list[Holder]]) -> Outcome | None:
+        def simulate(gone: Iterable[list[Holder]]) -> Outcome | None:
             found = self._try(node, chain(*gone))
             return found if found is not None and found.costs_no_more(best) else None
 
         # Two shortcuts come first, because a node can have a hundred unbound pods.
         every = list(units.values())
-        leaving = every[bisect_left(range(1, len(every)), True, key=lambda first: not play(every[first:])) :]
-        outcome = play(leaving) or best
+        leaving = every[
+            bisect_left(range(1, len(every)), True, key=lambda first: not simulate(every[first:])) :
+        ]
+        outcome = simulate(leaving) or best
         near = [unit for unit in leaving if _devices(self._state, unit) & devices_of(outcome.solution)]
-        if smaller := play(near):
+        if smaller := simulate(near):
             leaving, outcome = near, smaller
         for unit in leaving:
-            if smaller := play(fewer := [one for one in leaving if one is not unit]):
+            if smaller := simulate(fewer := [one for one in leaving if one is not unit]):
                 leaving, outcome = fewer, smaller
         gone, pods = tuple(chain(*leaving)), tuple(pod for unit in leaving for pod in unit[0].pods)
         devices = tuple(sorted(_devices(self._state, gone) | devices_of(outcome.solution)))
         cost = self._cost(devices, pods, outcome.preempted)
-        return Option(cost, node.name, devices, outcome, pods, released=gone)
+        return Option(cost, node.name, devices, outcome, pods, to_deallocate=gone)
 
 
 def _devices(state: Handle, holders: Iterable[Holder]) -> set[DeviceId]:

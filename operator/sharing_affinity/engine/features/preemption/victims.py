@@ -61,7 +61,7 @@ class Option(NamedTuple):
     outcome: Outcome
     victims: tuple[Pod, ...]
     moves: tuple[NewPlace, ...] = ()
-    released: tuple[Holder, ...] = ()
+    to_deallocate: tuple[Holder, ...] = ()
     """The claims to deallocate, if the victims are unbound."""
 
 

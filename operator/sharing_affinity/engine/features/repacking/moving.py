@@ -69,7 +69,7 @@ class Moving(Execution):
         if news != plan.announced:
             plan.announced = news
             plan.wake()
-            state.note(plan.released() if plan.owes() else plan.opened())
+            state.note(plan.places_freed() if plan.owes() else plan.opened())
 
     def places(self) -> Sequence[Place]:
         return [Place(mover.pod, node, holds) for mover, node, holds in self._plan.open()]
@@ -127,7 +127,7 @@ class Moving(Execution):
         under_way = filter(None, map(self._stand_in, self._plan.unplaced()))
         movers = [*under_way, *map(repacker.movers.mover, self._victims)]
         attempt = attempt.overriding(lambda reservation: reservation is self._plan)
-        moves, outcome = repacker.play(attempt, node, content.devices, movers, self._plan.redundancy)
+        moves, outcome = repacker.simulate(attempt, node, content.devices, movers, self._plan.redundancy)
         if moves is None:
             return NO_ROOM
         self._plan.moves = tuple(moves)

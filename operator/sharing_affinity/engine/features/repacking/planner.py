@@ -60,7 +60,7 @@ class RepackPlanner(Planner):
             self._searches += FULL * len(option.victims)
             chosen = [moving[pod.key] for pod in option.victims]
             before = repacker.redundancy_before(chosen)
-            moves, outcome = repacker.play(self._attempt, node, option.devices, chosen, before)
+            moves, outcome = repacker.simulate(self._attempt, node, option.devices, chosen, before)
             if moves and outcome is not None:
                 bound = Cost(moved_pods=len(moves))
                 best = option._replace(cost=bound, outcome=outcome, moves=tuple(moves))

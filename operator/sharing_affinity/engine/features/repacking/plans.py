@@ -136,9 +136,9 @@ class RepackPlan(Plan):
         return super().reopening()
 
     def opened(self) -> Changes:
-        return self.released() | super().opened()
+        return self.places_freed() | super().opened()
 
-    def released(self) -> Changes:
+    def places_freed(self) -> Changes:
         """Return the changes when the places of the moves are no longer reserved."""
         hints = (
             room_left(m.node) | self.plans.state.freed(device for device, _ in m.holds) for m in self.moves
@@ -281,7 +281,12 @@ class RepackPlans(Plans):
                 plan.reserve()
                 if plan.replaces(pod):
                     self.past.origins[pod.meta.uid] = plan.origins
-            elif pod is not None and pod.key == plan.pod and pod.node_name == plan.content.node and plan.told:
+            elif (
+                pod is not None
+                and pod.key == plan.pod
+                and pod.node_name == plan.content.node
+                and plan.reported
+            ):
                 self.freed += len(plan.devices)
         changes = super().follow(before, pod, now)
         return changes | self.end_returns(now) if self.returning else changes  # a standby makes no reviews

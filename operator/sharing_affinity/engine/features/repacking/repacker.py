@@ -129,7 +129,7 @@ class Repacker:
         had = {mover.pod.owner_uid: redundancy_of(self._state, mover.pod) for mover in movers}
         return lambda pod: had[pod.owner_uid]
 
-    def play(
+    def simulate(
         self,
         attempt: Attempt,
         node: Node,
