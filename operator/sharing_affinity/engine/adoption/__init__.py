@@ -1,1 +1,1 @@
-"""What a SharingAffinityDriver does to the workloads of a cluster: `preflight -f`, and `OthersAffected`."""
+"""Predicts how a SharingAffinityDriver affects workloads, for `preflight -f` and `OthersAffected`."""

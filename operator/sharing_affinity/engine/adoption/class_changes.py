@@ -1,13 +1,13 @@
-"""Replays the workloads of a cluster as if DeviceClasses had other selectors or configs.
+"""Simulates the workloads of a cluster as if DeviceClasses had other selectors or configs.
 
-An allocation keeps the config that it was made with. So running pods keep their locks, and their successors
-may need others. There are two rounds:
+An allocation keeps the config that it was made with. So running pods keep their locks, and their
+replacements may need others. There are two rounds:
 
 1. Each claim of a changed class is tried alone on empty devices.
 2. The running pods are replaced one by one, in the worst order: each device keeps a holder for as long as
-   possible. A pod whose successor finds no device stays.
+   possible. A pod whose replacement finds no device stays.
 
-Both rounds are also played with the classes as they are. What fails there too is no effect of the change.
+Both rounds also run with the unchanged classes. A failure that occurs there too is no effect of the change.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from sharing_affinity.engine.workloads.objects import Answers
 
 
 def changed(stored: Iterable[DeviceClass], proposed: Iterable[DeviceClass]) -> dict[str, DeviceClass]:
-    """Find the classes whose new claims would differ. Returns the stored ones, by name."""
+    """Return the stored DeviceClasses, by name, whose proposed version would affect new claims."""
     new = {one.meta.name: _asks(one) for one in proposed}
     return {one.meta.name: one for one in stored if new.get(one.meta.name, _asks(one)) != _asks(one)}
 
@@ -47,7 +47,7 @@ def replay(
     before: Mapping[str, DeviceClass],
     controllers: Answers | None = None,
 ) -> Outlook:
-    """Find the effects of changing the classes ``before`` to those in ``inventory``."""
+    """Predict how workloads are affected if the DeviceClasses ``before`` change to those in ``inventory``."""
 
     def simulate(setting: Inventory) -> Outlook:
         trial, known = Trial(setting, drivers, lambda: True), known_objects(templates, controllers)
@@ -63,7 +63,10 @@ def replay(
 
 
 def _undone(inventory: Inventory, before: Mapping[str, DeviceClass]) -> Inventory:
-    """Put the stored classes back. They keep the new label, so that the same pods are converted."""
+    """Return the inventory with the DeviceClasses as they were before the change.
+
+    The classes keep their new label, so that the extended resources of the same pods are converted.
+    """
 
     def stored(view: object) -> object:
         if isinstance(view, DeviceClass) and view.meta.name in before:

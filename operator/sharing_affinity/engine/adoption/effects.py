@@ -24,8 +24,10 @@ class Obstacle(NamedTuple):
 
 @dataclass(frozen=True, slots=True, order=True)
 class Effect:
-    """An obstacle for a pod, workload, claim, template, DeviceClass or device. ``source`` is the claim or
-    template that has the obstacle."""
+    """A problem that a change causes for a pod, workload, claim, template, DeviceClass or device.
+
+    ``source`` is the claim or template that has the problem.
+    """
 
     kind: str
     name: str
@@ -44,7 +46,7 @@ SEPARATE: Final = f"run `sharing-affinity rebalance` on the adopted driver ({_ST
 OWN_RESOURCE: Final = (
     "for the DRA driver's nodes, use a DeviceClass with a resource name of its own (docs/tasks/pilot.md)"
 )
-"""The advice beside a device plugin, which serves no converted pod."""
+"""The remedy for a cluster that also has a device plugin. A plugin serves no converted pod."""
 NO_MATCH: Final = Obstacle("a request would match no device", "correct the selectors of the class")
 OLD_LOCKS: Final = Obstacle(
     "a new pod in its place would find no device, because running pods keep their locks",
@@ -73,7 +75,7 @@ _REMEDIES: Final[Mapping[Cause | Variant | None, str]] = {
     Variant.NO_LABEL: "add the label to the pod template, or give the extractor a default",
     Variant.LOCKED_BY_LABEL: "it shares a device with other values today; add devices, or use fewer values",
 }
-"""Causes that the SharingAffinityDriver itself can remove, or that an adoption has for another reason."""
+"""Remedies for causes that a SharingAffinityDriver can remove, or that differ during an adoption."""
 
 
 def of_finding(finding: Finding) -> Obstacle:
@@ -83,8 +85,11 @@ def of_finding(finding: Finding) -> Obstacle:
 
 
 def mixed_holders(odd: Collection[str], without_default: Collection[str]) -> Obstacle:
-    """``odd`` are the pods or claims that do not keep the device, and ``without_default`` the keys from pod
-    labels for which a holder has no value."""
+    """Return the problem and remedy for a device whose claims have different or unknown key values.
+
+    ``odd`` names the pods or claims that do not keep the device. ``without_default`` names the keys from pod
+    labels for which a pod has no value.
+    """
     remedy = f"correct or delete {some(sorted(odd))}, or let the holders end"
     if without_default:
         remedy = f"give key {some(sorted(without_default))} a default for the pods without its label"
@@ -101,7 +106,10 @@ def other_scheduler(name: str) -> Obstacle:
 
 
 def extended_resource(device_class: str, resource: str, has_plugin: bool) -> Obstacle:
-    """Describe a pod that needs a fenced device for its resource. ``has_plugin``: other nodes offer that."""
+    """Return the problem and remedy for a pod whose extended resource needs a fenced device.
+
+    ``has_plugin`` says that a device plugin offers the resource on other nodes.
+    """
     obstacle = of_finding(Cause.EXTENDED_RESOURCE(resource=resource, device_class=device_class))
     if has_plugin:
         return obstacle._replace(remedy=f"move the pod to a node of the device plugin; {OWN_RESOURCE}")
@@ -109,7 +117,10 @@ def extended_resource(device_class: str, resource: str, has_plugin: bool) -> Obs
 
 
 def unconverted(device_class: str, resource: str, has_plugin: bool) -> str:
-    """A note: without pods, the class stops nothing."""
+    """Return a note on a DeviceClass that does not convert its extended resource to claims.
+
+    It is only a note, because the class blocks nothing while no pod requests the resource.
+    """
     if has_plugin:
         return f"pods that request {resource} keep using the device plugin; {OWN_RESOURCE}"
     return (
@@ -119,7 +130,7 @@ def unconverted(device_class: str, resource: str, has_plugin: bool) -> str:
 
 
 def summary(effects: Sequence[Effect]) -> str:
-    """Write one sentence for each obstacle."""
+    """Return a text with one sentence for each problem: the affected objects, the problem, and its remedy."""
     names: dict[Obstacle, dict[str, None]] = {}
     for effect in effects:
         names.setdefault(effect.obstacle, {})[f"{effect.kind} {effect.name}"] = None

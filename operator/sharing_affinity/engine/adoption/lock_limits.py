@@ -1,4 +1,4 @@
-"""Replays the namespaces that use more devices than their lock limit, as if all their pods were restarted."""
+"""Simulates a restart of all pods in the namespaces that use more devices than their lock limit."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ def replay(
     controllers: Answers | None,
     more: Callable[[], bool] = lambda: True,
 ) -> list[Effect]:
-    """Find the pods of these namespaces that would wait. Raises `OutOfTime` when ``more()`` is false."""
+    """Find the pods that would stay pending after a restart because of their namespace's lock limit.
+
+    Raises `OutOfTime` when ``more()`` is false.
+    """
     trial = Trial(inventory, drivers, more)
     trial.take_holders(inventory)
     uses = (use for driver in drivers for use in limit_uses(trial.state, driver, 0.0))

@@ -1,4 +1,4 @@
-"""Tries the replacements of running pods in the full cluster, under the locks that its holders give.
+"""Simulates replacing running pods in the full cluster, with the locks that the allocated claims set.
 
 There are two questions: can each pod be replaced while all others stay, and do all pods fit when no device is
 mixed? Resources of nodes and rules between pods count, because a replacement may need another node.
@@ -34,7 +34,7 @@ _NO_SURGE: Final = Obstacle(
 
 
 class Apart(NamedTuple):
-    """The number of devices that the pods take when they are kept apart, and the pods that get none."""
+    """The number of devices needed if pods with different values share none, and the pods left pending."""
 
     devices: int
     waiting: list[str]
@@ -46,10 +46,10 @@ def unreplaceable(
     today: Collection[AffinityDriver],
     more: Callable[[], bool] = lambda: True,
 ) -> tuple[list[Effect], list[Effect]]:
-    """Find the pods whose replacement would wait only after the change.
+    """Find the pods whose replacement would be pending only because of the changed SharingAffinityDrivers.
 
-    The second list has lesser effects: a lock refuses it already ``today``, or only a surge pod would wait.
-    Raises `OutOfTime` when ``more()`` is false.
+    Returns two lists. The second has lesser effects: a lock refuses the replacement already with the drivers
+    of ``today``, or only a surge pod would wait. Raises `OutOfTime` when ``more()`` is false.
     """
     drivers = {driver.meta.name for driver in today}
     after = _Replacements(inventory, known, drivers, more)
@@ -76,7 +76,7 @@ def unreplaceable(
 
 
 def apart(inventory: Inventory, known: WorkloadObjects, name: str) -> Apart:
-    """Pack all running pods of a driver again, as if all its keys were required."""
+    """Simulate placing all running pods of the driver ``name`` again, as if all its keys were required."""
     driver = inventory.drivers[name]
     strict = (replace(one, preferred=False, default=one.default or "(none)") for one in driver.extractors)
     driver = replace(driver, extractors=tuple(strict), spreads=False)
@@ -90,7 +90,10 @@ def _with(inventory: Inventory, drivers: Iterable[AffinityDriver]) -> Inventory:
 
 
 class _Replacements(Replay):
-    """``running`` has the successors of the pods that hold devices of the drivers."""
+    """Simulates replacing running pods.
+
+    ``running`` has a replacement for each pod on the drivers' devices.
+    """
 
     def __init__(
         self, inventory: Inventory, known: WorkloadObjects, drivers: Collection[str], more: Callable[[], bool]
@@ -102,7 +105,7 @@ class _Replacements(Replay):
         self.running = [pod for pod in self._pods if pod.node_name and self._has_device(pod)]
 
     def _old(self, successor: Pod) -> list[Claim]:
-        """List the allocated claims of the pod that a successor replaces."""
+        """List the allocated claims of the running pod that ``successor`` replaces."""
         return self._held(self._state.pods[successor.key])
 
     def _has_device(self, pod: Pod) -> bool:
@@ -120,9 +123,9 @@ class _Replacements(Replay):
                 yield ref, pod
 
     def refusal(self, pod: Pod, *, surges: bool = False) -> Unplaced | None:
-        """Replace one pod, and take that back. A claim that other pods use stays allocated.
+        """Simulate replacing one pod. Returns why the replacement would be pending, or None if it fits.
 
-        With ``surges``, the old pod stays too.
+        A claim that other pods use stays allocated. With ``surges``, the old pod stays too.
         """
         kept = {one.meta.name for one in self._old(pod) if len(without_guard(one.reserved_for)) > 1}
         kept |= {entry.claim for entry in pod.claims if surges and not entry.generated}
@@ -135,14 +138,14 @@ class _Replacements(Replay):
         return decision if isinstance(decision, Unplaced) else None
 
     def _devices_to_return_to(self, pod: Pod) -> list[DeviceId]:
-        """List the mixed devices of a pod that its successor may get."""
+        """List the mixed devices of a running pod that its replacement may get."""
         state, old = self._state, self._state.pods[pod.key]
         mixed = (one for one in state.devices_of(old) if state.ledger.occupancy(one).several)
         pools = {one: state.pools[one[:2]] for one in mixed}
         return [one for one, pool in pools.items() if values_of(pod, pool) == values_of(old, pool)]
 
     def obstacle(self, pod: Pod, refusal: Unplaced) -> Obstacle:
-        """Say why a replacement does not get the place of its pod."""
+        """Return why a replacement does not get the node and devices of the old pod, with a remedy."""
         state, problem = self._state, "a new pod in its place would wait"
         old = state.pods[pod.key]
         for label in state.pool_cache.key_labels:
@@ -156,7 +159,10 @@ class _Replacements(Replay):
         return Obstacle(f"{problem}: {reason}", reason.lasts(True).advice)
 
     def packed(self) -> Apart:
-        """Take all pods off their devices for good, and place their successors, the hardest first."""
+        """Remove all pods from their devices, place their replacements, and return the devices used.
+
+        The pods that are hardest to place come first. The simulation is not undone.
+        """
         state, waiting = self._state, []
         order, world = sorted(self.running, key=self._ease), WhatIf(state)
         ending = [pod for pod in state.pods.values() if pod.meta.deleting or pod.finished]
@@ -170,7 +176,7 @@ class _Replacements(Replay):
         return Apart(sum(device[0] in self._drivers for device in state.ledger.devices()), waiting)
 
     def _as_converted(self, pod: Pod) -> Pod:
-        """Give a successor kube-scheduler's claim in place of its extended resources."""
+        """Return a replacement pod that has kube-scheduler's claim in place of its extended resources."""
         claims = (PodClaim(one.meta.name, one.meta.name, True) for one in self._old(pod))
         requests = {name: amount for name, amount in pod.requests.items() if name not in self._state.extended}
         return replace(pod, claims=tuple(claims), requests=requests)

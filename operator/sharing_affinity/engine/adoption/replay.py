@@ -1,6 +1,6 @@
-"""Replays the workloads of a cluster as if SharingAffinityDrivers had fenced their drivers.
+"""Simulates the workloads of a cluster as if SharingAffinityDrivers had fenced their drivers.
 
-Running pods keep their devices, so the question is what happens to their successors. There are two rounds:
+Running pods keep their devices, so the question is what happens to their replacements. There are two rounds:
 
 1. Each claim is tried alone on empty devices. This finds what can never be allocated.
 2. The present allocations are added. Where holders of a device have different keys, the oldest one that runs
@@ -46,11 +46,12 @@ _OF_POOLS: Final = (Cause.NO_KEYS, Cause.WITHHELD, Cause.NO_POOL, Cause.GATE_OFF
 
 @dataclass(frozen=True, slots=True)
 class Outlook:
-    """``tried`` is the number of pods, and of workloads, claims and templates without a pod,
-    that use the drivers.
-    ``unconverted`` are the DeviceClasses that would no longer serve their extended resource, each with that
-    resource, and whether a device plugin offers it.
-    ``stranded`` is for the result of :mod:`stranded`."""
+    """The predicted effects of adopting drivers, or of changing DeviceClasses.
+
+    ``tried`` counts the pods that use the drivers, and the workloads, claims and templates without a pod that
+    do. ``unconverted`` are the DeviceClasses that would no longer serve their extended resource, each with
+    that resource, and whether a device plugin offers it. ``stranded`` is for the result of :mod:`stranded`.
+    """
 
     effects: tuple[Effect, ...] = ()
     tried: int = 0
@@ -60,7 +61,10 @@ class Outlook:
 
 
 def controllers_to_read(pods: Iterable[Pod]) -> set[Ref]:
-    """The controllers whose next pod may have other claims. A Job or a Deployment's ReplicaSet never has."""
+    """Return the controllers whose next pod may have other claims than these pods.
+
+    Jobs and the ReplicaSets of Deployments are left out, because their pods never differ.
+    """
     lineages = filter(None, (lineage_of(pod) for pod in pods if pod.claims))
     return {one.controller for one in lineages if one.workload.kind not in ("Deployment", "Job")}
 
@@ -73,10 +77,11 @@ def replay(
     *,
     controllers: Answers | None = None,
 ) -> Outlook:
-    """Find the effects of the drivers' SharingAffinityDrivers, which are in ``inventory``.
+    """Predict how the SharingAffinityDrivers of ``drivers``, in ``inventory``, affect the workloads.
 
     ``templates`` are the claims that templates make, named as their templates. When ``more()`` is false, the
-    replay ends with the effects so far. Without ``controllers``, pods are made as before.
+    simulation ends with the effects so far. Without ``controllers``, new pods are assumed to equal the old
+    pods.
     """
     known = known_objects(templates, controllers)
     found: list[Effect] = []
@@ -98,7 +103,10 @@ def known_objects(templates: Iterable[Claim], controllers: Answers | None) -> Wo
 
 
 class Replay:
-    """One walk through the workloads. :mod:`class_changes` asks other questions on the same walk."""
+    """Simulates each workload once to find its problems.
+
+    :mod:`class_changes` subclasses this for other checks.
+    """
 
     def __init__(
         self,
@@ -126,13 +134,17 @@ class Replay:
         self.unconverted: list[tuple[str, str, bool]] = []
 
     def _successors(self, pods: list[Pod]) -> Iterator[Pod]:
-        """A pod that waits stays as it is."""
+        """Yield the replacement of each bound pod. A pending pod is yielded unchanged."""
         named = {(pod.meta.namespace, entry.claim) for pod in pods for entry in pod.claims}
         held = {claim.owner_pod: claim for key, claim in self._claims.items() if key not in named}
         return (self._workloads.successor(p, held.get(p.meta.uid)) if p.node_name else p for p in pods)
 
     def _first_pod(self, template: Pod) -> Pod:
-        """Admission may add tolerations. A workload that selects no node today may get any node later."""
+        """Return the pod to simulate for a workload that has no pods yet.
+
+        The pod tolerates all taints, because admission may add tolerations. If it selects no node today, its
+        node selection is dropped, because it may get any node later.
+        """
         pod = self._workloads.successor(replace(template, scheduled=True))
         pod = replace(pod, node_name="", tolerations=ANY_POD.tolerations)
         if any(selects(pod, node) for node in self._trial.state.nodes.values()):
@@ -169,7 +181,7 @@ class Replay:
                     yield Effect(kind, _named(pod), fenced[resource])
 
     def _nodes_for(self, pod: Pod) -> list[Node]:
-        """The nodes that a pod selects, or else all."""
+        """List the nodes that a pod selects, or all nodes if it selects none."""
         nodes = list(self._trial.state.nodes.values())
         return [node for node in nodes if selects(pod, node)] or nodes
 
@@ -190,7 +202,10 @@ class Replay:
                 yield Effect(kind, _named(pod), obstacle, source)
 
     def _entries(self, pod: Pod) -> list[Entry]:
-        """The claims that a successor of the pod would have. Another check names those above a size limit."""
+        """List the claims that a replacement of the pod would have.
+
+        The list is empty if the claims exceed a size limit, which another check reports.
+        """
         entries = []
         for entry in pod.claims:
             claim = self._templates.get((pod.meta.namespace, entry.template))
@@ -228,8 +243,10 @@ class Replay:
         return any(self._trial.reach(spec).adopted for spec in specs)
 
     def _alone(self, pod: Pod, entry: PodClaim, claim: Claim) -> tuple[Obstacle, ...]:
-        """The obstacles of a claim on empty devices. Obstacles name their claim, so only claims without any
-        share an answer across names."""
+        """Return the problems that a claim would have even if all devices were empty.
+
+        A problem names its claim. So claims with different names share a cached result only if that is empty.
+        """
         group = pod.group and (pod.meta.namespace, pod.group, entry.name)
         nodes = (repr(pod.node_selector), pod.node_affinity, pod.tolerations, pod.unsupported, group)
         problems = (claim.unsupported, claim.unknown_strategy)
@@ -254,7 +271,10 @@ class Replay:
         return replace(request, first_available=adopted) if adopted else request
 
     def _of_requests(self, claim: Claim) -> Iterator[Obstacle]:
-        """The obstacles that no decision shows, because kube-scheduler or a policy acts first."""
+        """Yield the problems of a claim's requests that the operator's allocation would not show.
+
+        In these cases kube-scheduler or an admission policy acts before the operator.
+        """
         for request in claim.requests:
             specs = [spec for _, spec in request.alternatives()]
             reach = list(map(self._trial.reach, specs))
@@ -304,7 +324,10 @@ class Replay:
 
 
 def of_decision(decision: Decision, causes: Iterable[Cause]) -> Iterator[Obstacle]:
-    """The obstacle of a refusal. Of the reasons of nodes, the first of ``causes`` counts."""
+    """Yield the problem and remedy if the decision leaves a pod pending.
+
+    Among the reasons of the nodes, the first that is listed in ``causes`` counts.
+    """
     if isinstance(decision, Placed):
         return
     if decision.reason in _OF_THE_FENCE and decision.finding is not None:

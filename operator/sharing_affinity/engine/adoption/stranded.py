@@ -1,4 +1,4 @@
-"""Finds the running workloads that an adoption would cost a replica, with the checks of `preflight`.
+"""Finds the running workloads that would lose a replica if a driver were adopted, as `preflight` does.
 
 Only a running pod with a controller counts. Any other pod loses nothing, or is never replaced. A workload
 that an earlier check has found also counts while it restarts, or each restart would let the adoption begin.
@@ -29,9 +29,10 @@ def stranded_workloads(
     earlier: Sequence[Effect],
     more: Callable[[], bool],
 ) -> list[Effect]:
-    """Return the obstacles of these workloads. ``outlook`` is the replay of the driver ``name``.
+    """Return a problem for each running workload that would lose a replica by adopting the driver ``name``.
 
-    When ``more()`` is false, the search ends with the obstacles so far.
+    ``outlook`` is the result of `replay` for that driver. When ``more()`` is false, the search ends with the
+    problems so far.
     """
     driver, found = inventory.drivers[name], list(outlook.effects)
     with suppress(OutOfTime):

@@ -1,4 +1,4 @@
-"""A state in which drivers are fenced already, for trying pods whose real counterparts stay untouched."""
+"""Simulates a cluster in which drivers are already fenced, to try copies of pods without any real change."""
 
 from __future__ import annotations
 
@@ -32,12 +32,15 @@ Entry = tuple[PodClaim, Claim]
 
 
 class OutOfTime(Exception):  # noqa: N818 - an answer, not an error
-    """The caller's ``more`` is false."""
+    """The simulation has used up its time: the caller's ``more()`` has returned false."""
 
 
 class Reach(NamedTuple):
-    """The devices that a request matches: those of the adopted drivers, of any affinity pool, and of
-    kube-scheduler."""
+    """Says which kinds of devices a request matches.
+
+    ``adopted``: devices of the adopted drivers. ``managed``: devices of any pool with sharing affinity.
+    ``ordinary``: devices that kube-scheduler allocates.
+    """
 
     adopted: bool = False
     managed: bool = False
@@ -45,7 +48,10 @@ class Reach(NamedTuple):
 
 
 class Trial:
-    """Starts with the nodes, classes and pools of a cluster, and without claims and pods."""
+    """A simulated cluster with fenced drivers.
+
+    It starts with nodes, classes and pools, but no claims or pods.
+    """
 
     def __init__(self, inventory: Inventory, drivers: Collection[str], more: Callable[[], bool]) -> None:
         options = replace(inventory.options, fence_settle=0.0, bind_wait=0.0, ranked=False)
@@ -68,7 +74,7 @@ class Trial:
         return replace(ANY_POD, labels=labels)
 
     def take(self, kind: str, views: Iterable[object]) -> None:
-        """Add objects, and do the work that decisions and locks wait for."""
+        """Add objects to the simulation, and evaluate the CEL expressions that decisions and locks need."""
         for view in views:
             self.check_time()
             self.state.take(kind, view, _NOW)
@@ -104,7 +110,9 @@ class Trial:
     def decide_copy(
         self, pod: Pod, entries: Sequence[Entry], *, keep: bool = False, whole: bool = False
     ) -> Decision:
-        """Decide on a new pod like ``pod``, with new claims for those that the state does not know.
+        """Simulate scheduling a copy of ``pod``, and return the decision.
+
+        Claims that the simulated cluster does not know are created.
 
         The copy has the node constraints of the pod, and the labels that keys read. Only a ``whole``
         copy also needs its resources and heeds other pods; none needs volumes. With ``keep``, a placement

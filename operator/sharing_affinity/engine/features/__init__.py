@@ -4,5 +4,5 @@
 back only through its `Handle`. Repacking extends the classes of preemption. All that move pods follow the
 rules of :mod:`moves`. The other features know each other only through reservations and the extension points.
 
-:mod:`advice` and :mod:`drains` answer commands. They play features that may be off.
+:mod:`advice` and :mod:`drains` answer commands. They simulate features that may be off.
 """

@@ -1,6 +1,6 @@
-"""Says which setting would get a refused pod a plan, or what prevents one.
+"""Says which operator setting would free a device for a pending pod, or what prevents that.
 
-Only commands ask. Their callers may read the pods, so the texts name objects of other namespaces.
+Only commands use this module. Their users may read the pods, so the texts name objects of other namespaces.
 """
 
 from __future__ import annotations
@@ -34,7 +34,10 @@ _HELD = (Cause.LOCKED, Cause.UNKNOWN_LOCK, Cause.NO_CAPACITY, Cause.IN_USE)
 
 
 def own_group(pod: Pod, nodes: Iterable[NodeVerdict], options: Options) -> Finding | None:
-    """Say that a refused pod gets no plan because of its PodGroup, if holders are in its way."""
+    """Return the finding that no device is freed for a pending pod because the pod is in a PodGroup.
+
+    Returns None unless other claims on the devices are in the pod's way, and closing or repacking is on.
+    """
     held = (device.reason.cause in _HELD for node in nodes for device in node.devices)
     return (
         Cause.GROUP_WITHOUT_PLAN(group=pod.group)
@@ -44,7 +47,10 @@ def own_group(pod: Pod, nodes: Iterable[NodeVerdict], options: Options) -> Findi
 
 
 def _group_against_evictions(state: Handle, preemptor: Pod, devices: Collection[DeviceId]) -> Finding | None:
-    """Find a PodGroup on these devices, if the preemptor outranks all their holders."""
+    """Return a finding that names a PodGroup whose pods on these devices prevent evictions.
+
+    Returns None unless the preemptor has a higher priority than all pods on the devices.
+    """
     pods = [pod for holder in holders_of(state, devices) for pod in holder.pods]
     member = next((pod for pod in pods if pod.group), None)
     if member is None or any(pod.priority >= preemptor.priority for pod in pods):
@@ -57,7 +63,10 @@ def _group_against_evictions(state: Handle, preemptor: Pod, devices: Collection[
 
 
 def _budget_against_moves(admission: Admission, attempt: Attempt) -> Finding | None:
-    """Find a budget that forbids the moves that would serve a pod. Raises `Abort` and `NotReady`."""
+    """Find a PodDisruptionBudget that forbids the moves that would free a device for a pending pod.
+
+    Raises `Abort` and `NotReady`.
+    """
     repacker = _AnyMoves(admission.plans, attempt.now)
     if (wished := _planner(admission, attempt, NODES).to_repack(repacker, repacker.survey())) is None:
         return None
@@ -77,7 +86,10 @@ class _AnyMoves(Repacker):
 
 
 def advice(admission: Admission, attempt: Attempt) -> Finding | None:
-    """Say which setting would help a pod, or what keeps it from closing a device or from evicting."""
+    """Return the operator setting that would help a pending pod, or the obstacle to preemption for it.
+
+    An obstacle keeps the operator from closing a device, or from evicting pods. None: there is no advice.
+    """
     state, pod, plans = admission.plans.state, attempt.pod, admission.plans
     cools_down = state.revocable.cool_downs(attempt.pod_claims.ours)
     if cools_down and is_served_soon(state, pod, attempt.now):
@@ -128,7 +140,10 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
 
 
 def _is_one_exclusive(state: Handle, devices: Collection[DeviceId]) -> bool:
-    """No new pod can join the holder of an exclusive device. Closing helps only to gather several."""
+    """Check whether ``devices`` is a single device that only one claim can use.
+
+    No new pod can join such a device anyway. Closing exclusive devices helps only to gather several.
+    """
     if len(devices) != 1:
         return False
     ((driver, pool, name),) = devices
@@ -141,7 +156,11 @@ def _planner(admission: Admission, attempt: Attempt, nodes: int) -> RepackPlanne
 
 
 def _spread_out(state: Handle, planner: Planner, repacker: Repacker) -> Finding | None:
-    """Count the devices of the pod's drivers that replicas hold without need, and say why they stay."""
+    """Return a finding with the number of devices that replicas could free by sharing fewer devices.
+
+    Only the drivers of the pending pod count. The finding also has the most common reason why a replica
+    cannot move.
+    """
     drivers = {driver for driver, _ in planner.locks}
 
     def has_replicas(lock: Lock) -> bool:

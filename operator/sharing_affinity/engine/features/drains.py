@@ -1,4 +1,4 @@
-"""Finds the devices that a drain would free, by playing each drain.
+"""Finds the devices that a drain would free, by simulating each drain.
 
 The device is cordoned, its pods are removed, and their replacements get real decisions. A drain counts if the
 replacements join other devices with the same lock, and no pod is preempted. Its effects stay while the next
@@ -8,7 +8,7 @@ No Job may fail by all the drains together. No pod may have opted out, lose data
 
 With ``repacking``, pods move by the rules of :mod:`repacker` instead, whether or not a pod waits.
 
-Everything is taken back at the end. The work is bounded, but not sliced, so it is for commands.
+The simulation is undone at the end. The work is bounded, but cannot pause, so only commands use it.
 
 Devices with few claims are tried first.
 """
@@ -71,17 +71,17 @@ class Drain(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Drains:
-    """The drains, in the order in which they were played. ``complete``: no limit ended the search."""
+    """The suggested drains, in the order of their simulation. ``complete``: no limit ended the search."""
 
     drains: tuple[Drain, ...]
     complete: bool
 
 
 class _JobLosses:
-    """The evictions of Jobs' pods in the suggested drains.
+    """Counts the evictions of Jobs' pods in the suggested drains, so that no Job fails.
 
-    A Job waits before it replaces a pod, so the replacement can get another device than in the play. Hence
-    each later drain of a device that it could join counts as a further eviction.
+    A Job waits before it replaces a pod, so the replacement can get another device than in the simulation.
+    Hence each later drain of a device that the replacement could join counts as a further eviction.
     """
 
     def __init__(self, state: Handle) -> None:
@@ -91,7 +91,7 @@ class _JobLosses:
         self._locks: dict[PodKey, set[Hashable]] = {}
 
     def can_take(self, device: DeviceUse, movers: Iterable[planned.Mover]) -> bool:
-        """Whether all Jobs survive a further drain."""
+        """Check that no Job would fail if this device were drained too."""
         for job, pods in self._after(device, movers).items():
             view, _ = self._state.workload_objects.controller(job, -inf)
             if view is None or view.retries is None or view.retries.risk(pods.values(), self._ending[job]):
@@ -149,7 +149,10 @@ class DrainSearch:
         return Drains(tuple(found), complete=True)
 
     def _movers(self, lock: Lock, device: DeviceUse) -> list[planned.Mover]:
-        """The pods of a device. There are none if ``drain`` would lose one, or could not end."""
+        """List the pods that a drain of the device would move.
+
+        The list is empty if ``drain`` would lose a pod, or could not finish.
+        """
         if self._repacker is not None:
             return self._repacker.movers_on(lock, device)
         if any(self._state.stuck_on([device.id], self._now)):
@@ -178,7 +181,10 @@ class DrainSearch:
     def _try(
         self, device: DeviceUse, movers: list[planned.Mover], simulation: WhatIf
     ) -> list[planned.NewPlace] | None:
-        """The moves last as long as ``simulation``. Raises `NotReady`."""
+        """Simulate the drain of a device, and return the moves, or None if the drain does not help.
+
+        The moves stay in effect until ``simulation`` ends. Raises `NotReady`.
+        """
         with suppress(Abort), self._state.what_if() as world:
             relocation = self._state.relocation(world, self._now, self._now)
             closed = {*self._emptied, device.id}
@@ -195,7 +201,11 @@ class DrainSearch:
     def _drain(
         self, relocation: Relocation, device: DeviceUse, cordoned: set[DeviceId], movers: list[planned.Mover]
     ) -> list[planned.NewPlace] | None:
-        """None: the drain does not reduce the number of locked devices."""
+        """Simulate a replacement for each pod of a cordoned device, and return their new places.
+
+        Returns None if a pod gets no equally good place, or the drain does not reduce the number of locked
+        devices.
+        """
         state, ledger, moves = self._state, self._state.ledger, []
         homes = {pod.key: state.nodes.get(state.usage.placements().get(pod.key, "")) for pod, _ in movers}
         before = {pod.key: redundancy_of(state, pod) for pod, _ in movers}
@@ -219,7 +229,7 @@ class DrainSearch:
         return moves
 
     def _best(self, home: Node | None, before: Redundancy, attempt: Attempt) -> Winner | None:
-        """Return the operator's choice for a replacement, unless that is worse than its ``home``."""
+        """Return the node and devices for a replacement pod. None if that node is worse than ``home``."""
         winner = best_fitting(attempt, self._state.choose(attempt.pod_claims))
         if winner and home and Baseline(self._state, attempt, home, before).loss(winner.node):
             return None

@@ -1,5 +1,5 @@
-"""The capacity that is promised to pods which do not have it yet.
+"""Reserves device capacity for pods that do not have it yet.
 
-Features put their promises into the :mod:`table`. Decisions, planners and explanations read it only through a
-:mod:`view`. Reservations follow from plans and pods, so nothing is stored.
+Features add reservations to the :mod:`table`. Decisions, planners and explanations read the table only
+through a :mod:`view`. Reservations follow from plans and pods, so nothing is stored.
 """

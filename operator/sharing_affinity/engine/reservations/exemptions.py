@@ -41,11 +41,11 @@ _ClaimKey = tuple[str, str]
 
 
 class Exemption(NamedTuple):
-    """A namespace's claims on a device do not count from the time ``since``."""
+    """Says that a namespace's claims on a device do not count for its lock limit from the time ``since``."""
 
     since: float
     workloads: frozenset[Ref]
-    """The workloads of their pods."""
+    """The workloads whose pods use these claims."""
     awaits_eviction: bool
     """Whether a pod of these workloads is not being deleted yet, so that its replacement is still to come."""
 
@@ -56,7 +56,10 @@ def is_out_of_service(node: Node | None) -> bool:
 
 
 class Exemptions:
-    """The owner reports changes of the objects. Those methods return the hints for pods at their limit."""
+    """Tracks the claims that do not count for a lock limit.
+
+    The caller reports each change of an object. These methods return hints that requeue pods at their limit.
+    """
 
     def __init__(
         self,
@@ -82,11 +85,15 @@ class Exemptions:
     # --- questions ---
 
     def __contains__(self, namespace: str) -> bool:
-        """Check whether a claim of a namespace is exempt, or will be."""
+        """Check whether any claim of a namespace is exempt from the lock limit, now or later."""
         return namespace in self._by_namespace
 
     def of(self, driver: str, namespace: str) -> Iterator[tuple[DeviceId, Exemption]]:
-        """Yield the devices on which all claims of a namespace are exempt, or will be, also in a `WhatIf`."""
+        """Yield the devices that do not count for a namespace's lock limit, now or later, with the exemption.
+
+        All claims of the namespace on such a device are exempt. The result includes simulated changes
+        (`WhatIf`).
+        """
         for device, claims in self._by_namespace.get(namespace, {}).items():
             if device[0] != driver:
                 continue
@@ -100,7 +107,7 @@ class Exemptions:
                 yield device, Exemption(since, workloads, any(one.awaits_eviction for one in found))
 
     def awaits_replacement(self, exemption: Exemption) -> bool:
-        """Check whether a replacement is still to come, or has no node yet."""
+        """Check whether a pod on an exempt device still lacks a replacement that is bound to a node."""
         pods = (pod for workload in exemption.workloads for pod in self._objects.pods_of(workload))
         return exemption.awaits_eviction or any(map(_is_unbound, pods))
 
@@ -129,7 +136,7 @@ class Exemptions:
         return self.claims_changed({(hold.namespace, hold.claim) for hold in holds})
 
     def node_changed(self, name: str, _before: Node | None, _after: Node | None) -> None:
-        """Follow a node. Its event wakes all refused pods anyway."""
+        """Update the exemptions that depend on a node. No hints are needed: node events requeue all pods."""
         self.claims_changed(tuple(self._readers.get(name, ())))
 
     def pod_changed(self, before: Pod | None, pod: Pod | None) -> Hints:
@@ -211,7 +218,10 @@ class Exemptions:
         return (pod for key in keys if not (pod := self._pods[key]).finished)
 
     def _exempt_by_nodes(self, claim: Claim, allocation: Allocation, nodes: list[str]) -> float:
-        """Return the time from which no pod makes a claim count. Infinity: no such time is known."""
+        """Return the time from which a claim is exempt because its nodes are out of service.
+
+        Returns infinity if no such time is known. Adds the nodes that were looked at to ``nodes``.
+        """
         since = -inf
         for pod in self._pods_of(claim):
             if not (name := pod.node_name or allocation.node):
@@ -232,7 +242,10 @@ def _is_unbound(pod: Pod) -> bool:
 
 
 def _counts_until(pod: Pod | None, node: Node | None, allocation: Allocation) -> float:
-    """Return the time until which a pod makes its claim count. Without ``pod``, the claim has none."""
+    """Return the time until which a pod's claim counts for the lock limit.
+
+    ``pod`` is None for an unused claim.
+    """
     if node is not None and node.unschedulable:
         stays = pod is not None and any(one.tolerates(UNSCHEDULABLE_TAINT) for one in pod.tolerations)
         if not stays and not _came_after(allocation, node, [UNSCHEDULABLE_TAINT.key]):
@@ -253,6 +266,9 @@ def _came_after(allocation: Allocation, node: Node, keys: Collection[str]) -> bo
 
 
 def _tolerates_cordon(claim: Claim) -> bool:
-    """Check the requests of a claim, which cannot change. Those of an invalid claim are unknown."""
+    """Check whether a request of a claim tolerates the taint of a cordoned device.
+
+    Requests cannot change. The requests of an invalid claim are unknown, so it counts as tolerating.
+    """
     specs = [spec for request in claim.requests for _, spec in request.alternatives()]
     return not specs or any(one.tolerates(CORDON) for spec in specs for one in spec.tolerations)

@@ -1,4 +1,4 @@
-"""The table of all reservations, and the one computation of what a lock limit leaves.
+"""The table of all reservations. It also computes how many more devices a namespace may lock.
 
 * A plan that closes reserves whole devices for the waiting pod. :mod:`preemption.plans` lists whom it admits.
 * A plan that evicts or repacks also reserves the devices' counters, room on the node, and a part of the lock
@@ -8,7 +8,7 @@
 * A restarting workload keeps shares or a whole device, its counters, and a part of the lock limit. It admits
   pods of higher priority, and ends when the workload makes no progress.
 
-A pod to which unbound pods give way also reserves their devices, against lower priorities.
+A pod that takes devices from unbound pods also reserves these devices, against lower priorities.
 
 A reservation never lifts a lock limit. Instead, no pod of the namespace may use up the part of the limit that
 the owner needs. If a workload could lock any device that is reserved for it, a tenant could collect devices.
@@ -55,7 +55,10 @@ class Departure(NamedTuple):
 
 
 class Reservation:
-    """A promise to ``owner``, which is a pod or a workload. Subclasses say which other pods it admits."""
+    """Devices that are reserved for ``owner``, a pod or a workload.
+
+    Subclasses say which other pods may use them.
+    """
 
     owner: Ref
     priority: int
@@ -70,7 +73,7 @@ class Reservation:
     has_places: bool = False
 
     def until(self) -> float:
-        """Return the end, unless something happens before. Infinity: only an event ends the reservation."""
+        """Return the time at which the reservation expires. Infinity: only an event ends the reservation."""
         return inf
 
     def is_active(self, now: float, cache: dict[Hashable, bool]) -> bool:
@@ -78,7 +81,7 @@ class Reservation:
         return True
 
     def finding(self) -> Finding:
-        """Return the reason for a pod that is kept out."""
+        """Return the reason to show to a pod that the reservation keeps off a device."""
         raise NotImplementedError
 
     def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
@@ -86,23 +89,29 @@ class Reservation:
         return False
 
     def shares(self, view: View, device: DeviceId) -> Sequence[Hold]:
-        """Return the parts of a device that are reserved, unless the pod of the view outranks the owner."""
+        """Return the reserved shares of a device. There are none if the view's pod outranks the owner."""
         return ()
 
     def departures(self) -> Sequence[Departure]:
-        """Return the pods whose shares are reserved for their successors."""
+        """Return the pods that have left, and whose device shares are reserved for their replacements."""
         return ()
 
     def awaits_job_of(self, pod: Pod, now: float) -> bool:
-        """Check whether the owner is the controller of a pod's Job."""
+        """Check whether the reservation's owner is the controller of a pod's Job."""
         return False
 
     def counts_for(self, view: View) -> bool:
-        """Check whether the devices use up the lock limit for another pod of the owner's namespace."""
+        """Check whether the reserved devices count against the lock limit for the view's pod.
+
+        That pod is another pod in the namespace of the reservation's owner.
+        """
         return False
 
     def places(self, pod: Pod | None) -> Sequence[Place]:
-        """Return the places that a pod cannot have, or all."""
+        """Return the reserved places that ``pod`` must not take.
+
+        Without a pod, return all reserved places.
+        """
         return ()
 
     def place_for(self, pod: Pod) -> tuple[Sequence[Destination], bool] | None:
@@ -129,7 +138,7 @@ class Table:
         self.with_places: list[Reservation] = []
 
     def add(self, reservation: Reservation) -> Hints:
-        """Returns the hints for pods that this may help."""
+        """Add a reservation. Returns the hints that requeue the pods which this may help."""
         for device in reservation.devices:
             self.by_device.setdefault(device, []).append(reservation)
         self.by_namespace.setdefault(reservation.owner.namespace, {})[reservation] = None
@@ -141,7 +150,10 @@ class Table:
         return self._nominate(reservation.pod, reservation.node) if reservation.node else frozenset()
 
     def dismiss_preemptor(self, reservation: Reservation) -> Hints:
-        """End the preemptor's part in a reservation. Returns the hints for the room that it leaves."""
+        """Detach the preemptor from a reservation.
+
+        Returns requeue hints for the room that it leaves on its node.
+        """
         if (preemptor := reservation.pod) is None:
             return frozenset()
         reservation.pod = None
@@ -149,7 +161,7 @@ class Table:
         return self._nominate(preemptor, "") if reservation.node else frozenset()
 
     def remove(self, reservation: Reservation) -> None:
-        """Remove a reservation without a preemptor."""
+        """Remove a reservation. It must have no preemptor, so call `dismiss_preemptor` first."""
         for device in reservation.devices:
             self.by_device[device].remove(reservation)
             if not self.by_device[device]:
@@ -161,11 +173,11 @@ class Table:
             self.with_places.remove(reservation)
 
     def awaits_victims(self, pod: Pod) -> bool:
-        """Check whether other pods are evicted for a pod. It then counts on their node."""
+        """Check whether other pods are being evicted for a pod. The pod then counts on their node."""
         return pod.key in self.by_preemptor and bool(self.by_preemptor[pod.key].victims)
 
     def on_counters_of(self, device: DeviceId) -> list[tuple[DeviceId, Reservation]]:
-        """Find the reservations of other devices that draw on a counter set of an unused device."""
+        """Find the reserved devices, with their reservations, that share counters with an unused device."""
         pool = self.pools.get(device[:2])
         if pool is None or not pool.counter_sets or self.ledger.occupancy(device).holds:
             return []
@@ -177,7 +189,7 @@ class Table:
         return driver in self._limits and self._limits[driver].of(namespace) is not None
 
     def counted(self, driver: str, namespace: str, now: float) -> Collection[DeviceId]:
-        """Find the devices that a namespace holds, without those on which it is exempt."""
+        """Return the devices that count for a namespace's lock limit: all that it uses, unless exempt."""
         held = self.ledger.held_by(driver, namespace)
         if namespace not in self.exemptions:
             return held
@@ -186,9 +198,10 @@ class Table:
     def headroom(
         self, driver: str, namespace: str, promised: Iterable[Hashable] = (), *, now: float
     ) -> float:
-        """Return the lock limit, less the devices that are `counted` for a namespace or ``promised`` to it.
+        """Return how many more devices a namespace may lock.
 
-        The result is infinite without a limit, and negative for a namespace that is above it.
+        That is the lock limit, less the devices that are `counted` for the namespace or ``promised`` to it.
+        The result is infinite without a limit, and negative for a namespace that is above its limit.
         """
         if (limits := self._limits.get(driver)) is None or (limit := limits.of(namespace)) is None:
             return inf

@@ -36,12 +36,15 @@ Override = Callable[[Reservation], object]
 
 
 def expires(reservation: Reservation) -> bool:
-    """Name the reservations that end by themselves, as an `Override`."""
+    """Check whether a reservation ends by itself at a known time. This can be used as an `Override`."""
     return reservation.until() < inf
 
 
 class Restriction(NamedTuple):
-    """What reservations leave of a node's devices. ``reasons`` has the closed and partly reserved ones."""
+    """The devices and shares of a node that are reserved for other pods.
+
+    ``reasons`` explains each device that is closed or partly reserved.
+    """
 
     closed: set[DeviceId]
     shares: list[tuple[DeviceId, Hold]]
@@ -49,16 +52,20 @@ class Restriction(NamedTuple):
 
 
 class View:
-    """Answers follow the ledger, also in a `WhatIf`. A view must not outlast an event."""
+    """The reservations as they apply to one pod at one time.
+
+    Results follow the current allocations, also simulated ones (`WhatIf`). Do not keep a view across an
+    event.
+    """
 
     def __init__(self, table: Table, pod: Pod, now: float, overrides: tuple[Override, ...] = ()) -> None:
         self.table, self.pod, self.now, self._overrides = table, pod, now, overrides
         self._cache: dict[Hashable, bool] = {}
         self.retry_at: float | None = None
-        """Set once a reservation that `expires` has been in the way."""
+        """When to try the pod again. Set once a reservation that `expires` has blocked the pod."""
 
     def overriding(self, override: Override) -> View:
-        """Return a view without the reservations that ``override`` names."""
+        """Return a view that ignores the reservations for which ``override`` is true."""
         return View(self.table, self.pod, self.now, (*self._overrides, override))
 
     def _applies(self, reservation: Reservation) -> bool:
@@ -85,7 +92,7 @@ class View:
     # --- devices ---
 
     def restrict(self, problem: Problem) -> Restriction:
-        """Apply the reservations to the devices of one node."""
+        """Return the devices and shares of one node that reservations keep from the pod."""
         requests = [ways for claim in problem.requests for ways in claim]
         leaves = [leaf for ways in requests for leaf in ways if not leaf.spec.admin]
         keys = {found.keys for found in problem.keys.values() if isinstance(found, Extracted)}
@@ -114,7 +121,7 @@ class View:
         )
 
     def _needing_counters(self, one: Candidate, keys: Collection[KeyMap], wanted: int) -> Reservation | None:
-        """Find a reservation whose counters would not be left if the pod got ``wanted`` devices like this."""
+        """Find a reservation that would lack shared counters if the pod got ``wanted`` such devices."""
         table, pool = self.table, one.pool
         rivals = table.on_counters_of(one.id) if one.entry.device.counters else []
         if table.awaits_victims(self.pod):  # its plan has overridden those of lower priority
@@ -136,7 +143,10 @@ class View:
         return None
 
     def _shares(self, candidate: Candidate) -> Iterator[tuple[Reservation, Hold]]:
-        """Yield the reserved shares of other owners. If not all fit, the pod's own go first among equals."""
+        """Yield the shares of a device that are reserved for other workloads, each with its reservation.
+
+        If not all shares fit on the device, the pod's own reservation goes first among equal priorities.
+        """
         device, totals = candidate.id, candidate.entry.device.capacity
         found = [(r, hold) for r in self.table.by_device.get(device, ()) for hold in r.shares(self, device)]
         if all(reservation.owner == self.workload for reservation, _ in found):
@@ -204,7 +214,7 @@ class View:
         return {device: one for one in counting for device in one.devices}
 
     def _needing_limit(self, device: DeviceId) -> Reservation | None:
-        """Find a reservation whose part of the lock limit the pod would take by joining a device."""
+        """Find a reservation whose part of the lock limit the pod would use up by joining a device."""
         table, driver, namespace = self.table, device[0], self.pod.meta.namespace
         if not table.is_limited(driver, namespace) or not table.ledger.occupancy(device).holds:
             return None

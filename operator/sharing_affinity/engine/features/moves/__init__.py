@@ -1,4 +1,4 @@
-"""The rules for moving a running pod. Rebalancing, repacking and the advice of commands all ask here.
+"""The rules for moving a running pod. Rebalancing, repacking and the advice of commands all use them.
 
 * Who may move: :mod:`movers`, and :mod:`budgets` for the PodDisruptionBudgets.
 * Whether the new pod may start first: :mod:`overlap`.

@@ -1,4 +1,4 @@
-"""Says which places are no worse for a workload than the one that its pod leaves.
+"""Says which nodes and devices are no worse for a moved pod's workload than the pod's current place.
 
 kube-scheduler's filters see the old pod too, and never look at a pod again. So a place that passes them can
 still be a loss once the old pod is gone. Here, the old pod does not count. A replacement
@@ -61,7 +61,10 @@ def redundancy_of(state: Handle, pod: Pod) -> Redundancy:
 
 
 def would_end_on_one_node(state: Handle, leaving: Collection[Pod], nodes: Collection[str]) -> bool:
-    """Check rule 2 ahead of any search, for the pods of one device that can only go to these nodes."""
+    """Check whether a workload would shrink from two nodes to one if the ``leaving`` pods moved.
+
+    The pods share one device, and can only go to ``nodes``. This checks rule 2 before any search.
+    """
     for pod in {pod.owner: pod for pod in leaving}.values():
         by_node = _replicas(state, pod).by_node
         staying = by_node.get(pod.node_name, 0) - sum(one.owner == pod.owner for one in leaving)
@@ -87,7 +90,7 @@ def has_host_data(state: Handle, pod: Pod) -> bool:
 
 
 class _Skew(NamedTuple):
-    """The pods of a spread constraint by domain, and the most that one domain may have."""
+    """The pod counts of a topology spread constraint by domain, and the most pods allowed in a domain."""
 
     topology: Topology
     domains: Mapping[str, int]
@@ -105,10 +108,10 @@ class _Skew(NamedTuple):
 
 
 class Baseline:
-    """What a pod has on its node ``home``.
+    """Compares other nodes with a pod's current node ``home``, to find what a move would lose.
 
-    The pod must have left, and ``attempt`` is that of its replacement. All counts are copied, so the old
-    pod may return for the search of a place beside it.
+    The pod must have left in the simulation, and ``attempt`` is the scheduling attempt of its replacement.
+    All counts are copied, so the old pod may return for the search of a place beside it.
     """
 
     def __init__(self, state: Handle, attempt: Attempt, home: Node, redundancy: Redundancy) -> None:
@@ -125,7 +128,10 @@ class Baseline:
         self._at_home = self._preferences(home)
 
     def loss(self, node: Node) -> Loss | None:
-        """Say what the workload would lose on a node. Its devices are for `keeps_alternatives`."""
+        """Return what the workload would lose if the pod moved to a node, or None.
+
+        The devices are not compared here; `keeps_alternatives` does that.
+        """
         if node.name == self.home.name:
             return None
         if self.keeps_node:
@@ -152,7 +158,7 @@ class Baseline:
             yield _Skew(counted.topology, dict(counted.domains), limit, most <= limit)
 
     def _topologies_of_dependents(self, attempt: Attempt) -> Iterator[str]:
-        """Yield the topology keys in whose domain a pod has an affinity that no other pod there meets."""
+        """Yield the topology keys of the pod affinities that only the moving pod satisfies in its domain."""
         census = self._state.population.census
         for rule, pods in attempt.neighbours.rules:
             topology, domain = Topology(rule.topology_key), self.home.labels.get(rule.topology_key)
@@ -170,18 +176,18 @@ class Baseline:
 
 
 def _only(domains: Collection[str], home: str | None) -> str | None:
-    """Return the one node or zone that has all other replicas, unless the pod is there too."""
+    """Return the node or zone that has all other replicas. None if there are several, or it is ``home``."""
     return next(iter(domains)) if len(domains) == 1 and home not in domains else None
 
 
 def keeps_alternatives(mover: Mover, holds: Iterable[tuple[DeviceId, Hold]]) -> bool:
-    """Check that a replacement's ``holds`` are for requests that the old claims of their names were given."""
+    """Check that a replacement pod gets the same `firstAvailable` alternatives as the old pod's claims."""
     had = {claim.meta.name: _allocated_requests(claim) for claim in mover.claims if claim.allocation}
     return all(hold.claim not in had or hold.request in had[hold.claim] for _, hold in holds)
 
 
 def with_its_alternatives(claim: Claim) -> Claim:
-    """Leave out the alternatives that a claim has not got, so that a search finds only those that it has."""
+    """Return a copy of a claim with only the `firstAvailable` alternatives that it was allocated."""
     had = _allocated_requests(claim)
     requests = []
     for request in claim.requests:

@@ -12,19 +12,22 @@ from sharing_affinity.engine.handle import Handle
 
 
 class Allowance:
-    """The evictions that PodDisruptionBudgets allow, beside the ``promised`` ones."""
+    """Counts the evictions that PodDisruptionBudgets allow, after the ``promised`` pods are evicted."""
 
     def __init__(self, state: Handle, promised: Iterable[Pod] = ()) -> None:
         self._budgets = state.budgets
         self._promised = self._count(promised)
 
     def of(self, pod: Pod) -> list[DisruptionBudget]:
-        """The budgets that the Eviction API asks. It asks none for a pod that has not started."""
+        """List the PodDisruptionBudgets that the Eviction API checks for a pod. A Pending pod has none."""
         found = self._budgets.guarding(pod) if pod.phase != "Pending" else []
         return found if pod.ready or len(found) > 1 else [b for b in found if b.guards_unready]
 
     def obstacle(self, victims: Collection[Pod]) -> DisruptionBudget | None:
-        """A budget that does not let all of them be evicted. The Eviction API refuses every pod with two."""
+        """Return a PodDisruptionBudget that forbids evicting all these victims, or None.
+
+        The Eviction API refuses every pod that has two budgets.
+        """
         doubled = (budgets[0] for budgets in map(self.of, victims) if len(budgets) > 1)
         exceeded = (b for b, count in self._count(victims).items() if count + self._promised[b] > b.allowed)
         return next(chain(doubled, exceeded), None)

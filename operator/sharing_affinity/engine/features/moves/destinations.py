@@ -1,4 +1,4 @@
-"""Finds the place for the replacement of a pod: the best of those that are no worse.
+"""Finds the best node and devices for a pod's replacement, among the places that are no worse than now.
 
 The operator's ranking says which is best. The move stores that place, and the operator then gives it to the
 replacement.
@@ -32,15 +32,18 @@ _NEW: Final = "/new"
 
 
 class Arrival(NamedTuple):
-    """Where a replacement lands. Its ``holds`` name the claims of the old pod."""
+    """The node and devices that a replacement pod gets. ``holds`` name the claims of the old pod."""
 
     mover: Mover
     node: str
     holds: tuple[tuple[DeviceId, Hold], ...]
     ordinary: tuple[tuple[DeviceId, Hold], ...]
-    """What kube-scheduler allocates for its other claims."""
+    """The devices that kube-scheduler allocates for the pod's other claims."""
     use: int
-    """The claims that the ranking counts on its devices before it comes. An idle device may count as some."""
+    """The number of claims on the new devices before the move.
+
+    The ranking may count some on an idle device.
+    """
 
     @property
     def devices(self) -> tuple[DeviceId, ...]:
@@ -51,21 +54,30 @@ class Arrival(NamedTuple):
         return Destination(self.node, self.devices)
 
     def finish(self, world: WhatIf) -> None:
-        """Let the old pod and its claims stand for the new ones, as after the move."""
+        """Apply the finished move to the simulation ``world``.
+
+        The old pod and claims stand for the new ones.
+        """
         world.arrive(self.mover.pod, self.node, self.mover.claims, (*self.holds, *self.ordinary))
 
 
 class Destinations:
-    """The places for the replacement of one pod. ``redundancy`` is that of its workload before any move."""
+    """Finds nodes and devices for the replacement of one pod.
+
+    ``redundancy`` says whether the workload spanned several nodes and zones before any move.
+    """
 
     def __init__(self, state: Handle, mover: Mover, redundancy: Redundancy, now: float) -> None:
         self._state, self._mover, self._redundancy, self._now = state, mover, redundancy, now
         self._home = state.usage.placements().get(mover.pod.key, "")
         self.has_ruled_out_nodes = False
-        """Whether a result depends on the pod's node. Otherwise its siblings would get the same."""
+        """Whether a result depends on the pod's node. Otherwise other replicas would get the same result."""
 
     def best(self, *, overlaps: bool, only_in_use: bool = False) -> Arrival | None:
-        """Find the best place that is no worse, beside the old pod or once that is gone."""
+        """Find the best place for the replacement pod that is no worse than the old pod's place.
+
+        With ``overlaps``, the old pod is still running. With ``only_in_use``, unused devices are left out.
+        """
         if (baseline := self._baseline()) is None:
             return None
 
@@ -88,7 +100,10 @@ class Destinations:
         return self._arrive_once(Mover(pod, claims), place, overlaps=overlaps)
 
     def start_at(self, destination: Destination, world: WhatIf) -> bool:
-        """Release the pod in ``world``, and give its replacement a destination. False: it does not fit."""
+        """Simulate in ``world`` that the replacement starts at ``destination``. Returns whether it fits.
+
+        The old pod is released from its ReplicaSet, and keeps running.
+        """
 
         def place(attempt: Attempt) -> Winner | None:
             there = attempt.only_on(destination.devices)
@@ -113,14 +128,17 @@ class Destinations:
         return self._arrive_once(self._mover, place, overlaps=overlaps)
 
     def loss(self, arrival: Arrival) -> Loss | None:
-        """Say what the workload would lose in a place."""
+        """Return what the workload would lose if the replacement got this node and these devices, or None."""
         if not rules.keeps_alternatives(self._mover, arrival.holds):
             return Loss.ALTERNATIVE
         baseline = self._baseline()
         return baseline.loss(self._state.nodes[arrival.node]) if baseline else None
 
     def _baseline(self) -> Baseline | None:
-        """None: the operator would not place the replacement, or its node is not known."""
+        """Return the `Baseline` that compares other nodes with the pod's current node.
+
+        Returns None if the operator would not place the replacement, or the current node is not known.
+        """
         state = self._state
         with state.what_if() as world:
             world.count(self._mover.pod, "")
@@ -149,7 +167,7 @@ class Destinations:
             return self._arrive(world, mover, place)
 
     def _arrive(self, world: WhatIf, mover: Mover, place: Placing) -> Arrival | None:
-        """Let a new pod like that of ``mover`` arrive in ``world``, where ``place`` says."""
+        """Place a copy of the moving pod in the simulation ``world``, on the node that ``place`` chooses."""
         state, new = self._state, _renamed(world, mover)
         relocation = state.relocation(world, self._now, state.soon(self._now))
         with suppress(Abort, NodeError):
@@ -169,7 +187,10 @@ class Destinations:
     def _with_values(
         self, attempt: Attempt, holds: Iterable[tuple[DeviceId, Hold]]
     ) -> Iterable[tuple[DeviceId, Hold]]:
-        """Add the preferred values, and name the old claim, whose pod has the labels."""
+        """Yield the holds with the values of preferred keys added, and with the names of the old claims.
+
+        The old claims are named because their pod has the labels.
+        """
         for device, hold in holds:
             preferred = attempt.pod_claims.preferred.get((device[0], hold.uid, hold.request), ())
             name, keys = hold.claim.removesuffix(_NEW), tuple(self._state.pools[device[:2]].label_keys)

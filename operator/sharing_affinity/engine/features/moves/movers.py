@@ -33,13 +33,15 @@ def is_doomed(state: Handle, pod: Pod) -> bool:
 
 
 def _unknown_volumes(storage: Inventory, pod: Pod) -> list[str]:
-    """Name the PersistentVolumeClaims of a pod that are not known, or whose volume is not."""
+    """Name the PersistentVolumeClaims of a pod that are unknown, or whose PersistentVolume is unknown."""
     claims = {name: storage.claims.get((pod.meta.namespace, name)) for name in pod.volumes}
     return [name for name, claim in claims.items() if claim is None or claim.volume not in storage.volumes]
 
 
 class Movers:
-    """Judges pods at one time, by workloads that were read ``since``. `workloads` notes the unread ones.
+    """Decides which running pods may move at the time ``now``.
+
+    Only workloads that were read after ``since`` count. `workloads` records the workloads still to be read.
 
     With ``deletes_empty_dirs``, the caller consents to the loss of each emptyDir.
     """
@@ -52,7 +54,7 @@ class Movers:
         self._unrest: dict[tuple[str, tuple[str, ...]], Stay | None] = {}
 
     def objection(self, pods: Collection[Pod], moved: tuple[str, ...] = ()) -> Stay | None:
-        """Say why one of these pods has to stay. ``moved`` are the UIDs of pods whose move is under way."""
+        """Return why one of these pods must not move, or None. ``moved``: UIDs of pods that already move."""
         if stay := next(filter(None, map(self.evident_objection, pods)), None):
             return stay
         # All replacements come first, so that one round of reads is enough.
@@ -70,7 +72,7 @@ class Movers:
         return None
 
     def evident_objection(self, pod: Pod) -> Stay | None:
-        """Return the part of `objection` for which no workload has to be read."""
+        """Return why a pod must not move, using only the checks that need no read of its workload."""
         if pod.move is not None or self._state.workload_objects.open_moves.released_beside(pod):
             return Stay.OPEN_MOVE
         if pod.ends_by_itself:
@@ -82,7 +84,7 @@ class Movers:
         return self.refusal_of_owner(pod)
 
     def refusal_of_owner(self, pod: Pod) -> Stay | None:
-        """Say why a pod must not be ended without its owner's consent, whatever controls it."""
+        """Return why a pod must not be deleted: it has opted out, or would lose an emptyDir. Else None."""
         if pod.stays:
             return Stay.OPTED_OUT
         if LocalData.EMPTY_DIR in pod.replica.local_data and not self._deletes_empty_dirs:
@@ -90,7 +92,10 @@ class Movers:
         return None
 
     def mover(self, pod: Pod) -> Mover:
-        """Return a pod as its replacement would be. Until its workload is read, that is the pod itself."""
+        """Return a pod with its claims, as its controller would create it again.
+
+        Until the workload is read, that is the pod itself.
+        """
         replacement = self.workloads.replacement(pod)
         return self._state.mover_of(replacement if isinstance(replacement, Pod) else pod)
 
@@ -110,7 +115,7 @@ class Movers:
         return None
 
     def _is_above_limit(self, pod: Pod, claims: Iterable[Claim]) -> bool:
-        """Check whether the namespace could not lock a device of these claims again."""
+        """Check whether the lock limit would keep the namespace from locking these claims' devices again."""
         state = self._state
         view = View(state.reservations, replace(pod, node_name=""), self._now)
         drivers = {device[0] for claim in claims for device in state.ledger.devices_of(claim.meta.uid)}
@@ -126,7 +131,10 @@ class Movers:
 
     @cached_property
     def _unmade(self) -> dict[str, set[str]]:
-        """By namespace, the templates whose claims pods still lack. If one exists, a quota may be full."""
+        """The ResourceClaimTemplates whose claims pending pods still lack, by namespace.
+
+        If such a template exists, a ResourceQuota may be used up.
+        """
         found: dict[str, set[str]] = {}
         for key in self._state.pending:
             for entry in self._state.pods[key].claims:

@@ -1,4 +1,4 @@
-"""Says whether the replacement of a pod may start first.
+"""Says whether the replacement of a pod may start before the old pod ends.
 
 Two pods overlap only where a rollout would overlap them. Otherwise the pod has to end first, and its workload
 lacks a replica meanwhile. That is *downtime*.
@@ -19,13 +19,13 @@ _KUEUE_LABELS: Final = ("kueue.x-k8s.io/managed", "kueue.x-k8s.io/queue-name")
 
 
 def released(pod: Pod) -> Pod:
-    """Return a pod as its neighbours see it while its replacement starts."""
+    """Return a copy of a pod as released from its ReplicaSet: without owner and pod-template-hash label."""
     labels = {name: value for name, value in pod.labels.items() if name != TEMPLATE_HASH}
     return replace(pod, labels=labels, owner="", owner_uid="")
 
 
 def deployment_of(state: Handle, pod: Pod) -> Controller | None:
-    """Return the Deployment of a pod, if it has one that was read."""
+    """Return the Deployment of a pod. None if the pod has no Deployment, or that was not read yet."""
     workload = workload_of(pod)
     view = state.workload_objects.views.get(workload) if workload else None
     return view if isinstance(view, Controller) and view.kind == "Deployment" else None

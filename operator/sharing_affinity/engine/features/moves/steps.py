@@ -31,7 +31,10 @@ class MoveStep(Enum):
 
 
 class NextStep(NamedTuple):
-    """``reason`` says why moves are undone, in a clause about an old pod."""
+    """The next step for the moves of a ReplicaSet.
+
+    ``reason`` is a clause on why an old pod's move is undone.
+    """
 
     step: MoveStep
     reason: str = ""
@@ -40,7 +43,7 @@ class NextStep(NamedTuple):
 
 
 def may_begin(pod: Pod, replicas: Replicas, released: Collection[Pod], at_once: int, now: float) -> bool:
-    """Check that a pod's workload is steady, and may have so many moves ``at_once``.
+    """Check that a pod may start to move: its workload is steady, with fewer than ``at_once`` open moves.
 
     The ``released`` pods stand in for new pods that are not available yet.
     """
@@ -63,7 +66,10 @@ def replacements(move: OpenMove, replicas: Replicas) -> list[Pod]:
 
 
 def next_step(moves: Collection[OpenMove], replicas: Replicas, deadline: float, now: float) -> NextStep:
-    """Say what is due for the open moves of one ReplicaSet. A move may store an earlier ``deadline``."""
+    """Return the next step for the open moves of one ReplicaSet: wait, evict the old pods, or undo.
+
+    A move may store a deadline that is earlier than ``deadline``.
+    """
     unplaced = [move for move in moves if not replacements(move, replicas)]
     for move in unplaced:
         if failure := _failure(move, replicas, now):
@@ -82,7 +88,7 @@ def earliest_deadline(moves: Collection[OpenMove], latest: float) -> float:
 
 
 def _failure(move: OpenMove, replicas: Replicas, now: float) -> NextStep | None:
-    """Find out whether a move that has no replacement at its destination will get none."""
+    """Return the step that undoes a move if no replacement will reach its destination, or else None."""
     new = new_pods(move, replicas)
     if len(replicas.live) >= replicas.wanted:
         if not new:

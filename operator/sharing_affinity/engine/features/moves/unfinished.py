@@ -1,6 +1,6 @@
-"""Finds the open moves whose next step nobody takes, as after `rebalance` was killed.
+"""Finds the moves that were begun and that no process continues, as after `rebalance` was killed.
 
-No rollout or scaling reaches a released pod. So its owner has to learn of it.
+No rollout or scaling reaches a pod that is released from its ReplicaSet. So the pod's owner gets an Event.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from sharing_affinity.engine.workloads.reader import Replicas
 
 @dataclass(slots=True)
 class _Watch:
-    """When the moves of a ReplicaSet were first seen, and when they are reported if their step stays due."""
+    """When the moves of a ReplicaSet were first seen, and when to report them if they do not advance."""
 
     seen_at: float
     report_at: float = inf
@@ -32,7 +32,7 @@ class UnfinishedMoves:
     def __init__(self, state: Handle) -> None:
         self._state = state
         self._watches: dict[frozenset[str], _Watch] = {}
-        """By the UIDs of the released pods."""
+        """The times of each ReplicaSet's open moves, by the UIDs of its released pods."""
 
     @property
     def has_open_moves(self) -> bool:
@@ -57,7 +57,7 @@ class UnfinishedMoves:
         return notices
 
     def _groups(self) -> Iterator[tuple[Ref, Ref, str, list[Pod]]]:
-        """Yield each Deployment, ReplicaSet and its UID that has released pods, with these pods."""
+        """Yield each ReplicaSet with released pods, as (Deployment, ReplicaSet, its UID, released pods)."""
         for deployment, pods in self._state.workload_objects.open_moves.released.items():
             groups: dict[tuple[str, str], list[Pod]] = defaultdict(list)
             for pod in pods.values():
@@ -67,7 +67,10 @@ class UnfinishedMoves:
                 yield deployment, Ref("ReplicaSet", deployment.namespace, name), uid, released
 
     def _replicas(self, deployment: Ref, replica_set: Ref, uid: str, now: float) -> Replicas:
-        """A ReplicaSet that has not been read is taken to want the pods that it has."""
+        """Return the pods and the desired replica count of a ReplicaSet.
+
+        Until the ReplicaSet is read, the desired count is the number of its pods.
+        """
         objects, since = self._state.workload_objects, now - durations.UNFINISHED_MOVE_DELAY
         pods = objects.owned_by(uid)
         objects.controller(deployment, since)  # its Event needs the UID

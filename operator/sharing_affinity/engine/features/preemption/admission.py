@@ -1,4 +1,4 @@
-"""Decides which refused pods get a plan.
+"""Decides which unschedulable pods get a plan: devices that are closed or emptied for the pod.
 
 1. Pods are planned for in the order of the queue, apart from decisions: a plan takes far longer.
 2. Equal pods have one plan together. So have pods with equal keys that can follow the first onto its device.
@@ -6,16 +6,16 @@
    a pod whose namespace has reached a lock limit, or would with its other plans.
 4. The plans of a namespace close at most a share of a driver's devices; a single plan is always allowed. A
    pod displaces the closings for pods of its namespace that are behind it.
-5. Nobody is evicted for a pod that gets a device in a moment anyway.
-6. A device rests after a plan has failed there. So does a pod for which pods were evicted in vain: meanwhile
-   it can only close.
-7. Unbound pods give way first (:mod:`giving_way`). Then come evictions, and then closing.
+5. No pod is evicted for a pod that gets a device in a moment anyway.
+6. A device is in back-off after a plan has failed there. So is a pod for which pods were evicted in vain:
+   meanwhile that pod can only close devices.
+7. Unbound pods lose their devices first (:mod:`giving_way`). Then come evictions, and then closing.
 
-A device rests for `Options.reopen_after`. That time doubles with each further failure, up to 16-fold. A
-restart of the operator forgets the failures.
+A device's back-off lasts `Options.reopen_after`. That time doubles with each further failure, up to 16-fold.
+A restart of the operator forgets the failures.
 
-Pods do not evict each other in turn: evictions go strictly down in priority, age never evicts, and rests
-grow.
+Pods do not evict each other in turn: evictions go strictly down in priority, age never evicts, and
+back-offs grow.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class Admission:
         """The pods to plan for, with the searches that have begun."""
         self._order: list[tuple[int, str, PodKey]] = []
         self._backoff: Backoff[tuple[DeviceId, bool]] = Backoff()
-        """By device, and by whether the plan evicted."""
+        """The back-offs after failed plans, by device and by whether the plan evicted pods."""
         self._passed_over: set[PodKey] = set()
         self._endings = 0
         """The pods that got no plan, and `Plans.endings` when they were last offered."""
@@ -70,7 +70,7 @@ class Admission:
         return bool(self._order) or (bool(self._passed_over) and self._endings != self.plans.endings)
 
     def offer(self, pod: Pod, searches: dict[str, Progress] | None = None) -> None:
-        """A pod found no node."""
+        """Queue an unschedulable pod for planning, unless it is bound or in a PodGroup."""
         if pod.key not in self._queued and not pod.group and not pod.node_name:
             self._queued[pod.key] = searches or {}
             heapq.heappush(self._order, rank(pod))
@@ -79,34 +79,37 @@ class Admission:
         return key in self._queued
 
     def rest(self, plan: Plan, now: float, *, evicting: bool) -> None:
-        """Leave the devices of a failed plan alone for a while."""
+        """Start a back-off for the devices of a failed plan, during which new plans avoid them."""
         first = self._state.options.reopen_after
         self._backoff.forget(now - first * 2**DOUBLINGS)
         for device in plan.devices:
             self._backoff.begin((device, evicting), first, DOUBLINGS, now)
 
     def next_chance(self, pod: Pod, now: float) -> float:
-        """When a refused pod may get a plan without any hint."""
+        """Return when the next back-off ends that may keep an unschedulable pod from getting a plan."""
         pauses = (*self._backoff.values(), self.plans.backoff[pod.meta.uid])
         return min((pause.until for pause in pauses if pause.until > now), default=inf)
 
     def closes_for(self, pod: Pod) -> bool:
-        """Check the mode. By default, a device is closed only if a pod of lower priority may come."""
+        """Check whether `--lock-preemption` allows closing a device for this pod.
+
+        By default, a device is closed only if a pod of lower priority may come.
+        """
         state = self._state
         if state.options.lock_preemption != LockPreemption.JOBS:
             return closes_any_device(state.options)
         return bool(state.priority_classes) and (pod.priority > 0 or state.usage.has_below(pod.priority))
 
     def may_evict(self, pod: Pod, now: float) -> bool:
-        """Whether a round of evictions may begin for a pod, if the mode allows it."""
+        """Check whether evictions of lower-priority pods may begin for a pod. The mode is not checked."""
         return pod.preempts and self._state.usage.has_below(pod.priority) and self.may_disrupt(pod, now)
 
     def may_escalate(self, pod: Pod, now: float) -> bool:
-        """Whether a plan with victims may replace the closing of a pod."""
+        """Check whether a pod that only waits for closed devices may now evict pods instead."""
         return self._state.options.lock_preemption == LockPreemption.EVICT and self.may_evict(pod, now)
 
     def may_disrupt(self, pod: Pod, now: float) -> bool:
-        """Whether pods may be evicted for a pod, priorities aside."""
+        """Check whether other pods may be evicted for this pod, without comparing priorities."""
         return (
             not self._state.reservations.awaits_victims(pod)
             and pod.meta.uid not in self.plans.returning
@@ -115,7 +118,10 @@ class Admission:
         )
 
     def attempt(self, key: PodKey, now: float, work: Callable[[Attempt], T], soon: bool = False) -> T | None:
-        """As `Placer.attempt`, once all holders are known. Raises `NotReady`."""
+        """Run ``work`` on a scheduling attempt for a pod, as `Placer.attempt` does, and return its result.
+
+        Raises `NotReady`, also while the locks of the devices or the pod's owners are not known yet.
+        """
 
         def checked(attempt: Attempt) -> T:
             if not self._state.knows_locks(attempt.pod_claims.ours):
@@ -127,7 +133,7 @@ class Admission:
         return self._state.placer.attempt(key, now, checked, soon)
 
     def step(self, now: float) -> Changes | None:
-        """Take a step of planning for the next pod. None: other work has to be done first."""
+        """Do one short step of planning for the next queued pod. None: other work has to be done first."""
         state = self._state
         if not self._order:
             # A plan has ended. It may have had the device or share that a pod needs.
@@ -155,7 +161,7 @@ class Admission:
         return SearchLimits(lambda *key: now < self._backoff[key].until, self._offset, nodes, searches)
 
     def _plan(self, searches: dict[str, Progress], attempt: Attempt) -> tuple[Plan, list[Plan]] | None:
-        """Return a new plan, and those that have to end for it."""
+        """Return a new plan for the pod, with the existing plans that must end for it. None: no plan."""
         pod, plans = attempt.pod, self.plans
         planner = Planner(plans, attempt, self.scope(attempt.now, NODES, searches))
         own, ahead = plans.by_pod.get(pod.key), list(self._serving(attempt, planner))
@@ -201,7 +207,7 @@ class Admission:
         return self.plans.new(attempt.pod, self._content(attempt, option), attempt.now)
 
     def _planned(self, pod: Pod, serving: list[Plan]) -> None:
-        """Follow the end of planning for a pod, with the plans that serve it."""
+        """Let a subclass react when planning for a pod has ended. ``serving`` are the plans that help it."""
 
     def _begin(self, plan: Plan, replaced: list[Plan], now: float) -> Changes:
         changes = Changes()
@@ -212,8 +218,10 @@ class Admission:
         return changes | self.plans.begin(plan)
 
     def end(self, plan: Plan, now: float, why: str, reason: NoticeReason | None = None) -> Changes:
-        """End a plan. Its preemptor gets a new answer, and perhaps another plan. It gets an Event if there is a
-        ``reason``, or if pods were evicted in vain."""
+        """End a plan, and requeue its preemptor, which may get another plan.
+
+        The preemptor gets an Event if there is a ``reason``, or if pods were evicted in vain.
+        """
         state, pod = self._state, plan.preemptor
         if has_evicted(state, plan):
             why += f"; the pod may evict again in {self.plans.rest(pod, now):.0f} s"
@@ -224,7 +232,7 @@ class Admission:
         return self.plans.end(plan, now)
 
     def _serving(self, attempt: Attempt, planner: Planner) -> Iterator[Plan]:
-        """The plans of other pods that serve this one as well."""
+        """Yield the plans of other pods whose devices this pod could use too."""
         pod, state = attempt.pod, self._state
         like = state.likeness(pod.key)
         for plan in self.plans.by_pod.values():
@@ -246,13 +254,16 @@ class Admission:
                     yield plan
 
     def _has_share(self, attempt: Attempt) -> bool:
-        """Whether the namespace may close one more device that the pod can use."""
+        """Check whether the pod's namespace may close one more device that the pod can use."""
         ways = attempt.pod_claims.holding()
         drivers = {driver for way in ways for matches in way.matches for driver, _ in matches.sets}
         return any(self.displaced(attempt.pod, [(driver, "", "")]) is not None for driver in sorted(drivers))
 
     def displaced(self, pod: Pod, devices: Iterable[DeviceId]) -> list[Plan] | None:
-        """The plans that have to end, so that a pod's namespace stays within its share. None: it cannot."""
+        """List the plans that must end so that the pod's namespace may close ``devices`` too.
+
+        A namespace may close only a share of a driver's devices. None: the namespace cannot stay within it.
+        """
         wanted = set(devices)
         others = [
             plan

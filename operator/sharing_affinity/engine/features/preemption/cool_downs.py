@@ -1,4 +1,4 @@
-"""Reserves devices on another node for an unbound victim that cannot change its node yet.
+"""Reserves devices on another node for a pod that was preempted before its bind, and cannot change node yet.
 
 After its claim was deallocated, a pod is tied to its node for a while (:mod:`revocable`). Without a
 reservation, the pods behind it in the queue would take all free devices meanwhile.

@@ -1,6 +1,6 @@
-"""Attaches the preemption of locks to the core.
+"""Connects lock preemption to the engine: closing devices, and evicting their pods, for a pending pod.
 
-With `--lock-preemption=off`, it runs only if a new leader finds stored plans, to remove them.
+With `--lock-preemption=off`, the feature runs only if a new leader finds stored plans, to remove them.
 """
 
 from __future__ import annotations
@@ -53,16 +53,18 @@ class Preemption(Feature):
         self._state.note(self.plans.take_over(now))
 
     def cache_key(self, pod: Pod) -> Hashable:
-        """Closed devices are open to the replacements of a workload, and a back-off is one pod's own.
+        """Return the facts about a pod that must be equal for two pods to share a cached refusal.
 
-        Only the refusal of a Job's pod reads the Jobs of the holders, which may be its siblings.
+        The workload counts, because closed devices stay open to a workload's replacements. A back-off applies
+        to one pod only. Only the refusal of a Job's pod reads the Jobs of the holders, which may be its
+        siblings.
         """
         if not self._may_plan():
             return None
         return family_of(pod) or bool(job_of(pod)), pod.key if pod.meta.uid in self.plans.evicted else None
 
     def _may_plan(self) -> bool:
-        """The default mode costs nothing in a cluster without priorities."""
+        """Check whether any pod can get a plan. In the default mode, that needs a PriorityClass."""
         options = self._state.options
         return options.repack or closes_any_device(options) or bool(self._state.priority_classes)
 
@@ -79,7 +81,10 @@ class Preemption(Feature):
         return replace(refusal, hints=hints, retry_at=retry_at if retry_at < inf else None)
 
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
-        """Evictions count. Closing does not, because it ends no pod."""
+        """Check whether other pods are being evicted for these pending pods, or may be evicted later.
+
+        Closing a device does not count, because it ends no pod.
+        """
         return self._may_evict_later(pods[0], now) or any(
             self._state.reservations.awaits_victims(pod) or now < self.plans.backoff[pod.meta.uid].until
             for pod in pods
@@ -109,7 +114,7 @@ class Preemption(Feature):
         return self.admission.busy or self._supervisor.busy
 
     def described(self) -> list[Preempting]:
-        """List the plans for people, by the namespace and name of their pods."""
+        """Describe all plans for reports, sorted by the namespace and name of their preemptors."""
         return [describe(self._state, plan) for _, plan in sorted(self.plans.by_pod.items())]
 
     def review(self, now: float) -> Review:

@@ -70,7 +70,7 @@ class Precedence(Reservation):
     deadline: float
     is_free: bool = False
     ordered: dict[str, float] = field(default_factory=dict)
-    """When the release of each claim was last ordered."""
+    """When the deallocation of each claim was last requested, by the claim's UID."""
 
     def __post_init__(self) -> None:
         self.owner, self.priority = Ref("Pod", *self.preemptor.key), self.preemptor.priority

@@ -1,4 +1,4 @@
-"""The claims on a device as preemption sees them: which end, and which may be evicted."""
+"""Finds the claims on a device for preemption: which claims end anyway, and whose pods may be evicted."""
 
 from __future__ import annotations
 
@@ -14,8 +14,11 @@ from sharing_affinity.engine.handle import Handle
 
 
 class Holder(NamedTuple):
-    """``pods`` use the claim, and have not begun to end. ``leaving`` have. ``known``: all consumers are among
-    them, or have ended."""
+    """A claim that is allocated on a device, with its pods.
+
+    ``pods`` are the active pods, and ``leaving`` are the terminating or finished pods. ``known`` says that
+    each consumer of the claim is among these pods, or has ended.
+    """
 
     claim: Claim
     pods: tuple[Pod, ...]
@@ -24,18 +27,18 @@ class Holder(NamedTuple):
 
     @property
     def ending(self) -> bool:
-        """Whether the claim is released without further help."""
+        """Whether the claim will be deallocated without an eviction, because it has no active pod."""
         return self.known and not self.pods
 
     @property
     def will_end(self) -> bool:
-        """Whether all its pods end by themselves, and no controller keeps such pods running."""
+        """Whether all pods of the claim end by themselves, and no controller keeps such pods running."""
         return self.known and all(pod.ends_by_itself for pod in (*self.pods, *self.leaving))
 
     def victim_for(self, state: Handle, preemptor: Pod, now: float) -> Pod | None:
-        """The pod whose eviction releases the claim, if the preemptor outranks it.
+        """Return the pod whose eviction deallocates the claim, if the preemptor has a higher priority.
 
-        A claim that pods share by name is not released: replacements join it past the operator.
+        A claim that pods share by name stays allocated: replacements join it without the operator.
         """
         if not self.known or len(self.pods) != 1:
             return None
@@ -50,7 +53,7 @@ class Holder(NamedTuple):
 
 
 def holders_of(state: Handle, devices: Iterable[DeviceId], evicted: Collection[str] = ()) -> list[Holder]:
-    """Find the holders of devices. ``evicted`` are the UIDs of pods that may be gone already."""
+    """List the claims on these devices, with their pods. ``evicted``: UIDs of pods that may be gone."""
     keys = {(h.namespace, h.claim): None for device in devices for h in state.ledger.occupancy(device).holds}
     return [_holder(state, state.claims[key], evicted) for key in keys if key in state.claims]
 
@@ -60,14 +63,14 @@ def _holder(state: Handle, claim: Claim, evicted: Collection[str]) -> Holder:
     live = tuple(pod for pod in users if not pod.finished and not pod.meta.deleting)
     leaving = tuple(pod for pod in users if pod.finished or pod.meta.deleting)
     uids = {claim.owner_pod, *(pod.meta.uid for pod in users)}
-    # An allocation that was never reserved is released by nobody.
+    # An allocation that was never reserved is never deallocated.
     has_consumer = bool(users or claim.reserved_for)
     known = has_consumer and all(uid in uids or uid in evicted for uid in without_guard(claim.reserved_for))
     return Holder(claim, live, leaving, known)
 
 
 def live_victims(state: Handle, plan: Plan) -> list[Pod]:
-    """The victims of a plan that hold its devices, and have not begun to end."""
+    """List the victims of a plan that still use its devices, and are not terminating yet."""
     victims = plan.victims
     if not victims:
         return []
@@ -77,12 +80,12 @@ def live_victims(state: Handle, plan: Plan) -> list[Pod]:
 
 
 def has_evicted(state: Handle, plan: Plan) -> bool:
-    """Whether a plan has cost something."""
+    """Check whether at least one victim of a plan is already terminating or gone."""
     return len(live_victims(state, plan)) < len(plan.content.victims)
 
 
 def claims_of(state: Handle, pods: Iterable[Pod]) -> Iterator[str]:
-    """The UIDs of the claims that only these pods use."""
+    """Yield the UIDs of the claims that only these pods use."""
     keys = {pod.key for pod in pods}
     claims = (claim for key in keys for claim in state.claims_of(state.pods[key]))
     return (c.meta.uid for c in claims if all(user.key in keys for user in state.users_of(c.key)))

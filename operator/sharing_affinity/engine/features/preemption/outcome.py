@@ -1,8 +1,10 @@
-"""What a preemptor gets once a plan is carried out. The planner and the check of a plan both ask here.
+"""Simulates a preemption plan to find the devices that the preemptor gets.
 
-The devices of a plan are those that the preemptor gets, and those whose holders have to go for another reason:
-they have its CPU, or draw on its counters. So devices and victims say exactly which holders leave. If the
-node is full all the same, kube-scheduler preempts there once the preemptor has its devices.
+The planner and the later checks of a plan both use this module.
+
+A plan lists the devices that the preemptor gets. It also lists the devices whose pods must go for another
+reason: they use CPU or shared counters that the preemptor needs. So devices and victims say exactly which
+pods leave. If the node is still full, kube-scheduler preempts there once the preemptor has its devices.
 """
 
 from __future__ import annotations
@@ -28,7 +30,10 @@ from sharing_affinity.nodes.preemption import Victims
 
 
 class Outcome(NamedTuple):
-    """``preempted`` are the victims of kube-scheduler, and ``shortage`` is its reason."""
+    """The result of a simulated plan. ``solution`` has the devices that the preemptor gets.
+
+    ``preempted`` are further pods that kube-scheduler would preempt, and ``shortage`` is the reason for that.
+    """
 
     solution: Solution
     preempted: Victims
@@ -45,8 +50,11 @@ def devices_of(solution: Solution) -> set[DeviceId]:
 def without(
     state: Handle, attempt: Attempt, node: Node, holders: Iterable[Holder], victims: Collection[Pod] = ()
 ) -> Outcome | None:
-    """Place a pod on a node as if holders and victims were gone. If the node has no room for it, the attempt
-    gets the verdict. What is stuck stays. Raises `Abort`."""
+    """Simulate placing a pod on a node as if ``holders`` and ``victims`` were gone.
+
+    Returns None if the pod does not fit. If the node has no room, the reason is stored in ``attempt``. Pods
+    that are stuck terminating stay. Raises `Abort`.
+    """
     own, now = attempt.pod.key, attempt.view.now
     gone = [holder for holder in holders if all(pod.key != own for pod in holder.pods)]
     gone = [holder for holder in gone if not state.stuck_users(holder.claim, now)]
@@ -79,8 +87,12 @@ def carried_out(
     *,
     by_priority: bool = True,
 ) -> Outcome | None:
-    """Place a pod on these devices without their holders, or with ``victims`` (UIDs), without those that are
-    evicted or end already. With ``by_priority``, the pod has to outrank the victims. Raises `Abort`."""
+    """Simulate placing a pod on these devices after other pods have left. None: the pod does not fit.
+
+    Without ``victims`` (pod UIDs), all pods leave the devices. Otherwise only the victims and the pods that
+    are already ending leave. With ``by_priority``, the pod needs a higher priority than the victims. Raises
+    `Abort`.
+    """
     gone = holders_of(state, devices, victims)
     if victims:
         hit = [holder for holder in gone if any(pod.meta.uid in victims for pod in holder.pods)]
@@ -93,7 +105,10 @@ def carried_out(
 
 
 def can_follow(state: Handle, attempt: Attempt, node: Node, plan: Plan) -> bool:
-    """Whether a pod fits beside the preemptor of a plan that evicts, at no further cost. Raises `Abort`."""
+    """Check whether a pod fits beside the preemptor of another plan, without further victims.
+
+    The other plan is a plan that evicts. Raises `Abort`.
+    """
     victims = plan.content.victims
     gone = [
         holder
@@ -108,7 +123,11 @@ def can_follow(state: Handle, attempt: Attempt, node: Node, plan: Plan) -> bool:
 
 
 def is_served_soon(state: Handle, pod: Pod, now: float) -> bool:
-    """Whether a device only waits to settle, or was freed since the pod's turn. Raises `NotReady`."""
+    """Check whether a pending pod will get devices soon, without any preemption.
+
+    That is so if a device only waits for its fence to settle, or was freed after the pod's last attempt.
+    Raises `NotReady`.
+    """
     decision = state.placer.decide(pod.key, state.soon(now), any_share, 0)
     if isinstance(decision, Unplaced) and decision.reason is Reason.EXTRACTION_PENDING:
         raise NotReady(())
@@ -116,7 +135,7 @@ def is_served_soon(state: Handle, pod: Pod, now: float) -> bool:
 
 
 def note(plan: Plan, attempt: Attempt, outcome: Outcome) -> Plan:
-    """Keep in a plan what its preemptor will get."""
+    """Store the simulated outcome in a plan: the preemptor's future devices and locks. Returns the plan."""
     results = chain.from_iterable(outcome.solution.results)
     plan.like = plan.plans.state.likeness(attempt.pod.key)
     plan.locks = frozenset((one.candidate.id[0], one.keys) for one in results if one.share and one.keys)

@@ -1,4 +1,4 @@
-"""What people are told about a plan."""
+"""Describes the progress of a preemption plan, for pod messages and reports."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def describe(state: Handle, plan: Plan) -> Preempting:
 
 
 def outlook(state: Handle, plan: Plan, now: float) -> Finding:
-    """What the preemptor of a plan is told."""
+    """Return the message for a plan's preemptor: which devices it waits for, and what delays the plan."""
     found, devices = describe(state, plan), device_names(plan)
     if plan.problem:
         return Cause.PLAN_PAUSED(devices=devices, problem=plan.problem)
@@ -55,9 +55,10 @@ def outlook(state: Handle, plan: Plan, now: float) -> Finding:
 def stay_held(
     state: Handle, preemptor: Pod, devices: Iterable[DeviceId], locks: Container[tuple[str, KeyMap]]
 ) -> bool:
-    """Check whether one of these devices stays held until somebody stops a pod.
+    """Check whether one of these devices stays in use until somebody stops a pod.
 
-    On a device with one of the preemptor's ``locks``, the end of any holder may leave enough.
+    If a device already has one of the preemptor's ``locks``, the end of any pod there may free enough
+    capacity.
     """
     for device in devices:
         others = (
@@ -70,7 +71,10 @@ def stay_held(
 
 
 def budget_against(state: Handle, victims: Collection[Pod], preemptor: Pod) -> str:
-    """The budget that forbids these evictions, as the preemptor's owner may know it. Empty: there is none."""
+    """Name the PodDisruptionBudget that forbids evicting the victims. Empty: there is none.
+
+    A budget outside the preemptor's namespace is mentioned without its name.
+    """
     if (budget := Allowance(state).obstacle(victims)) is None:
         return ""
     own = budget.meta.namespace == preemptor.meta.namespace

@@ -65,7 +65,7 @@ class Planner(VictimSearch):
         claims = attempt.pod_claims
         keyed = (one for way in claims.holding() for one in attempt.reader.keyed(claims, way))
         self.locks = {(pool.driver, found.keys) for _, pool, found in keyed if isinstance(found, Extracted)}
-        """The drivers and keys that the pod's requests have."""
+        """The locks that the pod's requests need, each as a driver and its key values."""
 
     def _begin(self, *, evicts: bool) -> None:
         """Leave out the devices that are reserved for other preemptors, unless this one may take them.
@@ -190,7 +190,7 @@ class Planner(VictimSearch):
         return best
 
     def _outlasts_rollout(self, holder: Holder) -> bool:
-        """Check whether a new pod of a rolling update would wait in vain for a claim to be released.
+        """Check whether a new pod of a rolling update would wait in vain for a claim to be deallocated.
 
         That is so if the claim's pod belongs to a Deployment or the like. Old replicas of the same workload
         stay until the new pod runs, and replicas of other workloads never complete.
@@ -283,7 +283,7 @@ class Planner(VictimSearch):
     def _subsets(
         self, node: Node, ending: list[Holder], able: list[Pod], allowance: Allowance
     ) -> Iterator[Sequence[Pod]]:
-        """Yield the sets of victims to try: none, those that kube-scheduler would select, and smaller sets.
+        """Yield the sets of victims to try: the empty set, kube-scheduler's choice, and smaller sets.
 
         kube-scheduler reprieves pods one by one, which can leave more victims than needed.
         """

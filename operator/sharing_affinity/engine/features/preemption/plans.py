@@ -55,32 +55,35 @@ DOUBLINGS: Final = 4
 
 
 def rank(pod: Pod) -> tuple[int, str, PodKey]:
-    """A sort key: the pod that goes first is the least."""
+    """Return a sort key for pending pods: higher priority first, then the older pod."""
     return -pod.priority, pod.meta.created, pod.key
 
 
 def awaited_by(pod: Ref) -> Finding:
-    """Return the reason for the other pods while a device is reserved for a waiting pod."""
+    """Return the reason that other pods get while a device is reserved for the pending ``pod``."""
     return Cause.KEPT_OUT(values=f"pod {pod.namespace}/{pod.name} waits for it")
 
 
 @dataclass(eq=False)
 class Plan(Reservation):
-    """``content`` is what the preemptor's condition has to store. A new leader finds the rest out again."""
+    """Reserves devices for one preemptor, and tracks the victims that must leave them.
+
+    ``content`` is stored in a condition of the preemptor. A new leader derives the other fields again.
+    """
 
     plans: Plans
-    """A weak proxy."""
+    """The table of all plans, as a weak proxy."""
     preemptor: Pod
     content: StoredPlan
     progress_at: float
-    """When a holder last left for good."""
+    """When a claim last left the devices without being replaced."""
     restored_at: float = NEVER
     stored: bool = False
     like: Hashable = None
     locks: frozenset[tuple[str, KeyMap]] = frozenset()
     """The drivers and keys of the devices that the preemptor will share."""
     holds: tuple[tuple[DeviceId, Hold], ...] = ()
-    """What the claims of the preemptor will hold."""
+    """The device shares that the claims of the preemptor will get."""
     preempted: tuple[PodKey, ...] = ()
     shortage: Finding | None = None
     """The pods that kube-scheduler will preempt for the preemptor, and why."""
@@ -88,19 +91,19 @@ class Plan(Reservation):
     """Why the plan is paused."""
     paused_at: float = 0.0
     paused_for: float = 0.0
-    """When the last pause began, and the length of all before."""
+    """When the last pause began, and the total seconds of all earlier pauses."""
     holders: Mapping[str, bool] | None = None
-    """The claims at the last review, and whether each belongs to a service."""
+    """By UID, the claims on the devices at the last review. True: the claim's workload is long-running."""
     fewest: int = 1 << 30
     served: bool = False
     check_at: float = 0.0
     evict_at: float = 0.0
     sent_at: float = NEVER
-    """When an eviction was ordered that the watch has not shown."""
+    """When an eviction was requested that the watch has not shown yet."""
     grace: int = 0
     """The longest grace period of a victim."""
     reported: set[str] = field(default_factory=set)
-    """The victims that have an Event."""
+    """The UIDs of the victims whose eviction was already reported in an Event."""
     yields_to_restarts: ClassVar[bool] = True
 
     def __post_init__(self) -> None:
@@ -110,7 +113,7 @@ class Plan(Reservation):
         self.node, self.keeps_counters = self.content.node if self.victims else "", bool(self.victims)
 
     def pause(self, problem: str, now: float) -> None:
-        """Without a problem, the plan goes on."""
+        """Pause the plan because of ``problem``, or resume the plan if ``problem`` is empty."""
         if problem and not self.problem:
             self.paused_at = now
         elif self.problem and not problem:
@@ -140,7 +143,11 @@ class Plan(Reservation):
         return is_behind and not (job_of(pod) and self._has_sibling(pod, device, view.now))
 
     def _has_sibling(self, pod: Pod, device: DeviceId, now: float) -> bool:
-        """Check rule 7. The pod's own Job is read only if the Job of a holder has such a controller."""
+        """Check whether a pod's Job has the same controller as the Job of an early pod on the device.
+
+        This is rule 7 of the module. The pod's own Job is read only if the Job of a holder has such a
+        controller.
+        """
         state, namespace = self.plans.state, pod.meta.namespace
         owners, latest = state.workload_objects.job_owners, self.content.since + state.options.close_after
         holders = (one for one in state.pods_on(device) if one.meta.namespace == namespace)
@@ -158,82 +165,97 @@ class Plan(Reservation):
         )
 
     def yields(self, pod: Pod) -> bool:
-        """Whether a pod outranks the plan. What was evicted for one pod goes only to a pod that has come
-        since, and has no victims of its own: the others have had their chance."""
+        """Check whether a pod may take the plan's devices because of its higher priority.
+
+        If the plan evicts, the pod must also be created since the plan began, and have no victims of its own.
+        Older pods have had their chance.
+        """
         if pod.priority <= self.priority or not self.victims:
             return pod.priority > self.priority
         is_newer = (parse_time(pod.meta.created) or 0.0) >= self.content.since
         return is_newer and not self.plans.state.reservations.awaits_victims(pod)
 
     def owes(self) -> bool:
-        """Check whether a replica may have to return to the devices. Then no priority takes them over."""
+        """Check whether a moved replica may have to return to the plan's devices.
+
+        In that case no other pod may take the devices, whatever its priority.
+        """
         return False
 
     def progress(self, victims: int) -> Finding:
-        """Return what the preemptor is told while so many victims are left."""
+        """Return the message for the preemptor while ``victims`` pods have yet to leave."""
         return Cause.AWAITS_VICTIMS(devices=device_names(self), victims=victims)
 
     def reopening(self) -> str:
-        """Say what becomes of the devices if the plan ends now."""
+        """Return the Event text that says which devices open again if the plan ends now."""
         return f"{device_names(self)} opened again"
 
     def opened(self) -> Changes:
-        """Return the changes when the plan no longer keeps pods out."""
+        """Return the requeue hints and changed pools for when the plan's devices open to other pods."""
         return Changes(self.plans.state.freed(self.devices), frozenset(device[:2] for device in self.devices))
 
     def note_eviction(self, pod: Pod, now: float) -> str:
-        """Note that a victim is ending. Returns the end of its Event."""
+        """Record that a victim is terminating. Returns the last words of the victim's Event."""
         self.reported.add(pod.meta.uid)
         self.sent_at = NEVER
         return ", which has a higher priority"
 
 
 class Plans:
-    """Plans by preemptor and by device. Methods return the changes, for refused pods and for views."""
+    """All preemption plans, by preemptor and by device.
+
+    Methods return `Changes`: hints that requeue pending pods, and the pools whose status has changed.
+    """
 
     def __init__(self, state: Handle) -> None:
         self.state, self.services = state, Services()
         self.enabled = makes_plans(state.options)
-        """If not, only the conditions of earlier plans are followed, so that they can be removed."""
+        """Whether plans are made. If not, stored plans are only tracked, so that they can be removed."""
         self.endings = 0
         """Grows by one for each plan that ends."""
         self.by_pod: dict[PodKey, Plan] = {}
         self.by_device: dict[DeviceId, Plan] = {}
         self.returning: dict[str, Plan] = {}
-        """The ended plans that still owe a replica, by the preemptor's UID. They keep their devices."""
+        """The ended plans that keep their devices for a moved replica's return, by the preemptor's UID."""
         self._by_victim: dict[str, Plan] = {}
         self.with_condition: dict[PodKey, Pod] = {}
         self.evicted: set[str] = set()
         self.backoff: Backoff[str] = Backoff()
         """The UIDs of the pods for which pods may have been evicted in vain, and their back-offs."""
         self._ended: dict[str, float] = {}
-        """The start of the last plan that has ended, by UID. The watch may still bring it."""
+        """The start time of each pod's last ended plan, by UID. The watch may still deliver that plan."""
 
     def new(self, preemptor: Pod, content: StoredPlan, now: float) -> Plan:
         return Plan(weakref.proxy(self), preemptor, content, now)
 
     def rest(self, pod: Pod, now: float) -> float:
-        """Pods were evicted for a pod that still waits. Returns the seconds until it may evict again."""
+        """Start a back-off for a pod that is still pending although other pods were evicted for it.
+
+        Returns the seconds until the pod may evict again.
+        """
         self.evicted.add(pod.meta.uid)
         first = min(durations.INITIAL_EVICTION_BACKOFF, self.state.options.reopen_after)
         self.backoff.forget(now - first * 2**DOUBLINGS)
         return self.backoff.begin(pod.meta.uid, first, DOUBLINGS, now) - now
 
     def start_of(self, pod: Pod, now: float) -> float:
-        """The start of a new plan. Conditions have whole seconds, and no two plans of a pod have the same."""
+        """Return the start time for a pod's new plan.
+
+        Conditions store whole seconds, and no two plans of a pod have the same start time.
+        """
         plan = self.by_pod.get(pod.key)
         last = plan.content.since if plan is not None else self._ended.get(pod.meta.uid, -1.0)
         return max(float(int(now)), last + 1, pod.plan.since + 1 if pod.plan else 0.0)
 
     def begin(self, plan: Plan) -> Changes:
-        """Add a plan. The preemptor and the devices have none."""
+        """Add a plan and reserve its devices. The preemptor and the devices must have no other plan."""
         self.by_pod[plan.preemptor.key] = plan
         self.by_device |= dict.fromkeys(plan.devices, plan)
         self._by_victim |= dict.fromkeys(plan.victims, plan)
         return Changes(self.state.reservations.add(plan), frozenset(device[:2] for device in plan.devices))
 
     def end(self, plan: Plan, now: float) -> Changes:
-        """Take a plan from its preemptor."""
+        """End a plan for its preemptor. The devices open, unless a moved replica may have to return."""
         del self.by_pod[plan.preemptor.key]
         self._ended[plan.preemptor.meta.uid] = plan.content.since
         hints = self.state.reservations.dismiss_preemptor(plan) | {plan_ended(plan.like)}
@@ -257,7 +279,7 @@ class Plans:
         return plan.opened()
 
     def follow(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:
-        """A pod has changed. ``None``: it did not exist, or is gone."""
+        """Update the plans after a pod event. ``before`` is None for a new pod, ``pod`` for a deleted pod."""
         changes = Changes()
         if self.enabled:
             self.services.follow(before, pod, now)
@@ -328,7 +350,10 @@ class Plans:
         return changes
 
     def _report_eviction(self, pod: Pod, now: float) -> None:
-        """Report from the watch, and not from the eviction: the leader that sent it may be dead."""
+        """Record an Event on a victim once the watch shows that it was evicted.
+
+        The Event does not follow the eviction request, because the leader that sent the request may be dead.
+        """
         plan = self._by_victim.get(pod.meta.uid)
         if plan is None or not plan.stored or not pod.evicted or pod.meta.uid in plan.reported:
             return

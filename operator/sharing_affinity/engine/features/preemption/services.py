@@ -1,6 +1,6 @@
-"""The workloads that keep their pods running, and hold devices or did so a moment ago.
+"""Tracks the long-running workloads (*services*) that use devices, or did so a moment ago.
 
-Their new pods replace holders. Keeping these off a closed device would drain a service.
+Their new pods replace running pods. Keeping the new pods off a closed device would drain a service.
 
 Any new pod of a workload counts as a replacement, because Kubernetes does not say which pod replaces which.
 So a growing workload can join a closed device, and a reserved place goes to its first pod that waits.
@@ -28,7 +28,7 @@ class Services:
         self._since = float("inf")
 
     def follow(self, before: Pod | None, after: Pod | None, now: float) -> None:
-        """A pod has changed."""
+        """Update the number of bound pods with claims of each long-running workload, after a pod event."""
         self._since = min(self._since, now)
         was, now_is = (
             family_of(pod) if pod and pod.claims and pod.node_name else None for pod in (before, after)
@@ -48,7 +48,10 @@ class Services:
             del self._left[oldest]
 
     def placed(self, pod: Pod, now: float) -> None:
-        """A pod has got its devices. Whether the next replica may join must not depend on its bind."""
+        """Count a pod's workload as running as soon as the pod has devices.
+
+        Whether the next replica may join a closed device must not depend on this pod's bind.
+        """
         if (service := family_of(pod)) is not None and service not in self._holders:
             self._left.pop(service, None)
             self._left[service] = now

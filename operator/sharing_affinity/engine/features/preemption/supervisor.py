@@ -1,4 +1,4 @@
-"""Carries plans to their end, and finds the requests that are due.
+"""Carries out preemption plans: checks them, ends failed plans, and lists the API requests that are due.
 
 | state    | on                                                   | next     | `Ending`  |
 | -------- | ---------------------------------------------------- | -------- | --------- |
@@ -11,14 +11,14 @@
 | evicting | a victim is still live after `eviction_deadline`     | failed   | REFUSED   |
 | evicting | victims outlast their grace period by `reopen_after` | failed   | STALLED   |
 | both     | another check fails                                  | none     | UNFIT     |
-| both     | a higher priority takes the preemptor's place           | failed   | OUTRANKED |
+| both     | a higher priority takes the preemptor's place        | failed   | OUTRANKED |
 | paused   | a check passes                                       | as before |          |
 | paused   | `eviction_deadline` has passed                       | failed   | UNFIT     |
-| any      | the claims of the preemptor are allocated               | served   |           |
+| any      | the claims of the preemptor are allocated            | served   |           |
 | served   | a claim loses its allocation                         | as before |          |
 | served   | no bind for `reopen_after`                           | failed   | STALLED   |
-| any      | the preemptor is bound or gone (:mod:`plans`)           | none     |           |
-| failed   | at once if nobody was evicted, or else after a rest  | none     |           |
+| any      | the preemptor is bound or gone (:mod:`plans`)        | none     |           |
+| failed   | at once without evictions, or else after a back-off  | none     |           |
 
 In the mode `jobs`, a closing is never STALLED. It is UNFIT once a holder does not end by itself.
 
@@ -76,12 +76,15 @@ from sharing_affinity.engine.workloads.objects import service_of
 
 _CHECKS: Final = 20
 _STORES: Final = 2
-"""Limits for one review: checks, and writes that no eviction waits for. Allocations come first."""
+"""Limits for one review: plans to check, and plan writes that no eviction waits for.
+
+They leave the operator's time to allocations.
+"""
 _UNFIT: Final = "the pod would not get enough devices there"
 
 
 class Execution:
-    """The steps of a plan that closes or evicts, at one moment."""
+    """Carries out one plan that closes devices or evicts pods. An instance serves one review."""
 
     checks_priorities = True
     """Whether the preemptor has to outrank its victims."""
@@ -101,10 +104,10 @@ class Execution:
         return is_own_kind and mode == LockPreemption.EVICT and plan.preemptor.preempts
 
     def follow(self) -> None:
-        """Follow the progress of the plan."""
+        """Let a subclass update the plan's progress. Plans that close or evict need no update."""
 
     def overdue(self) -> Ending | None:
-        """Check the deadlines of the evictions."""
+        """Return how the plan ends if its evictions have missed a deadline, or else None."""
         options, plan = self._state.options, self._plan
         deadline = max(plan.content.since, plan.restored_at) + options.eviction_deadline + plan.paused_for
         if self._now >= deadline and live_victims(self._state, plan):
@@ -120,18 +123,21 @@ class Execution:
         return carried_out(self._state, attempt, node, devices, victims, by_priority=self.checks_priorities)
 
     def to_evict_now(self, victims: list[Pod]) -> list[Pod]:
-        """Leave out the victims that have no node yet, and can give way instead."""
+        """Return the victims to evict. Unbound victims only lose their allocation, where that is possible."""
         return self._admission.giving_way.spare_victims(self._plan.preemptor, victims, self._now)
 
     def evicted_together(self, victims: list[Pod]) -> list[Pod]:
-        """Select the victims for which budgets have to allow evictions at one time."""
+        """Return the victims whose evictions PodDisruptionBudgets must allow all at once."""
         return victims
 
     def check_interval(self) -> float:
         return durations.PLAN_REQUEST_RETRY if self._plan.problem else durations.PLAN_RECHECK
 
     def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
-        """Return what the preemptor gets, or why no pod may be evicted now. Raises `NotReady`."""
+        """Simulate the plan again, and return the outcome, or a text that says why no pod may be evicted now.
+
+        Returns None if the preemptor would not fit. Raises `NotReady`.
+        """
         outcome, unread = (
             self.simulate(attempt, node, self._plan.devices),
             self._state.workload_objects.of_holders,
@@ -141,7 +147,7 @@ class Execution:
         return outcome
 
     def places(self) -> Sequence[Place]:
-        """List the other places that the plan needs."""
+        """List the nodes and devices that the plan needs for the replacements of moved pods."""
         return ()
 
     def is_stranded(self) -> bool:
@@ -149,7 +155,7 @@ class Execution:
         return False
 
     def why_stalled(self) -> str:
-        """Say what the plan has waited for in vain, if that is not the end of a holder."""
+        """Return why the plan has stalled. Empty: the pods on its devices just do not leave."""
         return ""
 
 
@@ -170,8 +176,10 @@ class Supervisor:
         return bool(self._plans.by_pod or self._plans.returning) or any(self._unstored())
 
     def review(self, now: float) -> Review:
-        """End the plans that have failed, and return the requests that are due. A plan whose review raises
-        an error is ended too, so that the next review gets past it."""
+        """End the plans that have failed, and return the API requests that are due.
+
+        A plan whose review raises an error is ended too, so that the next review gets past it.
+        """
         self._checks = 0
         orders: list[PlanOrder] = []
         for plan in sorted(self._plans.by_pod.values(), key=lambda p: (not p.content.victims, p.check_at)):
@@ -194,7 +202,10 @@ class Supervisor:
         return review
 
     def _advance(self, plan: Plan, now: float, orders: list[PlanOrder]) -> Ending | None:
-        """Add the evictions of a plan that are due, or say why it has to end. Raises `NotReady`."""
+        """Add a plan's due evictions to ``orders``. Returns why the plan must end, or None.
+
+        Raises `NotReady`.
+        """
         state = self._state
         if (served := state.is_served(plan.preemptor)) != plan.served:
             plan.served, plan.progress_at, plan.check_at = served, now, 0.0
@@ -222,7 +233,10 @@ class Supervisor:
         return ending
 
     def _follow_holders(self, plan: Plan, now: float) -> bool:
-        """Note the progress. Returns whether a pod of higher priority has joined."""
+        """Record which claims have left a plan's devices.
+
+        Returns whether a higher-priority pod has joined.
+        """
         state, before = self._state, plan.holders
         holds = (hold for device in plan.content.devices for hold in state.ledger.occupancy(device).holds)
         if before is not None and before.keys() == {hold.uid for hold in holds}:
@@ -251,7 +265,10 @@ class Supervisor:
         return execution.overdue()
 
     def _check(self, plan: Plan, execution: Execution, now: float, *, outranked: bool) -> Ending | None:
-        """Check a plan as if it were new: tenants with the right to write a pod's status can forge one."""
+        """Validate a plan again, and pause or resume it. Returns why the plan must end, or None.
+
+        The plan is checked as if it were new: tenants who may write a pod's status can forge a plan.
+        """
         state, pod, content = self._state, plan.preemptor, plan.content
         if (content.victims and content.evicted) or not execution.is_allowed():
             return Ending.UNFIT
@@ -281,7 +298,7 @@ class Supervisor:
         return None
 
     def _problem(self, plan: Plan, execution: Execution, attempt: Attempt) -> str:
-        """Why the preemptor would not get its devices. Empty: it would."""
+        """Return why the preemptor would not get the plan's devices. Empty: the plan still works."""
         state, content = self._state, plan.content
         node, devices, victims = state.nodes[content.node], set(content.devices), content.victims
         # The plan may take its own devices. A closing also outlasts the restarts on them.
@@ -306,12 +323,19 @@ class Supervisor:
         return ""
 
     def _may_start(self, plan: Plan, victims: list[Pod]) -> bool:
-        """The first eviction needs budgets for all. Later ones only finish what has begun."""
+        """Check whether a plan's evictions may be sent now.
+
+        Before the first eviction, PodDisruptionBudgets must allow all of them. Later evictions only finish
+        the plan.
+        """
         begun = len(victims) < len(plan.content.victims)
         return begun or allowance_beside(self._plans, plan).obstacle(victims) is None
 
     def _evictions(self, plan: Plan, victims: list[Pod]) -> Evict:
-        """Pods with a budget come first. If one is refused, the others have not been evicted in vain."""
+        """Build the eviction request for the victims. Pods with a PodDisruptionBudget come first.
+
+        If such an eviction is refused, the other pods have not been evicted in vain.
+        """
         budgets_of = Allowance(self._state).of
         victims = sorted(victims, key=lambda pod: (not budgets_of(pod), pod.key))
         untried = [] if has_evicted(self._state, plan) else live_victims(self._state, plan)
@@ -338,7 +362,7 @@ class Supervisor:
         return self._admission.end(plan, now, why)
 
     def _unstored(self) -> Iterator[tuple[Pod, StoredPlan | None]]:
-        """The pods whose condition differs from their plan."""
+        """Yield each pod whose stored condition differs from its plan, with the content to store."""
         plans = self._plans
         for pod in (
             {key: plan.preemptor for key, plan in plans.by_pod.items()} | plans.with_condition
@@ -374,14 +398,17 @@ def _named(pods: list[Pod]) -> tuple[Victim, ...]:
 
 
 def _loss(state: Handle, plan: Plan, now: float) -> str:
-    """Say why a pause would not help a plan that has failed its check."""
+    """Return why a plan cannot recover: its node is down, or a pod there is stuck. Empty: it may recover."""
     if plan.content.node in state.down_nodes:
         return f"node {plan.content.node} is down"
     return "a holder does not end" if any(state.stuck_on(plan.devices, now)) else ""
 
 
 def _absence(state: Handle, plan: Plan, places: Sequence[Place]) -> str:
-    """What a plan misses, as during the restart of a kubelet or a driver."""
+    """Name a node or pool that a plan needs and that is missing. Empty: nothing is missing.
+
+    That happens during the restart of a kubelet or a driver.
+    """
     for node in (plan.content.node, *(place.node for place in places)):
         if node not in state.nodes:
             return f"node {node} is missing"

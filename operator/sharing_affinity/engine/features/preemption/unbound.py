@@ -5,13 +5,13 @@ The preemptor is waiting, so the search ends after `_FEW` nodes, unless a furthe
 pod or have victims of lower priority.
 
 A claim that pods share has the priority of the most important one, and stays if one of them has a node.
-Members of a PodGroup do not give way, and neither do the pods of a workload with reserved places. A pod for
-which others were evicted gives way only to a pod that has come since.
+Members of a PodGroup keep their devices, and so do the pods of a workload with reserved places. A pod for
+which others were evicted loses its devices only to a pod that was created since.
 
 A pod that is being bound, for example while its volume is created, keeps its devices. Rarely, the preemptor
 waits until kube-scheduler has tried the other pod: just after the first PriorityClass is created, or if that
-pod gave way before. In both cases, `--lock-preemption=evict` deletes the unbound pod rather than a running
-one.
+pod has lost its devices before. In both cases, `--lock-preemption=evict` deletes the unbound pod rather than
+a running pod.
 """
 
 from __future__ import annotations

@@ -43,7 +43,7 @@ class Cost(NamedTuple):
     """The bound pods that end, also those that kube-scheduler then preempts. They compare as in
     kube-scheduler: by violated budgets, highest priority, sum of priorities, number, and start time."""
     moved_pods: int = 0
-    """The victims whose replacement has a place elsewhere."""
+    """The number of victims whose replacement has a place elsewhere."""
     unbound_victims: tuple[float, ...] = _NOBODY.harm
     wait: tuple[float, ...] = ()
     """If no pod is made to leave, an estimate of how long the devices stay in use."""

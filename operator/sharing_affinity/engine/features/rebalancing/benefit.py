@@ -1,4 +1,4 @@
-"""Judges whether a place is worth a move, and whether another pod needs it.
+"""Decides whether a new place is worth moving a pod, and whether another pod needs that place.
 
 A place is better if none of its devices is mixed, and the old place was mixed or, with `Spread`, had more
 other pods. An idle device counts as so many claims as the ranking says, so the reserve holds as it does for
@@ -35,7 +35,10 @@ class Benefit:
             return separates or self._devices.neighbours(pod) < had
 
     def rival(self, arrival: Arrival, earlier: Collection[Arrival] = ()) -> str:
-        """Say which other pod needs a place. The ``earlier`` arrivals of its trial have finished."""
+        """Return a text that names another pod that needs the destination of a move. Empty: no pod does.
+
+        ``earlier`` are the moves that were already simulated together with this move.
+        """
         own = {claim.meta.uid for claim in arrival.mover.claims}
         occupancy = self._state.ledger.occupancy
         clean = [one for one in arrival.devices if own.issuperset(hold.uid for hold in occupancy(one).holds)]

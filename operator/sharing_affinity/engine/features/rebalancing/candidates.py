@@ -1,4 +1,7 @@
-"""Applies the rules of :mod:`moves` within the scope of a run, and says what the caller can do about them."""
+"""Decides which pods a run of ``rebalance`` may move, and says how the user can remove an obstacle.
+
+It applies the rules of :mod:`moves` and the scope of the run.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ _REMEDIES: Final = {
 
 
 class Candidates:
-    """Judges the cluster as it is, and remembers the answers. A planned move changes none of them."""
+    """Decides which pods ``rebalance`` may move, and caches the answers. Planned moves do not change them."""
 
     def __init__(self, state: Handle, now: float, scope: Scope) -> None:
         self._state, self.now, self._scope = state, now, scope
@@ -35,7 +38,7 @@ class Candidates:
         self._downtimes: dict[PodKey, str] = {}
 
     def objection(self, pod: Pod) -> str:
-        """Say why a pod has to stay, even with downtime. Empty: it may move."""
+        """Return why a pod must not move, even if downtime is allowed. Empty: the pod may move."""
         if pod.key not in self._objections:
             self._objections[pod.key] = self._objection(pod)
         return self._objections[pod.key]
@@ -77,7 +80,7 @@ class Candidates:
         return any(one in released and one not in scope.failed for one in workloads)
 
     def by_cost(self, groups: Iterable[list[Pod]]) -> list[list[Pod]]:
-        """Sort the groups of a mixed device, the one that is hardest to move first."""
+        """Sort the groups of pods on a mixed device. The group that is hardest to move comes first."""
 
         def cost(pods: list[Pod]) -> tuple[bool, int, int, PodKey]:
             down = sum(bool(self.downtime(pod)) for pod in pods)
@@ -86,7 +89,7 @@ class Candidates:
         return sorted(groups, key=cost, reverse=True)
 
     def destinations(self, pod: Pod) -> Destinations:
-        """Return the places for the replacement of a pod."""
+        """Return the `Destinations` that finds nodes and devices for the replacement of a pod."""
         controller = self._state.workload_objects.maker_of(pod)
         key = pod.owner_uid, controller.replicas if controller else 0
         if key not in self._scope.redundancy:

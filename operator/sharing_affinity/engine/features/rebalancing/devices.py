@@ -1,4 +1,4 @@
-"""The pods on the devices that the operator allocates. All answers follow a `WhatIf`."""
+"""Lists the pods on the devices that the operator allocates. Results include simulated changes (`WhatIf`)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class Counts(NamedTuple):
 
 
 class Devices:
-    """The devices in use of one ``driver``, or of all if that is empty."""
+    """Looks up the allocated devices of ``driver`` and their pods. An empty ``driver`` means all drivers."""
 
     def __init__(self, state: Handle, driver: str) -> None:
         self._state, self._driver = state, driver
@@ -34,22 +34,25 @@ class Devices:
         return tuple(sorted(set(filter(self._is_ours, self._state.devices_of(pod)))))
 
     def requests_of(self, pod: Pod) -> frozenset[str]:
-        """Name the requests for which a pod has devices, each with its alternative."""
+        """Return the names of the requests for which a pod has devices, each with its chosen alternative."""
         ledger, claims = self._state.ledger, self._state.claims_of(pod)
         return frozenset(hold.request for claim in claims for _, hold in ledger.holds_of(claim.meta.uid))
 
     def pods_on(self, device: DeviceId) -> list[Pod]:
-        """List the pods of a device that have not begun to end."""
+        """List the pods on a device that are not terminating."""
         pods = {pod.key: pod for _, users in self._claims_on(device) for pod in users}
         return [pods[key] for key in sorted(pods)]
 
     def neighbours(self, pod: Pod) -> int:
-        """Count the other pods on those devices of a pod that spread."""
+        """Count the other pods on a pod's devices. Only devices with `allocationPolicy: Spread` count."""
         spreading = (device for device in self.held_by(pod) if self._state.pools[device[:2]].spreads)
         return sum(len(self.pods_on(device)) - 1 for device in spreading)
 
     def groups_on(self, device: DeviceId) -> list[list[Pod]]:
-        """Group the pods of a mixed device by their values. A device that is not mixed has no groups."""
+        """Group the pods on a mixed device by their key values.
+
+        Returns no groups if the device is not mixed.
+        """
         if not (values := self._state.mixed_values(device)):
             return []
         groups: dict[object, list[Pod]] = defaultdict(list)
@@ -72,7 +75,10 @@ class Devices:
         return pool is not None and pool.affinity
 
     def _claims_on(self, device: DeviceId) -> Iterator[tuple[str, list[Pod]]]:
-        """Yield NAMESPACE/NAME of each claim with a pod that has not begun to end, and those pods."""
+        """Yield NAMESPACE/NAME and the active pods of each claim on a device.
+
+        Claims without any are skipped.
+        """
         state = self._state
         keys = ((hold.namespace, hold.claim) for hold in state.ledger.occupancy(device).holds)
         for key in dict.fromkeys(keys):

@@ -1,4 +1,4 @@
-"""Chooses few moves. Each is planned as if the earlier ones had finished.
+"""Chooses the moves of ``rebalance``, and keeps them few. Each is planned as if the earlier had finished.
 
 1. The pods of a mixed device are grouped by their values. All groups leave but one: a group that has to stay,
    or else the largest. Devices that need the fewest moves come first.
@@ -35,7 +35,10 @@ T = TypeVar("T")
 
 
 class Move(NamedTuple):
-    """``separates``: the pod leaves a mixed device. ``overlaps``: its replacement starts first."""
+    """A planned move of one pod.
+
+    ``separates``: the pod leaves a mixed device. ``overlaps``: the replacement starts before the pod ends.
+    """
 
     pod: Pod
     source: tuple[DeviceId, ...]
@@ -46,7 +49,10 @@ class Move(NamedTuple):
 
 
 class RebalancePlan(NamedTuple):
-    """``stays`` has the pods whose move would help, each with the reason against it."""
+    """The planned moves, and the counts of mixed devices and sharing pods before and after them.
+
+    ``stays`` has the pods whose move would help but is not planned, each with the reason.
+    """
 
     moves: list[Move]
     stays: dict[PodKey, str]
@@ -55,7 +61,7 @@ class RebalancePlan(NamedTuple):
 
 
 class Planner:
-    """``waiting`` are pods that lack a device."""
+    """Plans the moves of one ``rebalance`` run. ``waiting`` are the pending pods that lack a device."""
 
     def __init__(self, state: Handle, now: float, scope: Scope, waiting: Iterable[PodKey]) -> None:
         self._state, self._scope = state, scope
@@ -66,7 +72,10 @@ class Planner:
         self._moves: list[Move] = []
 
     def plan(self, most: float = inf) -> RebalancePlan:
-        """Plan at most so many moves, once. If that limit ends the plan, it does not say who stays."""
+        """Return a plan with at most ``most`` moves. Call this only once.
+
+        If the plan reaches that limit, it does not list the pods that stay.
+        """
         before, self._most = self._devices.counts(), most
         self._evaluated(lambda: self._room.next_pods)
         with self._world:
@@ -80,7 +89,7 @@ class Planner:
             return RebalancePlan(self._moves, stays, before, self._devices.counts())
 
     def side_by_side(self, moves: Sequence[Move]) -> list[Move]:
-        """Select the first move of a plan, and the later ones that can run beside it.
+        """Return the first move of a plan, and the later moves that can run at the same time.
 
         They need no room that another move frees, and keep their order within a workload. An eviction runs
         alone, because it may not recover.
@@ -118,13 +127,13 @@ class Planner:
         return len(self._moves) >= self._most
 
     def _evaluated(self, ask: Callable[[], T]) -> T:
-        """Ask until the CEL expressions that the answer needs are evaluated."""
+        """Return the result of ``ask``, and repeat the call until its CEL expressions are evaluated."""
         return at_once(until_ready(ask, partial(self._state.evaluations.run, 1000)))
 
     # --- mixed devices ---
 
     def _separate(self, *, only_cheapest: bool = False) -> bool:
-        """Try each mixed device once. Returns whether a pod has moved."""
+        """Try once to separate the pods of each mixed device. Returns whether a move was planned."""
         sizes = {}
         for device in self._devices.in_use():
             if groups := self._groups_on(device):
@@ -147,14 +156,14 @@ class Planner:
         return self._candidates.by_cost(groups)
 
     def _leaving_pods(self, groups: list[list[Pod]]) -> list[list[Pod]]:
-        """List the choices of pods that could leave a mixed device, the cheapest first."""
+        """List the alternative sets of pods that could leave a mixed device, the cheapest set first."""
         movable = [group for group in groups if not self._candidates.any_stays(group)]
         if len(movable) < len(groups):
             return [[pod for group in reversed(movable) for pod in group]]
         return [[pod for group in reversed(groups) if group is not kept for pod in group] for kept in groups]
 
     def _try_all(self, pods: Sequence[Pod]) -> list[tuple[Move, Arrival]]:
-        """Find a move for each of these pods, or for none."""
+        """Return a move for each of these pods. The list is empty if any pod cannot move."""
         trial: list[tuple[Move, Arrival]] = []
         with self._state.what_if() as world:
             for pod in {pod.key: pod for pod in pods}.values():
@@ -173,7 +182,10 @@ class Planner:
     # --- crowded devices ---
 
     def _level(self) -> bool:
-        """Try each crowded device, and again after each pod that leaves it. Returns whether one has."""
+        """Plan moves off shared devices, the most crowded first. Returns whether a move was planned.
+
+        A device is tried again after each pod that leaves it.
+        """
         by_size: dict[int, list[DeviceId]] = defaultdict(list)
         for device in self._devices.spreading():
             by_size[len(self._devices.pods_on(device))].append(device)
@@ -189,7 +201,10 @@ class Planner:
         return len(self._moves) > planned
 
     def _move_one(self, pods: Sequence[Pod], in_vain: set[Hashable]) -> bool:
-        """Move one pod of a device. ``in_vain`` describes the pods that have found nothing better."""
+        """Plan a move to a less used device for one of these pods. Returns whether that was possible.
+
+        ``in_vain`` describes the pods that have found no better device, so that equal pods are skipped.
+        """
         if self._candidates.any_is_moving(pods):
             return False
         for pod in pods:
@@ -229,7 +244,7 @@ class Planner:
         return None
 
     def _add(self, trial: Iterable[tuple[Move, Arrival]]) -> None:
-        """Make moves part of the plan, as far as its limit allows."""
+        """Add moves to the plan, until the plan has its maximum number of moves."""
         nodes = set()
         for move, arrival in trial:
             if not self._is_full():

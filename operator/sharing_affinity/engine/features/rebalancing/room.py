@@ -1,4 +1,4 @@
-"""Keeps moves out of the room that other pods need.
+"""Keeps moved pods from taking the capacity that pending or future pods need.
 
 1. A waiting pod keeps the clean devices of a node on which it could start, now or once the pods there have
    ended that end by themselves. That is the rule for new pods (:mod:`trials`).
@@ -45,7 +45,7 @@ class Room:
         self._state, self._now, self._waiting, self._idle = state, now, list(waiting), idle
 
     def waiting_for(self, node: str, clean: Collection[DeviceId]) -> PodKey | None:
-        """Find a waiting pod that needs one of these clean devices of a node. Ask before the move."""
+        """Find a pending pod that needs one of these clean devices of a node. Call this before the move."""
 
         def needs(attempt: Attempt) -> bool:
             there = self._state.nodes[node]
@@ -69,14 +69,14 @@ class Room:
         return None
 
     def follow(self, nodes: Collection[str]) -> None:
-        """Follow moves to these nodes that have become part of the plan."""
+        """Find a node again for each future pod that counted on these nodes, which planned moves now use."""
         for one in self.next_pods:
             if one.node in nodes:
                 one.node = self._node_for(one.pod, one.node) or ""
 
     @cached_property
     def next_pods(self) -> list[_NextPod]:
-        """The next pods that have room. Read this before the first move."""
+        """The next pod of each workload without pods, if a node has room. Read this before the first move."""
         found = []
         for kind, template in self._idle:
             pod = self._as_admitted(template)
@@ -85,14 +85,21 @@ class Room:
         return found
 
     def _as_admitted(self, template: Pod) -> Pod:
-        """Convert extended resources, and tolerate the taints of their names, as admission would."""
+        """Return the pod that admission would make from a template.
+
+        Extended resources become claims, and the pod tolerates the taints that are named after these
+        resources.
+        """
         pod = self._state.workloads().successor(replace(template, scheduled=True))
         added = (PodToleration(name, "Exists", "", "NoSchedule") for name in template.requests if "/" in name)
         meta = replace(pod.meta, name=f"{pod.meta.name}/next")
         return replace(pod, meta=meta, tolerations=(*pod.tolerations, *added))
 
     def _node_for(self, pod: Pod, first: str = "") -> str | None:
-        """Find a node with room. The last nodes come first, because moves reach them last."""
+        """Find a node with room for a pod, trying the node ``first`` before the others.
+
+        The other nodes are tried in reverse order, because moves reach the last nodes last.
+        """
         state = self._state
         with suppress(Abort, NodeError), state.what_if() as world:
             relocation = state.relocation(world, self._now, state.soon(self._now))
@@ -107,7 +114,7 @@ class Room:
         return None
 
     def _with_claims(self, pod: Pod, world: WhatIf) -> Mover:
-        """Give a pod the claims of its templates, and the unallocated ones that it names."""
+        """Return a pod with simulated claims from its templates, and the unallocated claims that it names."""
         state, namespace = self._state, pod.meta.namespace
         entries, claims = [], []
         for entry in pod.claims:

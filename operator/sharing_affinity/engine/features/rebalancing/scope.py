@@ -12,7 +12,10 @@ from sharing_affinity.engine.features.moves.baseline import Redundancy
 
 @dataclass(slots=True)
 class Scope:
-    """An empty ``driver`` or ``namespace`` means all."""
+    """The options of one ``rebalance`` run, and its findings so far.
+
+    An empty ``driver`` or ``namespace`` means all.
+    """
 
     driver: str = ""
     namespace: str = ""
@@ -25,4 +28,4 @@ class Scope:
     over_quota: dict[Ref, str] = field(default_factory=dict)
     """The Deployments that cannot start a further pod, with the reason."""
     redundancy: dict[tuple[str, int], Redundancy] = field(default_factory=dict)
-    """What each controller had before its first move, by its UID and its number of replicas."""
+    """Whether each controller spanned several nodes and zones before any move, by UID and replica count."""

@@ -34,7 +34,10 @@ class Stays:
         self._candidates, self._devices, self._benefit = candidates, devices, benefit
 
     def find(self, evaluated: Evaluated) -> dict[PodKey, str]:
-        """Return the pods whose move would help, with reasons. ``evaluated`` repeats after `NotReady`."""
+        """Return the pods whose move would help, each with the reason why the pod stays.
+
+        ``evaluated`` repeats a call that raises `NotReady`.
+        """
         found: dict[PodKey, str] = {}
         on_mixed: set[PodKey] = set()
         for device in self._devices.in_use():
@@ -81,7 +84,7 @@ class Stays:
         return f"{_NO_ROOM}, on the nodes that reach its volumes" if pod.volumes else _NO_ROOM
 
     def _on_crowded_device(self, pod: Pod) -> str:
-        """Empty: no device is better, so the pod need not move."""
+        """Return why a pod stays on a shared device. Empty: no device is better, so the pod need not move."""
         destinations = self._candidates.destinations(pod)
         arrival = destinations.without_baseline()
         if arrival is None or not self._benefit.is_better(arrival, separates=False):

@@ -1,5 +1,5 @@
-"""Gets devices for pods that wait for locks, by moving replicas to other devices with their lock.
+"""Frees devices for pending pods, by moving replicas to other devices that have the replicas' lock.
 
-A plan that repacks is a plan of :mod:`preemption` whose victims have places. So each module here extends its
-counterpart there. Who may move, and what a workload keeps, is the business of :mod:`moves`.
+A repacking plan is a plan of :mod:`preemption` in which each victim's replacement has a reserved place. So
+each module here extends its counterpart there. :mod:`moves` says which pods may move, and to which places.
 """

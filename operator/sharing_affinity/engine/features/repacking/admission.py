@@ -1,6 +1,6 @@
-"""Tries repacking for a refused pod before evictions and closing, because it costs no pod its place.
+"""Tries repacking for an unschedulable pod before evictions and closing, because all moved pods run again.
 
-Nobody moves, and nobody is evicted, for a pod whose room is coming (:mod:`coming_room`).
+No pod is moved or evicted for a pod that will get room anyway (:mod:`coming_room`).
 
 The operator repacks for at most 8 waiting pods at a time, and continues after a failover.
 """
@@ -31,7 +31,7 @@ from sharing_affinity.engine.types import Changes, PodKey
 REPACKINGS: Final = 8
 """The most plans that repack at one time. Each decision has to leave room for their moves."""
 SURVEY_STEP: Final = 100
-"""Pools, locks and devices to look at in one step of a survey."""
+"""The number of pools, locks and devices to look at in one step of the search for devices to empty."""
 
 
 class _UnreadError(Exception):
@@ -46,12 +46,15 @@ class RepackAdmission(Admission):
         self._began: dict[PodKey, float] = {}
         self._reading: dict[PodKey, dict[str, Progress]] = {}
         self._reads = 0
-        """When planning began for pods, those that wait for reads, and `WorkloadObjects.revision` then."""
+        """The time at which planning began for each pod, and the pods that wait for API reads.
+
+        ``_reads`` is `WorkloadObjects.revision` when these pods were last queued again.
+        """
         self._survey: tuple[float, int, Survey] = (float("-inf"), 0, {})
-        """With its time, and `RepackPlans.revision`."""
+        """The last survey of devices that can be emptied, after its time and `RepackPlans.revision`."""
         self._surveying: tuple[Steps[Survey], int, set[PodKey]] | None = None
         self._surveyed: set[PodKey] = set()
-        """The pods that were queued when the survey began. It is recent enough for them."""
+        """The pods that were queued when the last survey began. That survey is recent enough for them."""
 
     @property
     def busy(self) -> bool:
@@ -104,7 +107,7 @@ class RepackAdmission(Admission):
         return option or super()._option(attempt, planner, closes, evicts=not coming)
 
     def _repacking(self, attempt: Attempt, planner: Planner) -> tuple[Option | None, bool]:
-        """Find the best moves, and whether the pod's room is coming without them."""
+        """Return the best moves for a pending pod, and whether the pod will get room without any move."""
         now, began, searches = attempt.now, self._began[attempt.pod.key], planner.scope.searches
         repacker = Repacker(self.plans, now, began - durations.WORKLOAD_READ_FRESH)
         survey = self._survey[2] if searches else self._recent_survey(attempt.pod, repacker, now)
@@ -127,7 +130,10 @@ class RepackAdmission(Admission):
             raise _UnreadError
 
     def _recent_survey(self, pod: Pod, repacker: Repacker, now: float) -> Survey:
-        """Return a survey that is recent enough for a pod, or take a step of a new one."""
+        """Return the devices that repacking may empty, from a survey that is recent enough for the pod.
+
+        If there is no such survey, do one step of a new survey. Raises `UnfinishedError` until that is done.
+        """
         at, revision, survey = self._survey
         exact = super().may_escalate(pod, now)  # nobody is evicted because a survey is outdated
         unchanged = now == at and revision == self.plans.revision
@@ -161,7 +167,7 @@ class RepackAdmission(Admission):
         return plan
 
     def _planned(self, pod: Pod, serving: list[Plan]) -> None:
-        """Note whether repacking helps. The plan for new nodes depends on it."""
+        """Record whether repacking will free a device for the pod. Requests for new nodes depend on that."""
         helps = any(isinstance(plan, RepackPlan) for plan in serving)
         if self.plans.helps.get(pod.key) != helps:
             self.revision += 1

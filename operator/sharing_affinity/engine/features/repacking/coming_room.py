@@ -1,4 +1,4 @@
-"""Finds out whether a refused pod gets room without help. Then nobody moves for it."""
+"""Finds out whether an unschedulable pod will get room anyway. Then no pod is moved for it."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from sharing_affinity.engine.workloads.reader import Replicas, Workloads
 
 
 def is_room_coming(state: Handle, attempt: Attempt, workloads: Workloads, now: float) -> bool:
-    """Whether to wait instead of moving pods. Raises `Abort` and `NotReady`."""
+    """Check whether a pending pod will get room without moves. Raises `Abort` and `NotReady`."""
     pod = attempt.pod
     if _rolls_on(state, workloads, pod, now):
         return True
@@ -26,7 +26,7 @@ def is_room_coming(state: Handle, attempt: Attempt, workloads: Workloads, now: f
 
 
 def _rolls_on(state: Handle, workloads: Workloads, pod: Pod, now: float) -> bool:
-    """Whether the pod's Deployment will remove it, or another old pod, without waiting for it."""
+    """Check whether a rollout continues without this pending pod, by deleting it or another old pod."""
     if (rollout := workloads.rollout(pod)) is None:
         return False
     if lacking := missing(state, rollout):
@@ -37,12 +37,12 @@ def _rolls_on(state: Handle, workloads: Workloads, pod: Pod, now: float) -> bool
 
 
 def missing(state: Handle, replicas: Replicas) -> int:
-    """Count the wanted pods that have no devices."""
+    """Return how many of a workload's desired replicas have no devices yet. Negative: it has too many."""
     return replicas.wanted - sum(bool(pod.node_name) or state.is_served(pod) for pod in replicas.live)
 
 
 def _leaving(state: Handle, now: float) -> dict[str, tuple[list[Holder], list[Pod]]]:
-    """By node, the claims whose pod has ended, and the pods that are ending and not stuck."""
+    """Return, by node, the claims whose pods have ended, and the terminating pods that are not stuck."""
     found: dict[str, tuple[list[Holder], list[Pod]]] = {}
     for pod in map(state.pods.__getitem__, state.terminating):
         if pod.meta.deleting and not state.is_stuck(pod, now):

@@ -1,4 +1,4 @@
-"""Attaches repacking to the core. With `--repack`, it takes the place of `Preemption`, which it includes."""
+"""Connects repacking to the engine. With `--repack`, `Repacking` replaces and includes `Preemption`."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class Repacking(Preemption):
         self._supervisor = Supervisor(self.admission, _execution)
 
     def new_leader(self, now: float) -> None:
-        """Also find the places of the stored moves again, before any pod can take them."""
+        """Restore the stored plans, and reserve their moves' destinations before other pods take them."""
         super().new_leader(now)
         self.plans.moved = self.plans.freed = 0  # the last leader has counted them
         for plan in self.plans.active:
@@ -47,12 +47,15 @@ class Repacking(Preemption):
                     final_answer(ask, self._state.evaluations.run)
 
     def cache_key(self, pod: Pod) -> Hashable:
-        """The replacement of a moved pod shares no refusal."""
+        """Return the key under which pods share a cached refusal. A moved pod's replacement shares none."""
         has_place = self.plans.active and View(self._state.reservations, pod, 0.0).own_places()
         return pod.key if has_place else super().cache_key(pod)
 
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
-        """The search for moves counts too, for pods that were just created."""
+        """Check whether evictions may help these pods.
+
+        For new pods, a running search for moves counts too.
+        """
         is_planning = is_new and any(self.admission.is_planning_for(pod.key) for pod in pods)
         return is_planning or super().is_at_work_for(pods, is_new, now)
 

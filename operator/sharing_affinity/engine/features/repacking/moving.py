@@ -1,4 +1,4 @@
-"""The steps that only a plan that repacks has. Each follows from its phase (:mod:`phases`).
+"""Carries out a repacking plan. Each step follows from the plan's phase (:mod:`phases`).
 
 The plan evicts one victim at a time, and its deadlines count from the last move. It also fails if a
 replacement has no room, and no node or pool is away.
@@ -60,7 +60,7 @@ class Moving(Execution):
         return durations.PLAN_REQUEST_RETRY
 
     def follow(self) -> None:
-        """Restart the deadlines after a move, and wake the pods that the progress concerns."""
+        """Restart the plan's deadlines after a move, and requeue the pending pods that are affected."""
         plan, state = self._plan, self._state
         if self.phase in (Phase.DUE, Phase.DONE) and len(self._victims) < plan.fewest_victims:
             plan.fewest_victims, plan.progress_at, plan.evict_at = len(self._victims), self._now, 0.0
@@ -86,12 +86,18 @@ class Moving(Execution):
         return Ending.STALLED if waited >= self._plan.grace + min_ready + options.reopen_after else None
 
     def is_stranded(self) -> bool:
-        """Whether a replacement has had no room in two checks. At the first, it may have lacked a volume."""
+        """Check whether a replacement pod has had no room in two checks of the plan.
+
+        One check is not enough, because the pod may only have lacked a volume then.
+        """
         waits = self._plan.problem == NO_ROOM or (self._plan.problem and self.phase is Phase.OWED)
         return bool(waits and self._now > self._plan.paused_at and self._plan.unplaced())
 
     def next_victims(self) -> list[Pod]:
-        """The pod to evict if the plan passes its check. Its workloads were read after it became due."""
+        """Return the next pod to evict, as a list of at most one, if the plan passes its check.
+
+        The list is empty until the workloads were read again after the eviction became due.
+        """
         plan, now = self._plan, self._now
         due_at = max(min(plan.due_at, now), now - durations.WORKLOAD_READ_FRESH)
         repacker, plan.due_at = self._repacker(now, due_at), inf
@@ -104,7 +110,10 @@ class Moving(Execution):
         return self._victims[:1]
 
     def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
-        """What the preemptor gets, or why no pod may move now. Raises `NotReady`."""
+        """Simulate the plan again, and return the outcome, or a text that says why no pod may move now.
+
+        Raises `NotReady`.
+        """
         outcome = self.rehearse(attempt, node)
         if {pod.meta.uid for pod in self._victims} != self._plan.remaining():
             return "the holders have changed"
@@ -122,7 +131,10 @@ class Moving(Execution):
         return problem
 
     def rehearse(self, attempt: Attempt, node: Node) -> Outcome | str | None:
-        """Find places for the replacements again. Returns what the preemptor gets, or `NO_ROOM`."""
+        """Simulate the remaining moves again, and store the new places of the replacements in the plan.
+
+        Returns the outcome for the preemptor, or `NO_ROOM` if a replacement has no place.
+        """
         content, repacker = self._plan.content, self._repacker(attempt.now, -inf)
         under_way = filter(None, map(self._stand_in, self._plan.unplaced()))
         movers = [*under_way, *map(repacker.movers.mover, self._victims)]
@@ -134,7 +146,10 @@ class Moving(Execution):
         return outcome
 
     def _stand_in(self, replicas: Replicas) -> Mover | None:
-        """The replacement that a controller has made, or else the pod that it is to replace."""
+        """Return the pod to simulate for a workload's missing replica.
+
+        That is the pending replacement if the controller has created it, or else the evicted pod.
+        """
         state, victims = self._state, self._plan.content.victims
         for pod in replicas.live:
             if pod.key in state.pending and not state.is_served(pod):

@@ -1,6 +1,6 @@
-"""What repacking has done, so that it does not do too much. No move under way depends on it.
+"""Remembers the past moves of repacking, to limit further moves. No running move depends on this.
 
-All of it follows from the watch, so a standby knows it too. It ends with the process.
+The record follows from the watch, so a standby has it too. It is lost when the process ends.
 """
 
 from __future__ import annotations
@@ -26,5 +26,5 @@ class PastMoves:
             times.popleft()
 
     def count(self, namespace: str, now: float) -> int:
-        """The number of pods that were moved within the last hour."""
+        """Count the pods of a namespace that were moved within the last hour."""
         return sum(time > now - durations.REPACK_MOVES_WINDOW for time in self._moved.get(namespace, ()))

@@ -1,4 +1,4 @@
-"""The phase of a plan that repacks. Like a lock, it follows from the objects and is never remembered.
+"""Derives the phase of a repacking plan. Like a lock, the phase follows from the objects and is not stored.
 
 Pods of one workload are alike. So once a victim has begun to end, the plan *owes* a replica to each of its
 workloads that has fewer bound pods than it wants.
@@ -22,7 +22,7 @@ from sharing_affinity.engine.workloads.reader import Replicas
 
 class Phase(Enum):
     DUE = auto()
-    """The next victim may go, if `Movers.objection` has none."""
+    """The next victim may be evicted, unless `Movers.objection` finds a reason against that."""
     ENDING = auto()
     """A victim is ending, and its controller has made no replacement yet."""
     OWED = auto()
@@ -30,9 +30,9 @@ class Phase(Enum):
     STARTING = auto()
     """All replicas are bound, but one is not available."""
     RETURNING = auto()
-    """The plan has failed while it owed a replica. Its devices are kept for that replica."""
+    """The plan has failed while a moved replica was missing. Its devices are kept for that replica."""
     DONE = auto()
-    """Nothing is owed, and nobody is left to evict."""
+    """No moved replica is missing, and no victim is left to evict."""
 
 
 def phase(plan: StoredPlan, workloads: Collection[Replicas], now: float) -> Phase:
@@ -50,7 +50,7 @@ def phase(plan: StoredPlan, workloads: Collection[Replicas], now: float) -> Phas
 
 
 def remaining(plan: StoredPlan, workloads: Collection[Replicas]) -> set[str]:
-    """The UIDs of the victims that have not begun to end."""
+    """Return the UIDs of the victims that are not terminating yet."""
     return {pod.meta.uid for replicas in workloads for pod in replicas.live}.intersection(plan.victims)
 
 

@@ -1,4 +1,4 @@
-"""Selects the replicas on one node that move to other devices, so that an unschedulable pod gets theirs.
+"""Selects the replicas on one node that move away, so that an unschedulable pod gets their devices.
 
 A moved pod is evicted only if its replacement has room elsewhere. So priorities do not count, and the fewest
 moves win. :mod:`victims` compares the nodes.
@@ -17,7 +17,7 @@ from sharing_affinity.engine.features.preemption.victims import FULL, Cost, Opti
 from sharing_affinity.engine.features.repacking.repacker import Repacker, Survey
 
 _READS: Final = 60
-"""Controllers and templates to ask for in one search."""
+"""The most controllers and templates to read from the API server in one search."""
 
 
 class RepackPlanner(Planner):

@@ -1,4 +1,4 @@
-"""The plans that repack, and the reservations for their moves.
+"""The repacking plans, and the reservations for their moves.
 
 1. While a plan owes a replica to a workload (:mod:`phases`), each waiting pod of that workload is the
    *replacement*. It gets the place of the move, and no other pod gets that place.
@@ -42,7 +42,7 @@ from sharing_affinity.engine.workloads.reader import Lineage, Replicas
 
 @dataclass(eq=False)
 class RepackPlan(Plan):
-    """``moves`` are in their order."""
+    """A plan that frees devices by moving their pods elsewhere. ``moves`` are in the order of eviction."""
 
     plans: RepackPlans
     origins: frozenset[DeviceId] = frozenset()
@@ -51,15 +51,15 @@ class RepackPlan(Plan):
     """The names of the controllers, by UID. They are needed also when no pod is left to show them."""
     moved: dict[Ref, MovedWorkload] = field(default_factory=dict)
     announced: object = None
-    """What waiting pods were last woken for."""
+    """The state of the plan for which pending pods were last requeued."""
     fewest_victims: int = 1 << 30
     """The number of victims that were left when the deadlines last began."""
     due_at: float = inf
-    """Since when an eviction waits for its workloads to be read again."""
+    """The time since which the next eviction waits for its workloads to be read again."""
     yields_to_restarts = False
 
     def redundancy(self, pod: Pod) -> Redundancy:
-        """Return what a pod's workload had before the first move."""
+        """Return whether a pod's workload spanned several nodes and zones before the first move."""
         return Redundancy(
             pod.owner_uid not in self.content.together, pod.owner_uid not in self.content.one_zone
         )
@@ -94,7 +94,7 @@ class RepackPlan(Plan):
         return not (self.content.has_failed or self.plans.state.is_served(self.preemptor))
 
     def open(self) -> list[NewPlace]:
-        """List the moves whose replacement needs its place: those under way, and then those to come."""
+        """List the moves that still need a reserved place: first the running moves, then the future moves."""
         remaining = self.remaining()
         coming = [move for move in self.moves if move.mover.pod.meta.uid in remaining]
         begun = {workload_of(move.mover.pod): move for move in self.moves if move not in coming}
@@ -102,13 +102,13 @@ class RepackPlan(Plan):
         return under_way + coming if self.goes_on() else under_way
 
     def replaces(self, pod: Pod) -> Replicas | None:
-        """Return the workload of a waiting pod, if the plan owes it a replica."""
+        """Return the workload of a pending pod if the pod replaces a victim of this plan, or else None."""
         if pod.node_name or not (pod.owner_uid and pod.claims):
             return None
         return next((one for one in self.owed() if one.workload == workload_of(pod)), None)
 
     def has_devices(self) -> bool:
-        """Check whether the preemptor holds one of the devices."""
+        """Check whether the preemptor is already allocated one of the plan's devices."""
         return any(device in self.devices for device in self.plans.state.devices_of(self.preemptor))
 
     def owes(self) -> bool:
@@ -139,7 +139,7 @@ class RepackPlan(Plan):
         return self.places_freed() | super().opened()
 
     def places_freed(self) -> Changes:
-        """Return the changes when the places of the moves are no longer reserved."""
+        """Return the hints that requeue pending pods when the destinations of the moves become free."""
         hints = (
             room_left(m.node) | self.plans.state.freed(device for device, _ in m.holds) for m in self.moves
         )
@@ -155,14 +155,17 @@ class RepackPlan(Plan):
         return "; its replacement has room elsewhere"
 
     def wake(self) -> None:
-        """Decide again on the pods that may be replacements, and on the preemptor."""
+        """Requeue the preemptor, and the pods that may be replacements of the victims."""
         state, pods = self.plans.state, (pod for replicas in self.workloads() for pod in replicas.live)
         for key in (self.preemptor.key, *(pod.key for pod in pods if not state.is_served(pod))):
             state.activate(key)
 
 
 class MovedWorkload(Reservation):
-    """The places for the replicas that a plan moves, and their way back. No priority takes them."""
+    """Reserves the destinations of a workload's moved replicas, and their old devices for a return.
+
+    No pod may take them, whatever its priority.
+    """
 
     has_places, keeps_counters, priority = True, False, 1 << 31
 
@@ -187,7 +190,10 @@ class MovedWorkload(Reservation):
         return [Place(mover.pod, node, holds) for mover, node, holds in moves]
 
     def places(self, pod: Pod | None) -> Sequence[Place]:
-        """A plan's moves do not block its own pod, its victims, or their replacements."""
+        """List the reserved places that ``pod`` must not take.
+
+        The list is empty for the plan's preemptor, its victims, and their replacements.
+        """
         plan = self._plan
         if pod is not None and (pod.key == plan.pod or pod.meta.uid in plan.victims or plan.replaces(pod)):
             return ()
@@ -195,9 +201,10 @@ class MovedWorkload(Reservation):
         return [*places, *(Place(one.pod, plan.content.node) for one in places if plan.content.has_failed)]
 
     def place_for(self, pod: Pod) -> tuple[Sequence[Destination], bool] | None:
-        """If a move fails, the old place comes before all others, which may be worse.
+        """Return the places reserved for a replacement pod, and whether the pod may go nowhere else.
 
-        During a scale-up, replicas may use other nodes. A pod with data on its node never does.
+        If a move fails, the old place comes before all others, which may be worse. During a scale-up,
+        replicas may use other nodes. A pod with data on its node never does.
         """
         plan = self._plan
         replicas = plan.replaces(pod) if workload_of(pod) == self.owner else None
@@ -217,11 +224,11 @@ class RepackPlans(Plans):
         self.past = PastMoves()
         self.active: list[RepackPlan] = []
         self.helps: dict[PodKey, bool] = {}
-        """For the refused pods that were planned for: whether repacking will serve them."""
+        """Whether repacking will free a device, for each unschedulable pod whose planning has ended."""
         self.revision = 0
         """Grows with each change of a pod."""
         self.moved = self.freed = 0
-        """The pods that were evicted, and the devices that preemptors have got, since the last review."""
+        """The numbers of evicted pods, and of devices that preemptors have got, since the last review."""
 
     def new(self, preemptor: Pod, content: StoredPlan, now: float) -> Plan:
         if not (content.victims and content.replicas):
@@ -256,7 +263,7 @@ class RepackPlans(Plans):
         return plan.stored and owes and in_time and not plan.has_devices()
 
     def end_returns(self, now: float) -> Changes:
-        """Open the devices whose replica is bound, unwanted or overdue."""
+        """Open the devices that ended plans keep for a replica, once that is bound, unwanted or overdue."""
         changes = Changes()
         for plan in [one for one in self.active if one.pod is None and not self._is_returning(one, now)]:
             changes |= self._remove(self.returning.pop(plan.preemptor.meta.uid))

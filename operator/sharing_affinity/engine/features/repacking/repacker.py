@@ -1,12 +1,13 @@
 """Finds the devices that repacking may empty, and the new places of their pods.
 
-Moves are played one after the other, as they are carried out. Beside the rules of :mod:`moves`, a replacement
+Moves are simulated in the order in which they are carried out. Beside the rules of :mod:`moves`, a
+replacement
 
 1. joins devices that have its lock, but none that it came from;
 2. takes the fullest device, which is the last that would be emptied in turn;
 3. uses no more of its namespace's lock limit than spreading may;
-4. takes nothing that is reserved for others, whatever its priority. It may join a device that the preemptor has
-   only closed, because the moves replace that plan.
+4. takes nothing that is reserved for others, whatever its priority. It may join a device that the preemptor
+   has only closed, because the moves replace that plan.
 
 The holders are judged for the plan, and again before each eviction. So the survey of devices may be outdated,
 and the pods that were queued at its start share it.
@@ -53,16 +54,20 @@ from sharing_affinity.engine.relocation import Lock, Mover, NewPlace, Relocation
 from sharing_affinity.engine.reports.capacity import DeviceUse
 
 _COMPARED: Final = 8
-"""Nodes with room to compare for a replacement."""
+"""The most nodes with room to compare for one replacement pod."""
 _LOWEST_PRIORITY: Final = -(1 << 31)
 
 Survey = dict[DeviceId, tuple[Lock, DeviceUse]]
 RedundancyOf = Callable[[Pod], Redundancy]
-"""Tells what the workload of a pod had before its first move."""
+"""Returns whether a pod's workload ran on several nodes and zones before its first move."""
 
 
 class Repacker:
-    """Workloads have to be read ``since`` a time, by default recently. `workloads` notes the others."""
+    """Finds the devices that repacking may empty, and simulates the moves of their pods.
+
+    Only workloads that were read after ``since`` count; the default is a moment ago. `workloads` records the
+    workloads that have to be read again.
+    """
 
     def __init__(self, plans: Plans, now: float, since: float | None = None) -> None:
         self._state, self._plans, self._now = plans.state, plans, now
@@ -74,7 +79,7 @@ class Repacker:
     # --- which devices can be emptied ---
 
     def is_allowed(self, pods: Collection[Pod], own: Plan | None = None) -> bool:
-        """Whether budgets, the bound for each hour, and the other plans leave room for these moves."""
+        """Check whether PodDisruptionBudgets, the hourly limit, and other plans allow moving these pods."""
         state, plans = self._state, dict.fromkeys(self._plans.by_device.values())
         others = [plan for plan in plans if isinstance(plan, RepackPlan) and plan is not own]
         busy = {replicas.workload for plan in others for replicas in plan.workloads()}
@@ -91,7 +96,10 @@ class Repacker:
         return at_once(self.survey_steps())
 
     def survey_steps(self) -> Steps[Survey]:
-        """As `survey`, in tiny steps. The state may change between them: `movers_on` checks them again."""
+        """Find the devices whose pods may move, as `survey` does, but in short steps.
+
+        The state may change between the steps, so `movers_on` checks each device again.
+        """
         found: Survey = {}
         for lock in (yield from self._state.loose_locks()):
             for device in lock.emptiable:
@@ -101,7 +109,7 @@ class Repacker:
         return found
 
     def movers_on(self, lock: Lock, device: DeviceUse) -> list[Mover]:
-        """The pods to move for a device. None of them, unless all may."""
+        """List the pods to move off a device. The list is empty unless all of them may move."""
         pods = self._candidates(lock, device)
         return [] if self.movers.objection(pods) else [*map(self.movers.mover, pods)]
 
@@ -125,7 +133,10 @@ class Repacker:
     # --- where their pods go ---
 
     def redundancy_before(self, movers: Iterable[Mover]) -> RedundancyOf:
-        """Note what the workloads of these pods have now. After the first move, no pod shows that."""
+        """Record whether the workloads of these pods span several nodes and zones. Returns a lookup by pod.
+
+        After the first move, the pods no longer show that.
+        """
         had = {mover.pod.owner_uid: redundancy_of(self._state, mover.pod) for mover in movers}
         return lambda pod: had[pod.owner_uid]
 
@@ -137,7 +148,11 @@ class Repacker:
         movers: Sequence[Mover],
         before: RedundancyOf,
     ) -> tuple[list[NewPlace] | None, Outcome | None]:
-        """The moves, and what the preemptor then gets. Raises `Abort` and `NotReady`."""
+        """Simulate moving pods off ``devices``. Returns the moves, and the outcome for the preemptor.
+
+        The moves are None if a pod has no new place. The outcome is None unless the preemptor then fits
+        without further victims. Raises `Abort` and `NotReady`.
+        """
         state, own = self._state, self._plans.by_pod.get(attempt.pod.key)
         replaced = own if own is not None and not own.victims else None
         with state.what_if() as world:
@@ -164,7 +179,10 @@ class Repacker:
         before: RedundancyOf,
         replaced: Plan | None = None,
     ) -> list[NewPlace] | None:
-        """Move pods off devices of a node. None: one has no place. Raises `Abort` and `NotReady`."""
+        """Simulate moving pods off devices of a node, and return their new places.
+
+        Returns None if a pod has no place. Raises `Abort` and `NotReady`.
+        """
         state, moves = self._state, []
         for mover in movers:
             closed = {*devices, *self._past.origins.get(mover.pod.meta.uid, ())}
