@@ -137,7 +137,7 @@ def test_preflight_foresees_that_a_changed_class_needs_a_clean_device(operator, 
     assert waiting("v3") == set()  # each pod is alone on its device now
 
 
-def test_a_workload_that_comes_after_the_adoption_is_reported(operator, site):
+def test_others_affected_reports_a_pod_of_another_scheduler_created_after_the_adoption(operator, site):
     site.publish(site.node("n1"), extractors=None, fenced=False)
     site.declare(SUBNET)
     eventually("the driver to be ready", lambda: is_ready(site), process=operator)
@@ -148,7 +148,7 @@ def test_a_workload_that_comes_after_the_adoption_is_reported(operator, site):
     )
 
 
-def test_extractors_plan_and_apply_take_the_manifest(operator, site, ask):
+def test_extractors_plan_and_apply_accept_a_sharing_affinity_driver_manifest(operator, site, ask):
     site.publish(site.node("n1"), extractors=None, fenced=False)
     site.declare(*CURED["sharingAffinity"])
     eventually("the driver to be ready", lambda: is_ready(site), process=operator)

@@ -23,7 +23,7 @@ TEMPLATES = "/apis/resource.k8s.io/v1/namespaces/{}/resourceclaimtemplates"
 FLAGS = ("--fence-settle=1", "--cool-down=2")
 
 
-def test_one_object_makes_pods_share_and_isolates_them_and_its_end_gives_the_devices_back(
+def test_affinity_driver_separates_pods_by_value_and_deleting_it_unfences_the_devices(
     kubeconfig: Path, site: Site
 ) -> None:
     node = site.node("n1")
@@ -52,9 +52,7 @@ def test_one_object_makes_pods_share_and_isolates_them_and_its_end_gives_the_dev
     site.until_bound("c")
 
 
-def test_what_changes_for_others_is_named_before_the_devices_are_fenced(
-    operator: Process, site: Site
-) -> None:
+def test_affected_templates_are_reported_before_the_devices_are_fenced(operator: Process, site: Site) -> None:
     site.publish(site.node("n1"), extractors=None, fenced=False)
     resource = f"example.com/nic-{site.tag}"
     site.cluster.request(
@@ -105,7 +103,7 @@ def test_a_placeholder_driver_migrates_while_its_claims_run(operator: Process, s
     eventually("three holders", lambda: site.table().get(row, {}).get("holderCount") == 3, process=operator)
 
 
-def test_other_extractors_under_running_pods(
+def test_extractors_may_change_under_running_pods_only_if_their_keys_stay_the_same(
     control_plane: Cluster, operator: Process, site: Site, tmp_path: Path
 ) -> None:
     site.publish(site.node("n1"), extractors=None, fenced=False)
@@ -162,7 +160,9 @@ def test_extractors_that_do_not_compile_fence_nothing(operator: Process, site: S
     eventually("the driver to be ready", lambda: is_ready(site), process=operator)
 
 
-def test_an_allocation_past_the_fence_withholds_the_driver(operator: Process, site: Site) -> None:
+def test_allocation_that_bypasses_the_fence_stops_allocations_for_the_driver(
+    operator: Process, site: Site
+) -> None:
     """As by a kube-scheduler of an older version, while the policies are removed."""
     node = site.node("n1")
     site.publish(node, extractors=None, fenced=False)
@@ -192,7 +192,9 @@ def test_an_allocation_past_the_fence_withholds_the_driver(operator: Process, si
     eventually("a new start", lambda: is_ready(site), process=operator)
 
 
-def test_the_operator_may_write_no_other_rule(control_plane: Cluster, kubeconfig: Path, site: Site) -> None:
+def test_operator_may_write_no_device_taint_rule_except_the_fence(
+    control_plane: Cluster, kubeconfig: Path, site: Site
+) -> None:
     client = ApiClient(kubeconfig)
     # Does not compile, so the module's operator creates no rule: a dry run fails if the name is taken.
     site.declare({"name": "subnet", "expression": "object."})

@@ -54,7 +54,7 @@ def test_a_failing_extractor_stops_pods_until_corrected_and_shows_on_its_slice(
         eventually("the metric", lambda: process.metric("failing_slices") == 0)
 
 
-def test_a_failing_extractor_is_withheld_and_shows_on_its_slice_after_a_restart(
+def test_pool_with_a_failing_extractor_is_withheld_and_still_reported_after_a_restart(
     kubeconfig: Path, site: Site
 ) -> None:
     flags = ("--fence-settle", "0.2", "--extractor-errors", "withhold")

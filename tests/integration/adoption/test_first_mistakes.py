@@ -6,7 +6,7 @@ from harness.control_plane.operator import MERGE, command, eventually
 FLAGS = ("--fence-settle=1", "--cool-down=2")
 
 
-def test_one_mistake_after_the_other(operator, site):
+def test_explain_and_events_name_the_cause_of_each_typical_setup_mistake(operator, site):
     def explain(pod):
         return command(site.cluster.kubeconfig, "explain", "pod", pod, "-n", site.namespace).stdout
 

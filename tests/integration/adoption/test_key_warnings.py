@@ -49,7 +49,7 @@ def effective(site):
     return found["observedGeneration"] == stored["metadata"]["generation"] and found["status"]
 
 
-def test_a_key_that_reads_nothing_is_said_until_it_is_corrected(operator, site, tmp_path):
+def test_key_that_reads_no_value_is_reported_until_it_is_corrected(operator, site, tmp_path):
     site.publish(site.node("n1"), extractors=None, fenced=False)
     for name in "seventy", "eighty":
         site.claim(name, name)
@@ -82,7 +82,7 @@ def test_pods_that_ran_before_the_adoption_give_a_label_key_their_values(operato
     assert keys(site, "doctor") == (["of 3 claim(s), 3 give a value, 0 take the default"], [])
 
 
-def test_a_removed_key_is_said_before_and_after_until_that_is_accepted(operator, site, tmp_path):
+def test_removing_a_key_warns_before_and_after_the_change_until_acknowledged(operator, site, tmp_path):
     site.publish(site.node("n1"), extractors=None, fenced=False)
     site.declare(RIGHT, TIER, shareWithin="Namespace")
     eventually("the driver", lambda: is_ready(site) and effective(site) == "True", process=operator)
@@ -104,7 +104,7 @@ def test_a_removed_key_is_said_before_and_after_until_that_is_accepted(operator,
     assert keys(site, "doctor")[1] == []
 
 
-def test_doctor_warns_of_a_list_that_the_driver_overrides(site):
+def test_doctor_warns_of_keys_that_the_drivers_own_extractors_override(site):
     site.publish(site.node("n1"))
     site.declare(TIER)
     counts, (warning,) = keys(site, "doctor")

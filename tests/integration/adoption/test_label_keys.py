@@ -114,7 +114,7 @@ def test_pods_of_a_burst_share_by_label_and_neither_new_labels_nor_a_restart_cha
         assert by_device[site.allocation("waiter")[1]] == "offline"
 
 
-def test_a_converted_pod_has_the_value_of_its_label(kubeconfig, site):
+def test_pod_with_a_converted_extended_resource_gets_its_key_value_from_its_label(kubeconfig, site):
     with x.turned_on(site.cluster), running(kubeconfig, *FLAGS):
         adopt(site, TIER)
         resource, tiers = x.Resource(site), {"first": "online", "other": "offline", "second": "online"}
@@ -125,7 +125,7 @@ def test_a_converted_pod_has_the_value_of_its_label(kubeconfig, site):
         assert configs(x.claim_of(site, "other")) == [{"source": "FromClaim", **entry("offline")}]
 
 
-def test_an_entry_in_a_claim_gives_no_value(kubeconfig, site):
+def test_pod_labels_config_written_into_a_claim_cannot_set_a_label_key(kubeconfig, site):
     """kube-scheduler copies it into the allocation before the adoption. The operator leaves it out."""
 
     def bring(name, **labels):
@@ -146,7 +146,7 @@ def test_an_entry_in_a_claim_gives_no_value(kubeconfig, site):
         until_locked(site, {"tier": "none"}, {"tier": "online"}, {"tier": "offline"})
 
 
-def test_adding_and_removing_the_key_closes_no_device(kubeconfig, site):
+def test_adding_and_removing_a_label_key_keeps_devices_in_use_open_to_new_pods(kubeconfig, site):
     def declare(*extractors):
         body = {"spec": {"sharingAffinity": extractors}}
         site.cluster.request("PATCH", f"{DRIVERS}/{site.driver}", body, content_type=MERGE)

@@ -71,7 +71,7 @@ def test_helm_waits_for_the_fence_and_for_each_generation(kubeconfig, site, tmp_
     eventually("the rule to go", lambda: rule(site) is None)
 
 
-def test_helm_installs_no_adoption_without_an_operator(kubeconfig, site, tmp_path):
+def test_helm_wait_for_an_affinity_driver_times_out_without_an_operator(kubeconfig, site, tmp_path):
     with released(site, tmp_path) as release:
         assert release.times_out({"sharingAffinity": [SUBNET]})
         assert site.cluster.request("GET", f"{DRIVERS}/{site.driver}")["status"] == {"observedGeneration": 0}
@@ -81,7 +81,7 @@ def test_helm_installs_no_adoption_without_an_operator(kubeconfig, site, tmp_pat
     eventually("the rule to go", lambda: rule(site) is None)
 
 
-def test_helm_installs_no_node_group_without_an_operator(kubeconfig, site, tmp_path):
+def test_helm_wait_for_a_node_group_times_out_without_an_operator(kubeconfig, site, tmp_path):
     spec = {
         "autoscaler": "Karpenter",
         "deviceClassNames": [site.device_class],
@@ -103,7 +103,7 @@ def ready_in_each_version(site, since):
     return found
 
 
-def test_the_taints_of_a_driver_do_not_make_it_ready_before_its_rule(own_control_plane):
+def test_self_tainting_driver_is_not_ready_before_its_device_taint_rule_exists(own_control_plane):
     """The API server refuses the rule at first, so that the operator reports before the rule exists."""
     site = Site(own_control_plane, "default")
     kubectl = site.cluster.kubectl

@@ -57,7 +57,7 @@ def are_ready(cluster):
 
 
 @pytest.mark.parametrize("recipe", sizes.first(1, recipes.PLACES))
-def test_a_recipe_separates_what_kube_scheduler_mixes(own_control_plane, recipe):
+def test_driver_recipe_separates_pods_that_kube_scheduler_puts_on_one_device(own_control_plane, recipe):
     cluster = own_control_plane
     for node in recipes.objects(recipe, "Node"):
         cluster.add_node(node["metadata"]["name"], allocatable=node["status"]["allocatable"])

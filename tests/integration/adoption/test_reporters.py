@@ -12,7 +12,9 @@ TIER = {"name": "tier", "podLabel": "example.com/tier", "default": "none"}
 
 
 @pytest.mark.parametrize("codes", [set(), {"IneffectiveConfig", "MisplacedLabel"}], ids=["right", "wrong"])
-def test_preflight_says_what_doctor_and_the_operator_say_afterwards(operator, site, tmp_path, codes):
+def test_preflight_reports_the_same_codes_as_doctor_and_the_operator_after_adoption(
+    operator, site, tmp_path, codes
+):
     def said(*argv):
         done = command(site.cluster.kubeconfig, *argv, "-o", "json")
         found = json.loads(done.stdout)["findings"]

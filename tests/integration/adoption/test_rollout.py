@@ -144,7 +144,7 @@ def drivers(site: Site, nodes: tuple[str, str]) -> Iterator[tuple[RunningDriver,
                 site.cluster.request("DELETE", f"{METADATA}/{item['metadata']['name']}")
 
 
-def test_adding_changing_and_retiring_keys_under_running_pods(
+def test_keys_can_be_added_changed_and_retired_without_breaking_running_pods(
     rollout: Rollout, nodes: tuple[str, str], drivers: tuple[RunningDriver, RunningDriver]
 ) -> None:
     one, two = nodes
@@ -218,7 +218,7 @@ def test_idle_only_skips_a_pool_in_use_and_force_changes_it(
     rollout.becomes(used, "eth1", "Unreconstructable")
 
 
-def test_a_new_driver_version_ends_a_roll_out_and_a_hold_outlives_it(
+def test_new_driver_version_replaces_the_extractors_except_in_a_held_pool(
     rollout: Rollout, nodes: tuple[str, str], drivers: tuple[RunningDriver, RunningDriver]
 ) -> None:
     node, other = nodes

@@ -36,7 +36,7 @@ def fill(reader, cluster, gpus, *sizes):
         reader.check(f"kubectl apply -f busy.json; kubectl rollout status deploy/{name} --timeout=2m")
 
 
-def test_the_steps_separate_the_tiers(tmp_path):
+def test_steps_of_the_your_cluster_page_separate_running_pods_by_tier(tmp_path):
     with cluster_with_priorities() as (cluster, kubeconfig), contest(cluster) as stage:
         reader = Reader(cluster, stage.namespace, tmp_path)
         fill(reader, cluster, 4, ("chat", 2), ("reports", 1))
@@ -50,7 +50,7 @@ def test_the_steps_separate_the_tiers(tmp_path):
             eventually("the metric", lambda: operator.metric("devices_with_mixed_pods") == 0)
 
 
-def test_a_crowded_cluster_keeps_all_replicas(tmp_path):
+def test_rebalance_in_a_crowded_cluster_keeps_all_replicas_running(tmp_path):
     with cluster_with_priorities() as (cluster, kubeconfig), contest(cluster) as stage:
         reader = Reader(cluster, stage.namespace, tmp_path)
         # gpu-0 gets three pods of chat and one of reports, and gpu-1 three of reports.

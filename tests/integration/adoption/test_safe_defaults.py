@@ -71,14 +71,14 @@ def test_an_adoption_that_would_strand_a_workload_waits_for_the_annotation(shop)
     shop.kubectl("wait", "--for=create", rule, "--timeout=1m")
 
 
-def test_a_pod_without_a_controller_holds_no_adoption_back(shop):
+def test_pod_without_a_controller_does_not_block_an_adoption(shop):
     shop.stage.run("notebook", None)
     shop.stage.until_bound("notebook")
     shop.stage.declare({"name": "team", "podLabel": "team"})
     until_ready(shop)
 
 
-def test_a_namespace_leaves_a_device_after_two_pods_have_failed_on_it(shop, leader):
+def test_new_pod_avoids_a_device_on_which_two_pods_of_its_namespace_have_failed(shop, leader):
     shop.adopt("Spread")
     stage, devices = shop.stage, []
     spec = apps.workload("Job", "", "gpu")["spec"]["template"]["spec"]
@@ -96,7 +96,7 @@ def test_a_namespace_leaves_a_device_after_two_pods_have_failed_on_it(shop, lead
     assert devices == ["gpu0"] * 4 + ["gpu1"]
 
 
-def test_a_node_with_a_lock_is_kept_until_cleanup(shop, leader):
+def test_one_pod_on_a_locked_node_is_marked_not_safe_to_evict_until_cleanup(shop, leader):
     """It stops the operator of the module, so it comes last."""
 
     def values():

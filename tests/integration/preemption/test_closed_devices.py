@@ -43,7 +43,7 @@ def read(kubeconfig, command, *argv):
 
 @contextmanager
 def watching(kubeconfig, pool):
-    """The waiter of the pool's device in each table of ``locks --watch``."""
+    """Collect the pod for which the pool's device is closed, from each table of ``locks --watch``."""
     argv = ["locks", "--watch", "--pool", pool, "-o", "json", "--kubeconfig", str(kubeconfig)]
     waiters = []
 
@@ -62,7 +62,7 @@ def watching(kubeconfig, pool):
             reader.join()
 
 
-def test_a_closed_device_is_shown(site, tmp_path):
+def test_commands_pool_status_and_metrics_show_a_closed_device(site, tmp_path):
     cluster, node = site.cluster, site.node("n1")
     account, admin = operator.install(cluster), cluster.kubeconfig
     viewer = site.caller("viewer", role="sharing-affinity-view")

@@ -1,4 +1,4 @@
-"""Unbound pods give way to a more important one, wherever a real kube-scheduler is held up."""
+"""Unbound pods lose their devices to a higher priority, wherever a real kube-scheduler is held up."""
 
 import threading
 import time
@@ -65,7 +65,7 @@ def allocated(stage, pod):
     return ""
 
 
-def test_a_scheduler_that_starts_late_binds_the_important_pod(stage, operate, tmp_path):
+def test_scheduler_that_starts_late_binds_the_higher_priority_pod_first(stage, operate, tmp_path):
     node(stage, "n1")
     low = [f"low{number}" for number in range(4)]
     with operate():
@@ -84,7 +84,7 @@ def test_a_scheduler_that_starts_late_binds_the_important_pod(stage, operate, tm
             stage.until_bound(*low)
 
 
-def test_a_pod_that_no_scheduler_has_tried_keeps_its_phase(stage, operate):
+def test_untried_pod_stays_in_phase_pending_when_the_operator_removes_its_condition(stage, operate):
     node(stage, "n1")
     with operate():
         stage.hold("a", "first")
@@ -113,7 +113,9 @@ def hanging_bind(stage, folder):
     assert stage.node_of("low") == second
 
 
-def test_the_loser_stays_on_its_node_also_after_a_restart(stage, operate, tmp_path):
+def test_unbound_victim_gets_no_other_node_during_a_hanging_bind_even_after_a_restart(
+    stage, operate, tmp_path
+):
     with operate("--cool-down=8", *QUICK_LEASE) as old, hanging_bind(stage, tmp_path) as goes_on:
         old.kill()
         with operate("--cool-down=8", *QUICK_LEASE):
@@ -147,7 +149,7 @@ def test_a_pod_that_kube_scheduler_has_reserved_keeps_its_device(stage, operate,
 
 @pytest.mark.long
 @pytest.mark.parametrize(("shared", "subnet"), [(False, "a"), (True, "a"), (True, "w")])
-def test_an_important_pod_behind_a_long_queue(stage, operate, tmp_path, shared, subnet):
+def test_high_priority_pod_behind_a_long_scheduler_queue_is_bound(stage, operate, tmp_path, shared, subnet):
     """Without ``shared``, kube-scheduler allocates."""
     stage.shared = shared
     for name in ("n1", "n2"):

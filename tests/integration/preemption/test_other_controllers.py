@@ -34,7 +34,7 @@ def revision(site, name, subnet):
     site.cluster.request("POST", site.path("pod"), pod)
 
 
-def test_the_replica_sets_of_a_rollout_are_one_workload(site):
+def test_replica_sets_of_an_argo_rollout_count_as_one_workload(site):
     site.publish(site.node("n1"), devices=("eth1",))
     templates = f"/apis/resource.k8s.io/v1/namespaces/{site.namespace}/resourceclaimtemplates"
     for subnet in "ab":

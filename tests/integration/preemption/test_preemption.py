@@ -46,7 +46,7 @@ def one_nic(stage):
 
 
 @pytest.mark.parametrize("mode", ["off", "close"])
-def test_a_stream_of_younger_pods_starves_the_waiter_only_without_closing(mode, stage, operate):
+def test_younger_pods_starve_the_preemptor_only_if_devices_are_not_closed(mode, stage, operate):
     one_nic(stage)
     with operate(mode) as operator:
         stage.hold("a", "first")
@@ -68,7 +68,7 @@ def test_a_stream_of_younger_pods_starves_the_waiter_only_without_closing(mode, 
 
 
 @pytest.mark.parametrize("mode", ["off", "close"])
-def test_closing_leaves_services_as_many_available_replicas_as_off(mode, stage, operate):
+def test_closing_a_device_costs_restarting_workloads_no_available_replica(mode, stage, operate):
     apps = f"/apis/apps/v1/namespaces/{stage.namespace}"
     services = {"deployments": "web", "statefulsets": "db"}
 
@@ -96,7 +96,7 @@ def test_closing_leaves_services_as_many_available_replicas_as_off(mode, stage, 
         assert bool(stage.plan_of("urgent")) is (mode == "close")
 
 
-def test_a_deployment_is_evicted_within_its_budget_and_its_replacements_stay_out(stage, operate):
+def test_deployment_is_evicted_within_its_budget_and_replacements_stay_off_the_device(stage, operate):
     one_nic(stage)
     budget = {"maxUnavailable": 1, "selector": {"matchLabels": {"app": "web"}}}
     path = f"/apis/policy/v1/namespaces/{stage.namespace}/poddisruptionbudgets/web"
@@ -122,7 +122,7 @@ def test_a_deployment_is_evicted_within_its_budget_and_its_replacements_stay_out
         assert operator.metric("evictions_total", 'outcome="evicted"') == 2
 
 
-def test_refused_evictions_end_at_the_deadline_and_nobody_is_deleted(installed, stage, proxy, tmp_path):
+def test_refused_evictions_end_at_the_deadline_and_no_pod_is_deleted(installed, stage, proxy, tmp_path):
     one_nic(stage)
     refusing = proxy.add(Rule("POST", "/eviction$", answer=(429, "TooManyRequests")))
     flags = ("--fence-settle=0", "--lock-preemption=evict", "--eviction-deadline=10")
@@ -230,7 +230,9 @@ STEPS = {
 
 @pytest.mark.faults
 @pytest.mark.parametrize("step", STEPS)
-def test_the_leader_is_killed(step, installed, stage, operate, proxy, tmp_path):
+def test_next_leader_finishes_a_preemption_without_extra_victims_when_the_leader_is_killed(
+    step, installed, stage, operate, proxy, tmp_path
+):
     """Meanwhile the other device becomes cheaper, so a leader that plans again would evict there too."""
     method, path, action = STEPS[step]
     stage.nics(stage.node("n1"))

@@ -7,7 +7,7 @@ from harness.engine.preempting import Preempting
 
 
 @pytest.mark.parametrize("adopted", [False, True])
-def test_another_value_locks_nothing_until_it_is_accepted(adopted):
+def test_pod_with_an_unaccepted_value_gets_no_device_until_the_value_is_accepted(adopted):
     extractors, pool = [o.SUBNET] * adopted, [o.device_slice(), *[o.metadata_slice()] * (not adopted)]
     w = Preempting("evict", o.node(), *pool, bounded(None, ["uhf", "vhf"], extractors))
     assert w.start("right", "uhf")
@@ -23,7 +23,7 @@ def test_another_value_locks_nothing_until_it_is_accepted(adopted):
     assert w.devices("typo")
 
 
-def test_a_holder_keeps_its_lock_but_nobody_joins():
+def test_running_pod_keeps_its_lock_but_no_pod_joins_once_the_value_is_not_accepted():
     w = Bounded(bounded(), count=1)
     w.start("holder", "old")
     w.apply(bounded(accepted=["new"]))
@@ -32,13 +32,13 @@ def test_a_holder_keeps_its_lock_but_nobody_joins():
     assert (w.events, [*w.engine.releases(w.now)]) == ([], [])
 
 
-def test_a_default_has_to_be_accepted_too():
+def test_pod_is_refused_if_the_default_of_a_key_is_not_an_accepted_value():
     w = Preempting("off", o.node(), o.device_slice(), bounded(None, "A", [{**o.SUBNET, "default": "B"}]))
     assert not w.start("pod", None)
     assert "is not accepted" in w.answers["pod"].message
 
 
-def test_a_later_alternative_with_an_accepted_value_wins():
+def test_later_first_available_alternative_is_used_if_only_its_value_is_accepted():
     w = Bounded(bounded(accepted="b"), count=1)
     ways = [{"name": name, "deviceClassName": o.CLASS} for name in "ab"]
     configs = [o.config(o.nic(name), [f"nic/{name}"]) for name in "ab"]
@@ -48,7 +48,7 @@ def test_a_later_alternative_with_an_accepted_value_wins():
     assert w.locks() == {"eth0": "subnet=b"}
 
 
-def test_of_many_values_the_message_lists_those_near_the_typo():
+def test_message_lists_only_values_near_the_typo_when_many_are_accepted():
     w = Bounded(bounded(accepted=[*(f"net-{number}" for number in range(4000)), "storage"]))
     w.start("typo", "storgae")
     assert '"storage"' in w.answers["typo"].message

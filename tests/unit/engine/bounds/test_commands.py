@@ -22,7 +22,7 @@ def preflight(world, driver):
 
 
 @pytest.mark.parametrize(("spec", "path"), WRONG_BOUNDS)
-def test_a_wrong_bound_is_refused_with_its_field(cli, spec, path):
+def test_invalid_lock_limits_or_accepted_values_are_refused_with_the_field_path(cli, spec, path):
     file = cli.file(o.affinity_driver(**spec))
     code, out, _ = cli.run("lint", "-f", file, "-o", "json")
     assert (code, [one["path"] for one in json.loads(out)["findings"]]) == (1, [path])
@@ -30,7 +30,7 @@ def test_a_wrong_bound_is_refused_with_its_field(cli, spec, path):
     assert (code, path in err) == (2, True)
 
 
-def test_the_page_shows_what_the_command_prints(cli, tmp_path, monkeypatch):
+def test_lock_limits_page_shows_the_real_output_of_its_command(cli, tmp_path, monkeypatch):
     root = Path(__file__).parents[4]
     section = (root / "docs/tasks/lock-limits.md").read_text().split("## Try it on files")[1]
     script, command, *_ = steps(section)
@@ -41,13 +41,13 @@ def test_the_page_shows_what_the_command_prints(cli, tmp_path, monkeypatch):
     assert difference(command.expected, printed) == ""
 
 
-def test_the_webhook_reads_the_bounds():
+def test_webhook_accepts_valid_lock_limits_and_rejects_a_negative_one():
     assert judge_driver(bounded(1, "ab", [o.SUBNET]), None, environment()) == []
     (found,) = judge_driver(o.affinity_driver(lockLimits={"default": -1}), None, environment())
     assert found.path == "spec.lockLimits.default"
 
 
-def test_a_key_that_no_pool_publishes_is_found(cli):
+def test_lint_and_preflight_report_accepted_values_for_a_key_that_no_pool_has(cli):
     driver = o.affinity_driver([], acceptedValues={"subnett": ["a"]})
     told = 'spec.acceptedValues.subnett: no pool of the driver has this key; did you mean "subnet"?'
     assert cli.run("lint", "-f", cli.file(driver))[0] == 0
@@ -56,12 +56,12 @@ def test_a_key_that_no_pool_publishes_is_found(cli):
     assert preflight(Bounded(bounded()), driver) == [f"wrong SharingAffinityDriver {o.DRIVER}: {told}"]
 
 
-def test_a_limit_without_locks_is_found(cli):
+def test_lint_reports_lock_limits_of_a_driver_without_a_required_key(cli):
     code, out, _ = cli.run("lint", "-f", cli.file(bounded(1), o.device_slice()))
     assert (code, "spec.lockLimits: without a required key" in out) == (1, True)
 
 
-def test_the_native_feature_has_no_bounds(cli):
+def test_lint_for_the_native_target_reports_lock_limits_and_accepted_values(cli):
     out = cli.run("lint", "--target", "native", "-f", cli.file(bounded(1, "a")), "-o", "json")[1]
     assert {one["path"] for one in json.loads(out)["findings"]} == {"spec.lockLimits", "spec.acceptedValues"}
 
@@ -82,7 +82,7 @@ def test_preflight_names_the_pods_that_could_not_be_replaced():
     assert "is not accepted" in pod
 
 
-def test_simulate_explain_and_capacity_know_both(cli):
+def test_simulate_explain_and_capacity_show_lock_limits_and_unaccepted_values(cli):
     pods = [raw for value in ("a", "b", "typo") for raw in (o.claim(value, value), o.pod(value))]
     old = o.allocated(o.claim("old", "old", namespace=OTHER), pool="n0")
     file = cli.file(o.device_class(), *nodes("n0", "n1", "n2"), bounded(1, "ab"), old, *pods)

@@ -26,7 +26,7 @@ def with_values(*values):
 
 @pytest.mark.parametrize("scoring", [False, True])
 @pytest.mark.parametrize("adopted", [False, True])
-def test_at_its_limit_a_namespace_only_joins(adopted, scoring):
+def test_namespace_at_its_lock_limit_may_only_join_locked_devices(adopted, scoring):
     driver = o.affinity_driver([o.SUBNET] * adopted, lockLimits={"default": 1, "namespaces": {OTHER: 2}})
     pool = [o.device_slice([o.device(f"eth{n}") for n in range(4)]), *[o.metadata_slice()] * (not adopted)]
     w = Preempting("off", o.node(), driver, *pool, scoring=scoring)
@@ -38,13 +38,13 @@ def test_at_its_limit_a_namespace_only_joins(adopted, scoring):
     assert w.devices("own-1") == ["eth2"]
 
 
-def test_an_equal_pod_of_another_namespace_gets_its_own_answer():
+def test_lock_limit_of_one_namespace_does_not_refuse_an_equal_pod_of_another():
     w = Bounded(bounded(0))
     assert not w.start("limited", "A")
     assert w.start("free", "A", namespace=OTHER)
 
 
-def test_allocations_count_before_they_are_written():
+def test_allocations_count_for_the_lock_limit_before_they_are_written():
     w = Bounded(bounded(2))
     w.show(*(raw for value in "abcd" for raw in (o.claim(value, value), o.pod(value))))
     decided = list(w.engine.run_until_settled(w.now, w.new_uuid))
@@ -62,7 +62,7 @@ def test_allocations_count_before_they_are_written():
         (with_values(*"ABCDEFGH"), 8),
     ],
 )
-def test_all_requests_of_a_pod_count_together(claim, needed):
+def test_all_requests_of_a_pod_count_together_for_the_lock_limit(claim, needed):
     w = Bounded(bounded(needed - 1), count=1, devices=32)
     assert not w.start("pod", "A", claim=claim)
     assert LIMIT in w.answers["pod"].message
@@ -70,14 +70,14 @@ def test_all_requests_of_a_pod_count_together(claim, needed):
     assert len(w.held()) == needed
 
 
-def test_all_claims_of_a_pod_count_together():
+def test_all_claims_of_a_pod_count_together_for_the_lock_limit():
     w = Bounded(bounded(1), devices=2)
     w.apply(o.claim("a", "A"), o.claim("b", "B"), o.pod("pod", ["a", "b"]))
     assert not w.held()
     assert LIMIT in w.answers["pod"].message
 
 
-def test_a_later_alternative_may_join():
+def test_pod_at_the_lock_limit_uses_a_later_alternative_that_joins_a_lock():
     w = Bounded(bounded(1), devices=2)
     w.start("holder", "B")
     ways = [{"name": name, "deviceClassName": o.CLASS} for name in "ab"]
@@ -90,13 +90,13 @@ def test_a_later_alternative_may_join():
     assert len(w.held()) == 2
 
 
-def test_a_smaller_alternative_is_found_among_many_clean_devices():
+def test_smaller_alternative_within_the_lock_limit_is_found_among_many_clean_devices():
     w = Bounded(bounded(8), count=1, devices=32)
     ways = [{"name": f"of-{count}", "deviceClassName": o.CLASS, "count": count} for count in (16, 8)]
     assert len(w.start("pod", "A", claim={"requests": [{"name": "nic", "firstAvailable": ways}]})) == 8
 
 
-def test_a_gang_waits_whole():
+def test_no_pod_of_a_gang_gets_a_device_if_the_gang_exceeds_the_lock_limit():
     w = Bounded(bounded(2))
     group = {
         "apiVersion": "scheduling.k8s.io/v1beta1",
@@ -112,7 +112,7 @@ def test_a_gang_waits_whole():
     assert len(w.held()) == 3
 
 
-def test_admin_access_and_devices_without_keys_lock_nothing():
+def test_admin_access_and_devices_without_keys_do_not_count_for_the_lock_limit():
     assert Bounded(bounded(0)).start("monitor", None, claim={"requests": [o.request(adminAccess=True)]})
     w = Preempting("off", o.node(), o.device_slice(), bounded(0))
     assert w.start("keyless", None)
@@ -120,7 +120,7 @@ def test_admin_access_and_devices_without_keys_lock_nothing():
     assert not w.start("keyed", None, namespace=OTHER)
 
 
-def test_a_joined_device_counts_whether_or_not_its_first_holder_stays():
+def test_joined_device_counts_for_the_lock_limit_whether_or_not_its_first_pod_stays():
     w = Bounded(bounded(1))
     w.start("host", "A", namespace=OTHER)
     w.start("guest", "A")
@@ -133,7 +133,7 @@ def test_a_joined_device_counts_whether_or_not_its_first_holder_stays():
 
 
 @pytest.mark.parametrize("shared", [False, True])
-def test_leaving_a_device_wakes_the_namespace(shared):
+def test_pod_at_the_lock_limit_is_requeued_when_its_namespace_leaves_a_device(shared):
     w = Bounded(bounded(1))
     w.start("holder", "A")
     if shared:
@@ -145,7 +145,7 @@ def test_leaving_a_device_wakes_the_namespace(shared):
 
 
 @pytest.mark.parametrize("count", [4, 120])
-def test_a_limit_below_the_use_disturbs_nobody_and_its_end_wakes_all(count):
+def test_lowering_the_lock_limit_evicts_no_pod_and_removing_it_requeues_pending_pods(count):
     w = Bounded(bounded(), count, mode="evict", repack=True)
     assert all(w.start(value, value) for value in "abc")
     w.apply(bounded(1))
@@ -160,7 +160,7 @@ def test_a_limit_below_the_use_disturbs_nobody_and_its_end_wakes_all(count):
 
 
 @pytest.mark.parametrize("devices", [2, 3])
-def test_full_devices_do_not_hide_the_limit(devices):
+def test_message_names_the_lock_limit_also_when_the_locked_devices_are_full(devices):
     w = Bounded(bounded(2), count=1, devices=devices)
     assert [bool(w.start(name, "A", slots="4")) for name in "abc"] == [True, True, False]
     assert LIMIT in w.answers["c"].message
@@ -168,7 +168,7 @@ def test_full_devices_do_not_hide_the_limit(devices):
     assert [one.category for one in w.engine.waiting_pods()] == ["user"]
 
 
-def test_devices_count_while_their_slices_are_away():
+def test_devices_count_for_the_lock_limit_while_their_slices_are_missing():
     w = Bounded(bounded(1))
     w.start("holder", "A", nodeSelector={HOST: "n0"})
     for (kind, _, name), raw in list(w.objects.items()):
@@ -177,7 +177,7 @@ def test_devices_count_while_their_slices_are_away():
     assert not w.start("waiter", "B")
 
 
-def test_a_restarting_workload_keeps_its_part_of_the_limit():
+def test_restarting_workload_keeps_its_part_of_the_lock_limit():
     w = Bounded(bounded(1))
     w.declare("Deployment", replicas=1)
     w.replica("web-0", "A")
@@ -192,26 +192,26 @@ def test_a_restarting_workload_keeps_its_part_of_the_limit():
 
 @pytest.mark.parametrize("count", [12, 120])
 @pytest.mark.parametrize(("limit", "devices"), [(None, 4), (8, 4), (4, 2), (3, 1), (2, 1)])
-def test_a_preference_leaves_half_of_the_limit(limit, devices, count):
+def test_preferred_anti_affinity_uses_at_most_half_of_the_lock_limit(limit, devices, count):
     w = Bounded(bounded(limit), count)
     assert all(w.start(f"web-{number}", "A", **apart(PREFERS)) for number in range(4))
     assert len(w.held()) == devices
 
 
 @pytest.mark.parametrize(("limit", "devices"), [(6, 3), (2, 1)])
-def test_default_spreading_leaves_half_of_the_limit(limit, devices):
+def test_default_spreading_uses_at_most_half_of_the_lock_limit(limit, devices):
     w = Bounded(bounded(limit), 12)
     w.declare("Deployment", replicas=3)
     assert all(w.replica(f"web-{number}", "A") for number in range(3))
     assert len(w.held()) == devices
 
 
-def test_a_requirement_may_use_all_of_the_limit():
+def test_required_anti_affinity_may_use_the_whole_lock_limit():
     w = Bounded(bounded(2))
     assert [bool(w.start(name, "A", **apart(REQUIRES))) for name in "abc"] == [True, True, False]
 
 
-def test_spreading_over_the_locks_of_others_leaves_the_limit_too():
+def test_spreading_over_devices_of_other_namespaces_does_not_use_up_the_lock_limit():
     w = Bounded(bounded(2))
     for number in range(3):
         assert w.start(f"host-{number}", "A", namespace=OTHER, **apart(REQUIRES))
@@ -219,7 +219,7 @@ def test_spreading_over_the_locks_of_others_leaves_the_limit_too():
     assert w.start("db", "B")
 
 
-def test_spreading_leaves_what_pending_pods_of_the_namespace_need():
+def test_spreading_leaves_enough_of_the_lock_limit_for_pending_pods():
     w = Bounded(bounded(4), 12)
     for number, value in enumerate("AAABCD"):
         pod = o.pod(f"p{number}", affinity={"podAntiAffinity": PREFERS})
@@ -229,7 +229,7 @@ def test_spreading_leaves_what_pending_pods_of_the_namespace_need():
     assert all(w.devices(f"p{number}") for number in range(6))
 
 
-def test_a_preferred_key_leaves_half_of_the_limit():
+def test_preferred_key_uses_at_most_half_of_the_lock_limit():
     driver = o.affinity_driver(
         [{**o.SUBNET, "preferred": True}], shareWithin="Namespace", lockLimits={"default": 4}
     )

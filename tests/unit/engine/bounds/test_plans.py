@@ -23,7 +23,7 @@ def planned(w):
 
 @pytest.mark.parametrize("mode", ["close", "evict"])
 @pytest.mark.parametrize("limit", [1, 2, 3])
-def test_all_plans_together_stay_within_the_limit(mode, limit):
+def test_all_preemption_plans_of_a_namespace_together_stay_within_its_lock_limit(mode, limit):
     w = full(limit, mode)
     for value in "xyz":
         w.start(value, value, 10)
@@ -33,7 +33,7 @@ def test_all_plans_together_stay_within_the_limit(mode, limit):
     assert len(w.evicted) == (limit - 1) * (mode == "evict")
 
 
-def test_explain_advises_no_preemption_at_the_limit():
+def test_explain_advises_no_preemption_at_the_lock_limit():
     w = full(1, "off")
     w.start("waiter", "x", 10)
     assert w.engine.explain(("default", "waiter"), w.now).advice is None
@@ -43,7 +43,7 @@ def test_explain_advises_no_preemption_at_the_limit():
 
 @pytest.mark.parametrize("new_leader", [False, True])
 @pytest.mark.parametrize("driver", [bounded(1), bounded(2, accepted="abcd")], ids=["limit", "values"])
-def test_a_stored_plan_ends_with_a_new_bound(driver, new_leader):
+def test_stored_plan_ends_when_a_new_lock_limit_or_accepted_values_forbid_it(driver, new_leader):
     w = full(2, "evict")
     w.refusing = set("abc")
     w.start("waiter", "x", 10)
@@ -56,7 +56,7 @@ def test_a_stored_plan_ends_with_a_new_bound(driver, new_leader):
     assert (planned(w), w.evicted) == ([], [])
 
 
-def test_the_pod_for_which_holders_were_evicted_keeps_its_part_of_the_limit():
+def test_preemptor_that_has_evicted_keeps_its_part_of_the_lock_limit():
     w = full(2, "evict")
     w.start("waiter", "x", 10, nodeSelector={"kubernetes.io/hostname": "n0"})
     w.show(*o.equipped("late"))
@@ -66,7 +66,7 @@ def test_the_pod_for_which_holders_were_evicted_keeps_its_part_of_the_limit():
     assert w.devices("waiter")
 
 
-def test_evictions_for_a_pod_of_lower_priority_use_none_of_the_limit():
+def test_evictions_for_a_lower_priority_pod_leave_the_lock_limit_to_a_higher_priority():
     w = full(2, "evict")
     w.start("waiter", "x", 10, nodeSelector={"kubernetes.io/hostname": "n0"})
     w.show(*o.equipped("late"))
@@ -76,7 +76,7 @@ def test_evictions_for_a_pod_of_lower_priority_use_none_of_the_limit():
 
 
 @pytest.mark.parametrize(("limit", "nodes"), [(None, 3), (0, 0), (2, 1), (3, 2)])
-def test_nodes_are_added_up_to_the_limit(limit, nodes):
+def test_nodes_are_added_only_up_to_the_lock_limit(limit, nodes):
     w = Scaling(node_group(), bounded(limit))
     w.remember()
     pods = w.want(*"abcdef")
@@ -90,7 +90,7 @@ def test_nodes_are_added_up_to_the_limit(limit, nodes):
 
 
 @pytest.mark.parametrize(("limit", "nodes"), [(0, 0), (1, 1), (5, 2)])
-def test_unseen_kinds_of_nodes_count_too(limit, nodes):
+def test_requests_for_unknown_node_types_count_for_the_lock_limit(limit, nodes):
     w = Scaling(node_group(), bounded(limit))
     for size in "ab":
         w.want(size, nodeSelector={"size": size})
@@ -117,7 +117,7 @@ def test_no_node_is_added_for_a_value_that_is_not_accepted(has_node):
     [(4, "aw", 2), (3, "aw", 0), (4, "w", 0), (4, "a", 0)],
     ids=["below the limit", "at the limit", "a replacement is not accepted", "the waiter is not accepted"],
 )
-def test_repacking(limit, accepted, moves):
+def test_repacking_moves_pods_only_within_the_lock_limit_and_accepted_values(limit, accepted, moves):
     cluster = spread()
     cluster.show(bounded(limit, accepted, [o.SUBNET]))
     start(cluster, WAITER)

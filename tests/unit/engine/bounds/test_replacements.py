@@ -73,7 +73,9 @@ MODES = pytest.mark.parametrize("mode", ["off", "close", "evict"])
 
 @pytest.mark.parametrize("fails_over", [False, True])
 @pytest.mark.parametrize("reason", ["unreachable", "not-ready", "out-of-service", "deleted"])
-def test_replicas_leave_a_lost_node_when_their_grace_period_ends(reason, fails_over):
+def test_replicas_on_a_lost_node_stop_counting_for_the_lock_limit_after_their_grace_period(
+    reason, fails_over
+):
     world = serving()
     world.delete_node("n0") if reason == "deleted" else world.lose("n0", reason=reason)
     end = world.now + 100
@@ -92,7 +94,7 @@ def test_replicas_leave_a_lost_node_when_their_grace_period_ends(reason, fails_o
 
 
 @pytest.mark.parametrize("grace", [100, 299, 301, 605, 2000])
-def test_a_pod_is_woken_at_the_end_of_the_grace_period(grace):
+def test_pod_at_the_lock_limit_is_requeued_when_the_grace_period_on_a_lost_node_ends(grace):
     world = World(bounded(1))
     assert world.start("old", "a", **on("n0"))
     world.lose("n0")
@@ -105,7 +107,7 @@ def test_a_pod_is_woken_at_the_end_of_the_grace_period(grace):
     assert world.now == end
 
 
-def test_a_distant_end_is_no_reason_to_call_a_refusal_passing():
+def test_very_long_grace_period_on_a_lost_node_sets_no_retry_time():
     world = World(bounded(1))
     assert world.start("old", "a", **on("n0"))
     world.lose("n0")
@@ -114,7 +116,7 @@ def test_a_distant_end_is_no_reason_to_call_a_refusal_passing():
     assert world.answers["new"].retry_at is None
 
 
-def test_a_pod_that_nobody_has_deleted_counts_on_a_lost_node():
+def test_pod_on_a_lost_node_counts_for_the_lock_limit_until_it_is_deleted():
     world = serving()
     world.lose("n0")
     world.terminate("web-0", 0)
@@ -126,7 +128,7 @@ def test_a_pod_that_nobody_has_deleted_counts_on_a_lost_node():
     assert world.devices("web-2")
 
 
-def test_an_allocation_that_cannot_be_bound_on_a_lost_node_does_not_count():
+def test_unbound_allocation_on_a_lost_node_does_not_count_for_the_lock_limit():
     world = World(bounded(1))
     world.place("unbound", "a")
     ((node, _),) = world.held()
@@ -134,7 +136,7 @@ def test_an_allocation_that_cannot_be_bound_on_a_lost_node_does_not_count():
     assert world.start("new", "a")
 
 
-def test_a_node_that_returns_counts_again():
+def test_devices_count_for_the_lock_limit_again_when_their_node_returns():
     world = serving(count=3)
     world.lose("n0")
     world.terminate("web-0", 0)
@@ -147,7 +149,7 @@ def test_a_node_that_returns_counts_again():
     assert not world.start("other", "b")
 
 
-def test_the_replacement_goes_before_an_older_pod_that_waits_at_the_limit():
+def test_replacement_from_a_lost_node_goes_before_an_older_pod_at_the_lock_limit():
     world = serving()
     assert not world.start("waiter", "b")
     world.lose("n0")
@@ -159,7 +161,7 @@ def test_the_replacement_goes_before_an_older_pod_that_waits_at_the_limit():
 
 
 @pytest.mark.parametrize("new_process", [False, True])
-def test_the_freed_part_stays_with_a_replacement_for_as_long_as_it_waits(new_process):
+def test_lock_limit_freed_by_a_lost_node_stays_reserved_while_the_replacement_is_pending(new_process):
     world = serving()
     assert not world.start("waiter", "b")
     world.lose("n0")
@@ -175,7 +177,7 @@ def test_the_freed_part_stays_with_a_replacement_for_as_long_as_it_waits(new_pro
     assert world.devices("waiter")
 
 
-def test_the_limit_is_free_for_any_pod_if_no_replacement_comes():
+def test_lock_limit_freed_by_a_lost_node_goes_to_any_pod_if_no_replacement_comes():
     world = serving()
     assert not world.start("waiter", "b")
     world.lose("n0")
@@ -192,7 +194,7 @@ def test_the_limit_is_free_for_any_pod_if_no_replacement_comes():
 @MODES
 @pytest.mark.parametrize("devices", [1, 2])
 @pytest.mark.parametrize("fails_over", [False, True])
-def test_a_drain_moves_one_replica_at_a_time(cordon, mode, devices, fails_over):
+def test_drain_at_the_lock_limit_can_move_replicas_one_at_a_time(cordon, mode, devices, fails_over):
     world = serving(devices=devices, mode=mode)
     assert not world.start("waiter", "b")
     cordon(world, "n0")
@@ -210,7 +212,7 @@ def test_a_drain_moves_one_replica_at_a_time(cordon, mode, devices, fails_over):
 
 
 @CORDONS
-def test_a_waiting_replica_is_woken_by_the_cordon_beside_an_equal_pod(cordon):
+def test_cordon_frees_the_lock_limit_for_a_pending_replica_but_not_for_an_equal_pod(cordon):
     world = World(bounded(1))
     world.declare("Deployment", replicas=5)
     world.fill("a", n0=4)
@@ -223,7 +225,7 @@ def test_a_waiting_replica_is_woken_by_the_cordon_beside_an_equal_pod(cordon):
 
 @pytest.mark.parametrize("trouble", [World.cordon, World.lose])
 @pytest.mark.parametrize("ended", [False, True])
-def test_two_workloads_leave_their_devices_together(trouble, ended):
+def test_two_workloads_at_the_lock_limit_both_leave_a_cordoned_or_lost_node(trouble, ended):
     world = World(bounded(2), 2, 2)
     for app, subnet in (("web", "a"), ("db", "b")):
         world.declare("Deployment", app, replicas=2)
@@ -236,7 +238,7 @@ def test_two_workloads_leave_their_devices_together(trouble, ended):
     assert not world.start("third", "c")
 
 
-def test_shares_that_are_kept_on_a_cordoned_device_do_not_count():
+def test_reserved_shares_on_a_cordoned_device_do_not_count_for_the_lock_limit():
     world = serving(count=1, devices=2)
     world.declare("Deployment", "db", replicas=1)
     assert world.replica("db-0", "a")
@@ -247,7 +249,7 @@ def test_shares_that_are_kept_on_a_cordoned_device_do_not_count():
 
 
 @CORDONS
-def test_a_stateful_set_returns_while_other_pods_hold_its_old_device(cordon):
+def test_stateful_set_pod_at_the_lock_limit_restarts_while_others_hold_its_cordoned_device(cordon):
     world = serving()
     world.declare("StatefulSet", "db", replicas=1)
     assert world.replica("db-0", "a")
@@ -257,14 +259,14 @@ def test_a_stateful_set_returns_while_other_pods_hold_its_old_device(cordon):
 
 
 @CORDONS
-def test_limits_that_are_set_during_a_cordon_know_it(cordon):
+def test_lock_limit_set_during_a_cordon_does_not_count_the_cordoned_device(cordon):
     world = serving(limit=None)
     cordon(world, "n0")
     world.apply(bounded(1))
     assert world.in_use() == 0
 
 
-def test_a_device_counts_again_after_its_cordon():
+def test_device_counts_for_the_lock_limit_again_after_it_is_uncordoned():
     world = serving()
     rule = world.cordon_device("n0")
     assert world.in_use() == 0
@@ -274,7 +276,7 @@ def test_a_device_counts_again_after_its_cordon():
 
 
 @CORDONS
-def test_pods_are_evicted_for_a_replacement(cordon):
+def test_replacement_of_a_cordoned_replica_may_evict_despite_the_lock_limit(cordon):
     world = World(bounded(1), 2, mode="evict", closed_share=1.0)
     world.declare("Deployment", replicas=2)
     for number in range(2):
@@ -295,7 +297,7 @@ class Growing(Troubles, WithWorkloads, Scaling):
 
 
 @pytest.mark.parametrize("trouble", [Troubles.cordon, Troubles.cordon_device, Troubles.lose])
-def test_a_node_is_added_for_a_replacement(trouble):
+def test_node_is_added_for_a_displaced_replica_despite_the_lock_limit(trouble):
     world = Growing(node_group(), bounded(1))
     world.remember()
     world.boot("n0", devices=1)
@@ -313,7 +315,7 @@ def test_a_node_is_added_for_a_replacement(trouble):
 
 
 @pytest.mark.parametrize("grace", [0, 30, 10**8])
-def test_a_pod_that_does_not_end_on_a_healthy_node_counts(grace):
+def test_stuck_terminating_pod_on_a_healthy_node_counts_for_the_lock_limit(grace):
     """A finalizer keeps the pod beyond its grace period."""
     world = World(bounded(1))
     assert world.start("stuck", "a", **on("n0"))
@@ -326,7 +328,7 @@ def test_a_pod_that_does_not_end_on_a_healthy_node_counts(grace):
     assert world.held() == {("n0", "eth0")}
 
 
-def test_the_claim_of_a_force_deleted_pod_counts_until_it_is_released():
+def test_claim_of_a_force_deleted_pod_counts_for_the_lock_limit_until_deallocated():
     world = World(bounded(1))
     assert world.start("forced", "a")
     world.gone("Pod", "forced", "default")
@@ -338,7 +340,7 @@ def test_the_claim_of_a_force_deleted_pod_counts_until_it_is_released():
 
 @pytest.mark.parametrize("dated", [False, True])
 @pytest.mark.parametrize("trouble", [World.cordon, World.lose])
-def test_tolerations_of_pods_gain_no_device(trouble, dated):
+def test_pod_tolerations_for_a_cordoned_or_lost_node_do_not_bypass_the_lock_limit(trouble, dated):
     world = World(bounded(1), 2, 4)
     trouble(world, "n0", dated)
     got = [world.start(value, value, tolerations=ANYTHING, **on("n0")) for value in "abc"]
@@ -346,7 +348,7 @@ def test_tolerations_of_pods_gain_no_device(trouble, dated):
     assert not world.start("elsewhere", "d")
 
 
-def test_tolerations_of_claims_gain_no_device():
+def test_claim_tolerations_for_cordoned_devices_do_not_bypass_the_lock_limit():
     world = World(bounded(1), 2, 3)
     for number in range(3):
         world.cordon_device("n0", f"eth{number}")
@@ -354,7 +356,7 @@ def test_tolerations_of_claims_gain_no_device():
     assert not world.start("elsewhere", "d")
 
 
-def test_a_toleration_that_is_added_later_makes_the_device_count():
+def test_device_on_a_cordoned_node_counts_for_the_lock_limit_once_its_pod_tolerates_that():
     world = serving()
     world.cordon("n0")
     world.change(("default", "web-0"), "spec", tolerations=ANYTHING)
@@ -362,7 +364,7 @@ def test_a_toleration_that_is_added_later_makes_the_device_count():
 
 
 @pytest.mark.parametrize(("dated", "held"), [(True, 1), (False, 2)])
-def test_deleting_pods_on_a_lost_node_cannot_be_repeated(dated, held):
+def test_repeatedly_deleting_pods_on_a_lost_node_does_not_bypass_the_lock_limit(dated, held):
     """Without the time of the taint, the first pod cannot be told from one that the node has lost."""
     world = World(bounded(1), 2, 4)
     world.lose("n0", dated)
@@ -378,7 +380,7 @@ def test_deleting_pods_on_a_lost_node_cannot_be_repeated(dated, held):
 
 
 @pytest.mark.parametrize(("dated", "held"), [(True, 1), (False, 2)])
-def test_handing_a_claim_to_a_pod_with_a_node_name_cannot_be_repeated(dated, held):
+def test_repeatedly_handing_claims_to_pods_with_a_node_name_does_not_bypass_the_lock_limit(dated, held):
     world = World(bounded(1), 2, 4)
     world.cordon("n0", dated)
     for value in "abc":
@@ -393,7 +395,7 @@ def test_handing_a_claim_to_a_pod_with_a_node_name_cannot_be_repeated(dated, hel
 
 @pytest.mark.parametrize("trouble", [World.cordon, World.lose])
 @pytest.mark.parametrize("heirs", [[], [o.pod("heir", ["late"], schedulingGates=[{"name": "wait"}])]])
-def test_a_claim_that_came_after_the_taint_counts_without_a_bound_pod(trouble, heirs):
+def test_claim_allocated_after_the_node_taint_counts_for_the_lock_limit_without_a_bound_pod(trouble, heirs):
     world = World(bounded(1))
     trouble(world, "n0")
     world.wait(2)
@@ -402,7 +404,7 @@ def test_a_claim_that_came_after_the_taint_counts_without_a_bound_pod(trouble, h
     assert not world.start("next", "b")
 
 
-def test_a_bound_pod_is_repaired_only_within_the_limit():
+def test_claims_of_already_bound_pods_are_allocated_only_within_the_lock_limit():
     world = World(bounded(1), 2, 4)
     world.cordon("n0", dated=False)
     scheduled = {"conditions": [{"type": "PodScheduled", "status": "True"}]}
@@ -412,7 +414,7 @@ def test_a_bound_pod_is_repaired_only_within_the_limit():
 
 
 @pytest.mark.parametrize("trouble", [World.cordon, World.lose])
-def test_a_shared_claim_counts_while_one_of_its_pods_does(trouble):
+def test_shared_claim_counts_for_the_lock_limit_while_one_of_its_pods_is_not_exempt(trouble):
     world = World(bounded(1))
     world.apply(o.claim("shared", "a"), o.pod("first", ["shared"], **on("n0")))
     world.apply(o.pod("second", ["shared"], nodeName="n0", tolerations=ANYTHING))
@@ -425,7 +427,7 @@ def test_a_shared_claim_counts_while_one_of_its_pods_does(trouble):
 
 
 @CORDONS
-def test_one_cordon_frees_the_limit_once(cordon):
+def test_one_cordon_frees_the_lock_limit_for_only_one_further_device(cordon):
     world = serving(count=4)
     cordon(world, "n0")
     for number, value in enumerate("bcd", 2):
@@ -435,7 +437,7 @@ def test_one_cordon_frees_the_limit_once(cordon):
     assert len(world.held()) == 2
 
 
-def test_a_pod_that_waits_for_a_cordoned_node_is_woken_when_an_exempt_device_is_freed():
+def test_pod_pending_for_a_cordoned_node_is_requeued_when_an_exempt_device_is_freed():
     world = World(bounded(1), 2, 2)
     assert world.start("old", "a", **on("n0"))
     world.cordon("n0")
@@ -451,7 +453,7 @@ def test_a_pod_that_waits_for_a_cordoned_node_is_woken_when_an_exempt_device_is_
 
 
 @pytest.mark.parametrize(("grace", "counts"), [(5, False), (60, True)])
-def test_the_commands_count_as_the_operator_does(cli, grace, counts):
+def test_commands_count_a_lost_node_for_the_lock_limit_as_the_operator_does(cli, grace, counts):
     """In files, the time is the creation of the youngest pod."""
     world = World(bounded(1))
     assert world.start("old", "a", **on("n0"))

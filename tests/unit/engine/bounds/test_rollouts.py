@@ -25,7 +25,7 @@ def raised(limit):
         (2, 1, "c", [f"add 2 clean device(s) and {raised(3)}", *STRATEGIES]),
     ],
 )
-def test_only_what_helps_is_named(nodes, limit, other, remedies):
+def test_rollout_stalled_at_the_lock_limit_lists_only_remedies_that_help(nodes, limit, other, remedies):
     w = Bounded(bounded(), nodes)
     w.declare("Deployment", replicas=3, strategy=rolling(1, 0))
     w.fill("a", n0=3)

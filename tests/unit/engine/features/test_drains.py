@@ -26,16 +26,16 @@ BIG = [*holder("b1", "A", "b/eth1", "4"), *holder("b2", "A", "b/eth1", "4", cont
 """A device with 8 free slots that cannot be drained itself."""
 
 
-def test_the_device_with_fewer_holders_is_drained():
+def test_drain_is_suggested_for_the_device_with_fewer_pods():
     world = cluster(*holder("a", "A", "b/eth1"), *holder("b", "A", "a/eth1"), *holder("c", "A", "a/eth1"))
     assert suggested(world) == {"b/eth1": {"a": "a"}}
 
 
-def test_other_locks_and_clean_devices_do_not_count():
+def test_no_drain_is_suggested_if_the_other_devices_are_clean_or_have_other_locks():
     assert suggested(cluster(*holder("a", "A", "a/eth1"), *holder("b", "B", "b/eth1"))) == {}
 
 
-def test_two_drains_do_not_count_on_the_same_room():
+def test_only_one_drain_is_suggested_if_two_would_need_the_same_capacity():
     small = [*holder("a", "A", "a/eth1", "5"), *holder("c", "A", "c/eth1", "5")]
     # Each of the two fits only on b, and there is room for one.
     world = cluster(*BIG, *small)
@@ -44,7 +44,7 @@ def test_two_drains_do_not_count_on_the_same_room():
     assert suggested(world) == {"a/eth1": {"a": "b"}}
 
 
-def test_a_failed_attempt_leaves_its_room_to_the_next():
+def test_capacity_tried_for_an_impossible_drain_stays_available_to_the_next_drain():
     stuck = [*holder("a1", "A", "a/eth1", "5"), *holder("a2", "A", "a/eth1", nodeSelector={"x": "y"})]
     world = cluster(*BIG, *stuck, *holder("c1", "A", "c/eth1", "4"), *holder("c2", "A", "c/eth1", "4"))
     for name in "ac":
@@ -59,7 +59,7 @@ def test_a_device_that_takes_replacements_is_not_drained():
     assert targets.isdisjoint(found)
 
 
-def test_free_capacity_in_pieces_is_not_enough():
+def test_no_drain_is_suggested_if_free_capacity_is_too_fragmented():
     others = [raw for n in "bcd" for raw in holder(n, "A", f"{n}/eth1", "12")]
     assert suggested(cluster(*holder("a", "A", "a/eth1", "6"), *others)) == {}
 
@@ -75,30 +75,30 @@ def test_free_capacity_in_pieces_is_not_enough():
     ],
     ids=["selector", "cpu", "preempts", "no controller", "tolerates the cordon"],
 )
-def test_a_pod_that_cannot_move_keeps_its_device(more):
+def test_no_drain_is_suggested_for_a_device_whose_pod_cannot_move(more):
     there = holder("b", "A", "b/eth1", controller=False, **o.cpu("5"))
     assert suggested(cluster(*there, *holder("a", "A", "a/eth1"), nodes="ab")) == {"a/eth1": {"a": "b"}}
     assert suggested(cluster(*there, *holder("a", "A", "a/eth1", **more), nodes="ab")) == {}
 
 
-def test_a_claim_that_is_used_by_name_keeps_its_device():
+def test_no_drain_is_suggested_for_a_device_whose_claim_is_used_by_name():
     claim, *others = holder("a", "A", "a/eth1")
     del claim["metadata"]["ownerReferences"]
     assert suggested(cluster(*BIG, claim, *others)) == {}
 
 
-def test_a_pod_has_the_room_of_its_predecessor():
+def test_replacement_may_use_the_cpu_of_the_drained_pod():
     pods = [*holder("a", "A", "a/eth1", **o.cpu("8")), *holder("b", "A", "a/eth2", controller=False)]
     assert suggested(cluster(*pods, nodes="a", devices=("eth1", "eth2"))) == {"a/eth1": {"a": "a"}}
 
 
-def test_no_drain_whose_replacement_would_lock_a_clean_device():
+def test_no_drain_is_suggested_if_a_replacement_would_lock_a_clean_device():
     pods = [*BIG, *holder("a", "A", "a/eth1", nodeSelector={"kubernetes.io/hostname": "a"})]
     assert suggested(cluster(*pods, devices=("eth1", "eth2"))) == {}
 
 
 @pytest.mark.parametrize("limit", ["DRAINS", "DEVICES", "DECISIONS"])
-def test_the_search_says_when_it_stops_at_a_limit(monkeypatch, limit):
+def test_drain_search_is_marked_incomplete_when_it_stops_at_a_limit(monkeypatch, limit):
     world = cluster(*(raw for n in "abcd" for raw in holder(n, "A" if n < "c" else "B", f"{n}/eth1")))
     whole = world.engine.drains(world.now)
     monkeypatch.setattr(drains, limit, 1)
@@ -106,7 +106,7 @@ def test_the_search_says_when_it_stops_at_a_limit(monkeypatch, limit):
     assert (len(whole.drains), whole.complete, len(part.drains), part.complete) == (2, True, 1, False)
 
 
-def test_replacements_are_played_in_the_order_of_the_queue():
+def test_drain_simulation_places_higher_priority_replacements_first():
     pods = [*holder("a1", "A", "a/eth1", "4"), *holder("a2", "A", "a/eth1", "4", priority=10)]
     world = cluster(*BIG, *pods, nodes="ab")
     (drain,) = world.engine.drains(world.now).drains

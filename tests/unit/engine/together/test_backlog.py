@@ -35,7 +35,7 @@ def placed(world, engine, seconds=0.01, *, evaluates=True):
 @pytest.mark.parametrize("standby", [True, False], ids=["standby", "new process"])
 @pytest.mark.parametrize("priority", [1000, 0], ids=["more important", "older"])
 @pytest.mark.parametrize("asks", [{}, {"claim": SELECTING}], ids=["keys", "selector"])
-def test_the_first_pod_gets_the_only_free_device(standby, priority, asks):
+def test_new_leader_gives_the_only_free_device_to_the_first_pod_in_the_queue(standby, priority, asks):
     world = Rolling(*nodes("n1", "n2"))
     assert world.start("holder", "a", slots="4")
     assert world.start("job", "j")
@@ -45,7 +45,7 @@ def test_the_first_pod_gets_the_only_free_device(standby, priority, asks):
     assert placed(world, new_leader(world, standby=standby)) == ["first"]
 
 
-def test_the_first_pod_gets_the_last_slot_beside_holders_that_are_not_evaluated():
+def test_new_leader_gives_the_last_slot_to_the_highest_priority_despite_unevaluated_holders():
     world = Rolling()
     for number in range(4):
         assert world.start(f"holder{number}", "a", claim={"configs": [o.config(o.nic("a", mtu=number))]})
@@ -59,7 +59,7 @@ def test_the_first_pod_gets_the_last_slot_beside_holders_that_are_not_evaluated(
 @pytest.mark.parametrize(
     ("slow", "limit"), [(1, durations.TAKEOVER_CEL_WAIT), (50, durations.TAKEOVER_PRIORITY_ORDER)]
 )
-def test_slow_expressions_hold_up_nobody_for_long(slow, limit):
+def test_slow_cel_expressions_delay_other_pods_only_briefly_after_a_failover(slow, limit):
     world = Rolling(*nodes("n1", "n2"))
     assert world.start("holder", "a", slots="4")
     assert world.start("job", "j")

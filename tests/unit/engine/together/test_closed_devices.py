@@ -38,7 +38,7 @@ def recreate(world, old, new, subnet):
 @pytest.mark.parametrize("subnet", ["a", "b"], ids=["same setting", "new setting"])
 @pytest.mark.parametrize("priority", [0, 10], ids=["lower", "equal"])
 @pytest.mark.parametrize("mode", ["off", "close", "evict"])
-def test_recreate_gets_all_replicas_back(mode, priority, subnet):
+def test_recreate_gets_all_replicas_back_on_a_device_closed_for_another_pod(mode, priority, subnet):
     world = contested(mode, priority)
     assert recreate(world, "first", "second", subnet) == REPLICAS
     assert (world.devices("waiter"), world.evicted) == ([], [])
@@ -46,7 +46,7 @@ def test_recreate_gets_all_replicas_back(mode, priority, subnet):
 
 @pytest.mark.parametrize("after", [0, 60], ids=["at once", "after a minute"])
 @pytest.mark.parametrize("mode", ["off", "close"])
-def test_the_rollback_gets_all_replicas_back(mode, after):
+def test_rollback_gets_all_replicas_back_on_a_device_closed_for_another_pod(mode, after):
     world = contested(mode, 10)
     recreate(world, "first", "second", "b")
     world.wait(after)
@@ -54,7 +54,7 @@ def test_the_rollback_gets_all_replicas_back(mode, after):
     assert not world.devices("waiter")
 
 
-def test_a_pod_of_higher_priority_gets_the_device_that_it_has_closed():
+def test_higher_priority_pod_gets_its_closed_device_before_a_restarting_workload():
     world = contested("close", 11)
     assert recreate(world, "first", "second", "b") == 0
     assert world.devices("waiter")

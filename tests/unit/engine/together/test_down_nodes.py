@@ -45,7 +45,7 @@ def of_rack(*names):
 
 @pytest.mark.parametrize("held", [False, True], ids=["clean", "locked"])
 @pytest.mark.parametrize("how", DOWN)
-def test_the_answer_is_for_the_administrator_and_counts_as_a_shortage(how, held):
+def test_pod_blocked_by_a_down_node_gets_advice_to_restore_it_and_counts_as_a_shortage(how, held):
     world = World(o.device_class(), *o.equipped("node-a", "eth1", taints=DOWN[how]), o.node("plain"))
     world.show(*holder("old", "B") * held)
     message = world.refuse("new", "A").message
@@ -56,7 +56,7 @@ def test_the_answer_is_for_the_administrator_and_counts_as_a_shortage(how, held)
     assert world.locks() == ({"eth1": "subnet=B"} if held else {})
 
 
-def test_a_live_node_keeps_its_advice_beside_a_down_one():
+def test_message_has_advice_for_both_a_live_node_and_a_down_node():
     world = World(o.device_class(), *o.equipped("node-a", "eth1"), *o.equipped("b", taints=taints()))
     world.show(*holder("old", "B"))
     assert "back, or replace them. Long-running pods use the devices" in world.refuse("new", "A").message
@@ -73,7 +73,9 @@ def test_a_live_node_keeps_its_advice_beside_a_down_one():
     ],
 )
 @pytest.mark.parametrize("count", [1, DETAIL + 2])
-def test_down_nodes_that_could_not_serve_the_pod_hide_no_mistake(cause, more_taints, claim, pod, count):
+def test_down_nodes_that_could_not_serve_the_pod_do_not_hide_the_real_cause(
+    cause, more_taints, claim, pod, count
+):
     down = (o.equipped(f"n{number}", taints=taints() + more_taints) for number in range(count))
     world = World(o.device_class(), *(raw for raws in down for raw in raws))
     world.show(o.claim("new", **{"subnet": "A", **claim}), o.pod("new", **pod))
@@ -90,7 +92,7 @@ def test_a_broken_extractor_of_a_down_node_stops_no_pod_and_is_no_shortage():
     assert world.decide("new").node == "node-b"
 
 
-def test_a_pod_is_placed_when_the_node_returns():
+def test_pending_pod_is_placed_when_the_down_node_returns():
     world = Preempting("off", *o.equipped("node-a", "eth1", taints=taints()))
     assert not world.start("new", "A")
     set_taints(world, "node-a", [])
@@ -121,7 +123,7 @@ def test_an_allocation_for_a_down_node_is_freed_although_the_pod_tolerates_no_ex
     assert [one.reason for one in world.engine.releases(world.now)] == ["node node-a is down"]
 
 
-def test_the_view_of_a_pool_follows_its_node():
+def test_pool_status_shows_no_free_capacity_while_its_node_is_down():
     world = World(o.device_class(), *o.equipped("node-a"), *holder("old", "A"))
 
     def shown(found):
@@ -163,7 +165,7 @@ def two_nodes(mode):
 
 @pytest.mark.parametrize("spec", [{}, TOLERANT], ids=["usual", "tolerant"])
 @pytest.mark.parametrize(("mode", "evicted"), [("close", []), ("evict", ["on-b"])])
-def test_plans_leave_a_down_node_alone(mode, evicted, spec):
+def test_preemption_skips_devices_on_a_down_node(mode, evicted, spec):
     world = two_nodes(mode)
     set_taints(world, "a", taints())
     world.start("urgent", "C", 10, **spec)
@@ -183,7 +185,7 @@ def test_a_plan_ends_at_once_if_the_node_of_its_victim_goes_down(spec):
 
 
 @pytest.mark.parametrize("repacking", [False, True])
-def test_no_drain_or_move_counts_on_a_down_node(repacking):
+def test_no_drain_or_move_sends_pods_to_a_down_node(repacking):
     pods = [raw for name in "ab" for raw in holder(name, "A", f"{name}/eth1", **TOLERANT)]
     world = World(o.device_class(), *o.equipped("a", "eth1"), *o.equipped("b", "eth1"), *pods, scoring=True)
     assert world.engine.drains(world.now, repacking=repacking).drains
@@ -220,7 +222,7 @@ def test_a_pod_on_a_down_node_prolongs_no_reservation_elsewhere():
     assert world.devices("waiter")
 
 
-def test_the_remedies_of_a_rollout_count_on_no_down_node():
+def test_remedies_for_a_stalled_rollout_do_not_rely_on_a_down_node():
     world = Rolling(*nodes("n1", "n2"))
     world.declare("Deployment", replicas=2, strategy={"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}})
     world.fill("a", n1=1, n2=1)
@@ -240,7 +242,7 @@ def test_the_remedies_of_a_rollout_count_on_no_down_node():
         ("out-of-service", False, True),
     ],
 )
-def test_a_node_group_tells_a_node_that_has_died_from_one_that_starts(name, has_user, is_old):
+def test_node_group_distinguishes_a_failed_node_from_a_starting_node(name, has_user, is_old):
     world = Scaling(node_group())
     world.boot("n1")
     if has_user:

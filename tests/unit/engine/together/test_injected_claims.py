@@ -49,14 +49,14 @@ def held(*raws, kind="ReplicaSet", named=()):
 
 @pytest.mark.parametrize("kind", ["ReplicaSet", "StatefulSet", "DaemonSet"])
 @pytest.mark.parametrize(("named", "evicted"), [((), ["web-0"]), (("web-0",), [])])
-def test_its_pod_is_evicted_unless_the_template_names_it(kind, named, evicted):
+def test_pod_with_an_injected_claim_is_evicted_unless_its_template_names_the_claim(kind, named, evicted):
     w = held(kind=kind, named=named)
     w.start("waiter", "b", 10)
     w.wait(4)
     assert w.evicted == evicted
 
 
-def test_a_claim_that_a_webhook_gives_to_several_pods_is_shared():
+def test_pods_that_share_an_injected_claim_are_not_evicted():
     w = held()
     w.inject("web-1", "a", "ReplicaSet/web-a", claim="web-0")
     w.terminate("web-1")
@@ -65,7 +65,7 @@ def test_a_claim_that_a_webhook_gives_to_several_pods_is_shared():
     assert w.evicted == []
 
 
-def test_nobody_is_evicted_until_the_controller_can_be_read():
+def test_pod_with_an_injected_claim_is_not_evicted_until_its_controller_can_be_read():
     w = held()
     controllers, w.controllers, w.status = w.controllers, {}, 500
     w.start("waiter", "b", 10)
@@ -76,7 +76,7 @@ def test_nobody_is_evicted_until_the_controller_can_be_read():
     assert w.evicted == ["web-0"]
 
 
-def test_no_pod_of_higher_priority_is_evicted_because_a_read_is_under_way():
+def test_preemptor_waits_for_a_controller_read_instead_of_evicting_a_higher_priority_victim():
     w = held(*nodes("n1", "n2"))
     assert w.start("dearer", "c", 5)
     w.start("waiter", "b", 10)
@@ -84,7 +84,7 @@ def test_no_pod_of_higher_priority_is_evicted_because_a_read_is_under_way():
     assert w.evicted == ["web-0"]
 
 
-def test_a_new_leader_keeps_the_plan():
+def test_new_leader_keeps_the_plan_to_evict_a_pod_with_an_injected_claim():
     w = held()
     w.refusing = {"web-0"}
     w.start("waiter", "b", 10)
@@ -98,7 +98,7 @@ def test_a_new_leader_keeps_the_plan():
 
 
 @pytest.mark.parametrize("named", [(), ("web-new",)])
-def test_a_remedy_needs_room_for_the_claim_of_each_replica(named):
+def test_rollout_remedy_counts_an_injected_claim_for_each_replica(named):
     w = Injecting(*nodes("n1", "n2", slots="3"))
     w.declare("Deployment", replicas=5, strategy=rolling(1, 0), pod=naming(*named))
     w.control("ReplicaSet", "web-b", *named)

@@ -8,7 +8,7 @@ from harness.engine.rollouts import WithWorkloads
 
 
 @pytest.mark.parametrize("mode", ["off", "close", "evict"])
-def test_no_pod_is_evicted_for_the_part_of_the_limit_that_a_restart_needs(mode):
+def test_no_pod_is_evicted_for_a_preemptor_whose_lock_limit_is_reserved_for_a_restart(mode):
     world = Bounded(bounded(1), 2, mode=mode)
     assert world.start("batch", "x", namespace=OTHER, nodeSelector={HOST: "n1"})
     world.declare("Deployment", replicas=1)
@@ -30,7 +30,7 @@ class ScalingWorkloads(WithWorkloads, Scaling):
 
 
 @pytest.mark.parametrize("restarts", [False, True], ids=["running", "restarting"])
-def test_no_node_is_added_for_the_part_of_the_limit_that_a_restart_needs(restarts):
+def test_no_node_is_added_for_a_pod_whose_lock_limit_is_reserved_for_a_restart(restarts):
     world = ScalingWorkloads(node_group(), bounded(1))
     world.remember(labels={"size": "large"})
     world.boot("n0", devices=1)
@@ -49,7 +49,7 @@ def test_no_node_is_added_for_the_part_of_the_limit_that_a_restart_needs(restart
 @pytest.mark.parametrize(
     ("kind", "limit", "reserved"), [("Job", 1, 0), ("Deployment", 1, 1), ("Deployment", 2, 2)]
 )
-def test_a_namespace_reserves_no_more_devices_than_its_limit(kind, limit, reserved):
+def test_restarts_reserve_no_more_devices_than_the_lock_limit(kind, limit, reserved):
     """The only pod of a workload is replaced on each of four nodes. Then another namespace wants them all."""
     world = Bounded(bounded(limit), 4)
     world.declare(kind, **({} if kind == "Job" else {"replicas": 1}))
@@ -73,13 +73,13 @@ def restarting_at_the_limit():
     return world
 
 
-def test_a_new_pod_does_not_use_up_the_limit_that_its_siblings_need():
+def test_restarted_replica_does_not_use_up_the_lock_limit_that_the_other_replicas_need():
     world = restarting_at_the_limit()
     assert all(world.replica(f"web-new-{number}", "a") for number in range(4))
     assert world.held() == {("n0", "eth0")}
 
 
-def test_no_other_pod_joins_a_lock_with_the_part_of_the_limit_that_a_restart_needs():
+def test_pod_cannot_join_a_device_while_its_lock_limit_is_reserved_for_a_restart():
     world = restarting_at_the_limit()
     assert not world.start("joiner", "a")
     assert all(world.replica(f"web-new-{number}", "b") for number in range(4))

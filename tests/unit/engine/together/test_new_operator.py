@@ -55,13 +55,13 @@ def running(world):
     return [name for name in (*NEW, "rival") if world.devices(name)]
 
 
-def test_the_same_operator_keeps_the_devices():
+def test_recreated_deployment_keeps_its_devices_when_the_operator_does_not_change():
     world = recreating()
     replace_pods(world)
     assert running(world) == NEW
 
 
-def test_a_new_operator_keeps_the_devices_of_pods_that_are_still_ending():
+def test_new_operator_reserves_the_devices_of_terminating_pods_for_their_replacements():
     world = recreating()
     world.fail_over()
     world.wait(10)
@@ -72,7 +72,7 @@ def test_a_new_operator_keeps_the_devices_of_pods_that_are_still_ending():
 @pytest.mark.parametrize(
     ("priority", "replicas"), [(-1, 8), (0, 8), (1, 4)], ids=["lower", "equal", "higher"]
 )
-def test_after_an_outage_only_a_rival_of_higher_priority_goes_before_the_successors(priority, replicas):
+def test_after_an_operator_outage_only_a_higher_priority_pod_goes_before_replacements(priority, replicas):
     world = recreating(priority)
     with patch.object(world, "run"):  # no operator runs
         replace_pods(world)
@@ -80,7 +80,7 @@ def test_after_an_outage_only_a_rival_of_higher_priority_goes_before_the_success
     assert running(world) == NEW[:replicas] + ["rival"] * (replicas < REPLICAS)
 
 
-def test_the_first_lists_may_show_the_ending_pods_before_their_claims():
+def test_new_operator_reserves_devices_if_it_lists_terminating_pods_before_their_claims():
     world = Rolling(*nodes("n1"))
     world.declare("Deployment", replicas=1)
     world.fill("a", n1=1)
@@ -90,7 +90,7 @@ def test_the_first_lists_may_show_the_ending_pods_before_their_claims():
     assert not world.start("joiner", "a")
 
 
-def test_a_workload_that_is_new_does_not_overtake():
+def test_workload_created_during_an_operator_outage_does_not_overtake_an_older_pod():
     world = Rolling(*nodes("n1"))
     assert world.start("job", "j")
     assert not world.start("rival", "r")
@@ -107,7 +107,7 @@ def test_a_workload_that_is_new_does_not_overtake():
 
 
 @pytest.mark.parametrize(("answers", "first"), [(True, NEW[0]), (False, "rival")])
-def test_decisions_wait_two_seconds_at_most_for_the_controllers(answers, first):
+def test_new_operator_waits_at_most_two_seconds_for_controller_reads(answers, first):
     world = recreating()
     with patch.object(world, "run"):
         replace_pods(world)

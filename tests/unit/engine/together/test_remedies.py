@@ -12,7 +12,7 @@ COSTS = {"n1": -2, "n2": -1}
 @pytest.mark.parametrize(
     ("revisions", "needed"), [("11111111", 4), ("11112222", 6)], ids=["one ReplicaSet", "two ReplicaSets"]
 )
-def test_max_unavailable_frees_a_device(revisions, needed):
+def test_advised_max_unavailable_is_just_enough_to_free_a_device_for_the_rollout(revisions, needed):
     """The Deployment controller empties the oldest ReplicaSet first. Costs count only within each."""
     world = Rolling(*nodes(*COSTS))
     world.declare("Deployment", replicas=8, strategy=rolling(1, 0))

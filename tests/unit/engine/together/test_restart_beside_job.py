@@ -30,7 +30,7 @@ def running(w):
 @pytest.mark.parametrize("options", [{}, {"mode": "evict", "repack": True}], ids=["default", "all flags"])
 @pytest.mark.parametrize("order", [("Pod", "ResourceClaim"), ("ResourceClaim", "Pod")], ids="-".join)
 @pytest.mark.parametrize("seconds", [45, 800])
-def test_the_replicas_follow_the_job(seconds, order, options):
+def test_replicas_with_a_new_setting_get_their_device_back_when_the_job_on_it_ends(seconds, order, options):
     w = recreated(**options)
     w.now += seconds
     for kind in order:
@@ -39,7 +39,7 @@ def test_the_replicas_follow_the_job(seconds, order, options):
     assert running(w) == NEW
 
 
-def test_a_standby_that_has_seen_the_old_pods_keeps_the_device():
+def test_standby_that_saw_the_old_pods_keeps_the_device_reserved_for_their_replacements():
     w = recreated(mode="close")
     w.wait(70)
     w.engine.renew()
@@ -48,7 +48,7 @@ def test_a_standby_that_has_seen_the_old_pods_keeps_the_device():
     assert running(w) == NEW
 
 
-def test_a_job_that_outlasts_the_longest_reservation_leaves_the_device_to_the_queue():
+def test_device_goes_to_the_oldest_pending_pod_if_a_job_outlasts_the_restart_reservation():
     w = recreated()
     w.now += durations.MAX_RESTART_RESERVATION
     w.end("neighbour")
@@ -58,7 +58,7 @@ def test_a_job_that_outlasts_the_longest_reservation_leaves_the_device_to_the_qu
 @pytest.mark.parametrize(
     "case", [{"neighbour": "ReplicaSet/db"}, {"new": []}], ids=["beside a server", "no replica waits"]
 )
-def test_shares_are_not_kept_in_vain(case):
+def test_restart_reservation_ends_if_no_replica_is_pending_or_a_long_running_pod_keeps_the_lock(case):
     w = recreated(**case)
     assert not w.start("joiner", "a")
     w.wait(45)

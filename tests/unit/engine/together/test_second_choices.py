@@ -19,7 +19,7 @@ def node_of(world, pod):
 
 
 @pytest.mark.parametrize(("closed", "node"), [(False, "n0"), (True, "n1")], ids=["open", "closed"])
-def test_saving_the_lock_limit_joins_no_closed_device(closed, node):
+def test_pod_does_not_join_a_closed_device_to_save_its_lock_limit(closed, node):
     world = Bounded(bounded(2), 2, mode="close")
     assert world.start("holder", "a", nodeSelector={HOST: "n0"})
     if closed:
@@ -29,7 +29,7 @@ def test_saving_the_lock_limit_joins_no_closed_device(closed, node):
 
 
 @pytest.mark.parametrize(("closed", "node"), [(False, "good"), (True, "bad")], ids=["open", "closed"])
-def test_avoiding_a_device_on_which_no_pod_starts_joins_no_closed_device(closed, node):
+def test_pod_does_not_join_a_closed_device_to_avoid_one_where_pods_fail_to_start(closed, node):
     world = Rolling(*nodes("bad", "good"), mode="close")
     for name, there in (("stuck-0", "bad"), ("stuck-1", "bad"), ("running", "good")):
         assert world.start(name, "a", nodeSelector={HOST: there})

@@ -22,7 +22,7 @@ def both_gone(db, web, *, in_use=False):
 
 
 @pytest.mark.parametrize("in_use", [True, False], ids=["a third pod stays", "the device is clean"])
-def test_a_new_setting_does_not_lock_out_a_workload_of_higher_priority(in_use):
+def test_restart_with_a_new_setting_does_not_lock_out_a_higher_priority_workload(in_use):
     world = both_gone(db=1000, web=0, in_use=in_use)
     assert not world.replica("web-1", "b")
     assert world.replica("db-1", "a", 1000, slots="2")
@@ -31,7 +31,7 @@ def test_a_new_setting_does_not_lock_out_a_workload_of_higher_priority(in_use):
 
 
 @pytest.mark.parametrize("web", [1000, 10], ids=["higher", "equal"])
-def test_the_first_workload_of_the_highest_priority_may_change_the_setting(web):
+def test_restarting_workload_may_change_the_device_setting_if_no_other_has_a_higher_priority(web):
     assert both_gone(db=10, web=web).replica("web-1", "b", web)
 
 
@@ -42,7 +42,7 @@ def test_a_workload_of_lower_priority_may_return_first_with_the_old_setting():
 
 
 @pytest.mark.parametrize("seconds", [10, 50])
-def test_a_workload_keeps_its_share_while_the_pods_of_another_one_end(seconds):
+def test_restarting_workload_keeps_its_share_while_pods_of_another_workload_terminate(seconds):
     """Each has two pods on each of two devices, and both change to the same new setting."""
     world = Rolling(*nodes("n1", "n2"))
     world.declare("Deployment", "web", replicas=4, strategy=rolling(0, 2))

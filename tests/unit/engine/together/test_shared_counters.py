@@ -39,17 +39,17 @@ def restarting(units, priority):
 
 @pytest.mark.parametrize("priority", [0, 10], ids=["lower", "equal"])
 @pytest.mark.parametrize("units", [WHOLE, HALF], ids=["whole", "half"])
-def test_a_waiting_pod_gets_no_part_of_the_card(units, priority):
+def test_pending_pod_gets_no_partition_of_a_card_reserved_for_a_restart(units, priority):
     world = restarting(units, priority)
     assert not world.devices("waiter")
     assert world.replica("web-1", "a", 10, claim=sized(WHOLE)) == ["whole"]
 
 
-def test_a_pod_of_higher_priority_gets_a_part():
+def test_higher_priority_pod_gets_a_partition_of_a_card_reserved_for_a_restart():
     assert restarting(HALF, 11).devices("waiter")
 
 
-def test_the_parts_are_free_when_no_successor_comes():
+def test_partitions_of_a_reserved_card_become_free_when_no_replacement_comes():
     world = restarting(HALF, 0)
     world.wait(32)
     assert world.devices("waiter")

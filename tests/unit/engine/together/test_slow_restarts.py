@@ -37,7 +37,7 @@ def test_recreate_keeps_all_devices_until_its_slowest_pod_has_gone(grace, slowes
 
 
 @pytest.mark.parametrize(("late", "winner"), [(45, "web-1"), (105, "rival")])
-def test_a_device_is_kept_for_a_next_pod_whose_claim_is_late(late, winner):
+def test_device_stays_reserved_for_a_while_if_the_claim_of_the_replacement_is_late(late, winner):
     world = Rolling()
     world.declare("Deployment", replicas=1, strategy={"type": "Recreate"})
     assert world.replica("web-0", "a", slots="4")
@@ -54,7 +54,7 @@ def test_a_device_is_kept_for_a_next_pod_whose_claim_is_late(late, winner):
 
 
 @pytest.mark.parametrize(("late", "winner"), [(300, "web-1"), (1000, "rival")])
-def test_a_device_is_kept_for_a_next_pod_that_the_operator_has_not_reached(late, winner):
+def test_device_stays_reserved_for_a_while_if_the_operator_has_not_tried_the_replacement(late, winner):
     world = Rolling()
     world.declare("Deployment", replicas=1, strategy={"type": "Recreate"})
     assert world.replica("web-0", "a", slots="4")
@@ -80,7 +80,7 @@ def replaced_beside(*priorities):
     return world
 
 
-def test_a_next_pod_gets_its_turn_while_older_pods_keep_the_operator_busy():
+def test_replacement_is_scheduled_while_older_pods_keep_the_operator_busy():
     world, tried = replaced_beside(*[0] * 8), []
     for number in range(4):
         world.now += 0.5
@@ -90,13 +90,13 @@ def test_a_next_pod_gets_its_turn_while_older_pods_keep_the_operator_busy():
     assert ("web-1", True) in tried
 
 
-def test_a_pod_of_higher_priority_has_its_turn_before_a_next_pod():
+def test_higher_priority_pod_is_scheduled_before_a_replacement():
     world = replaced_beside(0, 10)
     world.run()
     assert [name for name in ("rival-0", "rival-1", "web-1") if world.devices(name)] == ["rival-1"]
 
 
-def test_a_next_pod_that_is_refused_again_overtakes_nobody_later():
+def test_replacement_that_is_refused_again_no_longer_overtakes_older_pods():
     world = Rolling(*nodes("n1", "n2"))
     assert world.start("other", "o", slots="4")
     world.declare("Deployment", replicas=2, strategy=rolling(0, 1))
@@ -110,7 +110,7 @@ def test_a_next_pod_that_is_refused_again_overtakes_nobody_later():
     assert world.devices("rival")
 
 
-def test_a_pod_that_outlasts_its_grace_period_is_no_progress():
+def test_restart_reservation_ends_when_an_old_pod_outlasts_its_grace_period():
     world = recreating(60)
     world.wait(60 + 30 + 12)
     assert world.devices("rival")
@@ -157,14 +157,14 @@ def test_a_statefulset_keeps_its_devices_while_its_members_return_one_by_one(war
     assert not world.devices("rival")
 
 
-def test_a_statefulset_that_makes_no_further_member_loses_its_unused_device():
+def test_statefulset_that_creates_no_further_pod_loses_its_unused_reserved_device():
     world = deleted_at_once(min_ready=10)
     assert bring_back(world, 0, "n1")
     world.wait(10 + 30 + 12)
     assert world.devices("rival")
 
 
-def test_steady_progress_reserves_devices_for_15_minutes():
+def test_slow_but_steady_restart_reserves_devices_for_at_most_15_minutes():
     world = deleted_at_once(min_ready=120, each=8)
     began = world.now
     for number in range(8):

@@ -34,7 +34,7 @@ def two_devices(mode, **options):
 @pytest.mark.parametrize("end", [hang, finish, vanish])
 @pytest.mark.parametrize("mode", ["close", "evict"])
 @pytest.mark.parametrize(("ago", "device"), [(200, "eth1"), (300, "eth2")])
-def test_a_plan_goes_elsewhere_once_the_holder_is_overdue(end, mode, ago, device):
+def test_preemptor_picks_another_device_once_a_terminating_holder_is_overdue(end, mode, ago, device):
     world = two_devices(mode)
     end(world, "old", ago)
     world.start("urgent", "C", 10)
@@ -42,7 +42,7 @@ def test_a_plan_goes_elsewhere_once_the_holder_is_overdue(end, mode, ago, device
     assert world.evicted == ["batch"] * (mode == "evict" and device == "eth2")
 
 
-def test_a_pod_that_has_finished_at_an_unknown_time_is_expected_to_release_its_claim():
+def test_preemptor_waits_for_the_claim_of_a_pod_that_finished_at_an_unknown_time():
     world = two_devices("evict")
     world.wait(400)
     world.change(("default", "old"), "status", phase="Succeeded")
@@ -60,7 +60,7 @@ def test_nobody_is_evicted_from_a_device_that_a_stuck_holder_keeps_locked():
 
 
 @pytest.mark.parametrize(("slots", "evicted"), [("8", ["neighbour"]), ("9", [])])
-def test_a_pod_with_the_same_setting_gets_only_the_shares_of_the_other_holders(slots, evicted):
+def test_preemptor_with_the_same_setting_evicts_only_if_it_fits_beside_the_stuck_pod(slots, evicted):
     world = Preempting("evict")
     world.start("old", "A", slots="8")
     world.start("neighbour", "A", slots="8")
@@ -69,7 +69,7 @@ def test_a_pod_with_the_same_setting_gets_only_the_shares_of_the_other_holders(s
     assert (world.evicted, bool(world.closed())) == (evicted, bool(evicted))
 
 
-def test_no_plan_counts_on_the_cpu_of_a_stuck_pod():
+def test_no_pod_is_evicted_if_the_preemptor_needs_the_cpu_of_a_stuck_pod():
     world = Preempting("evict")
     world.start("holder", "A")
     world.show(o.pod("plain", resourceClaims=[], nodeName="node-a", **o.cpu("8")))
@@ -87,7 +87,7 @@ def test_a_plan_that_waits_for_an_ending_pod_evicts_elsewhere_when_that_pod_is_s
 
 
 @pytest.mark.parametrize("fails_over", [False, True])
-def test_a_plan_gives_up_when_its_victim_is_stuck(fails_over):
+def test_preemptor_switches_to_another_device_when_its_victim_is_stuck(fails_over):
     world = two_devices("evict")
     world.start("urgent", "C", 10)
     world.wait(290)
@@ -106,7 +106,7 @@ def test_a_plan_gives_up_when_its_victim_is_stuck(fails_over):
     [("B", ["one"], True), ("A", ["one", "two"], True), ("A", ["one"], False)],
     ids=["one keeps the lock", "all are stuck", "another holder may make room"],
 )
-def test_the_event_advises_no_wait_and_names_no_holder(subnet, stuck, blamed):
+def test_event_about_a_stuck_holder_does_not_advise_waiting_or_name_the_holder(subnet, stuck, blamed):
     world = Preempting("off")
     for name in ("one", "two"):
         world.start(name, "A", slots="8")
@@ -119,7 +119,7 @@ def test_the_event_advises_no_wait_and_names_no_holder(subnet, stuck, blamed):
     assert [one.category for one in world.engine.waiting_pods()] == ["shortage"]
 
 
-def test_the_pod_is_told_to_wait_while_another_device_can_become_free():
+def test_message_advises_waiting_while_a_device_without_stuck_pods_can_become_free():
     world = Preempting("off", *o.equipped("node-a"))
     assert (world.start("old", "A"), world.start("batch", "B", restartPolicy="Never")) == (["eth1"], ["eth2"])
     hang(world, "old", 300)
@@ -128,7 +128,7 @@ def test_the_pod_is_told_to_wait_while_another_device_can_become_free():
 
 
 @pytest.mark.parametrize("repacking", [False, True])
-def test_no_drain_or_move_is_to_empty_the_device_of_a_stuck_holder(repacking):
+def test_no_drain_or_move_is_suggested_for_a_device_with_a_stuck_pod(repacking):
     places = {"a": "a/eth1", "old": "a/eth1", "b": "b/eth1", "c": "b/eth1", "d": "b/eth1"}
     pods = [raw for name, place in places.items() for raw in holder(name, "A", place)]
     world = World(o.device_class(), *o.equipped("a", "eth1"), *o.equipped("b", "eth1"), *pods, scoring=True)

@@ -1,4 +1,4 @@
-"""A reserved device is no choice for a pod that it is warm for."""
+"""A pod does not get a device that is reserved for a restart, even if the device still has its setting."""
 
 from harness.builders import objects as o
 from harness.engine.rollouts import Rolling, nodes

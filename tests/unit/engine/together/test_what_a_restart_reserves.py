@@ -8,7 +8,7 @@ from harness.engine.rollouts import Rolling, nodes
 
 
 @pytest.mark.parametrize("shared", [False, True], ids=["own claim", "shared claim"])
-def test_a_claim_that_another_pod_goes_on_using_is_not_reserved(shared):
+def test_restart_reserves_no_device_for_a_claim_that_another_pod_still_uses(shared):
     world = Rolling()
     world.declare("Deployment", replicas=1)
     world.fill("a", n1=1)
@@ -38,7 +38,7 @@ def test_a_rolling_update_keeps_a_device_for_its_next_surge_pod():
     assert world.replica("web-3", "b", slots="4")
 
 
-def test_a_restart_uses_none_of_the_limit_of_another_namespace():
+def test_restart_does_not_use_the_lock_limit_of_another_namespace():
     world = Bounded(bounded(1, **{OTHER: 1}), 2)
     world.declare("Deployment", replicas=1)
     world.fill("a", n0=1)
@@ -47,7 +47,7 @@ def test_a_restart_uses_none_of_the_limit_of_another_namespace():
     assert world.held(OTHER) == {("n1", "eth0")}
 
 
-def test_a_restart_is_over_when_the_pods_are_back_also_if_no_controller_is_read():
+def test_restart_reservation_ends_when_the_pods_are_back_even_if_no_controller_was_read():
     world = Rolling(*nodes("n1", "n2"))
     world.kind, world.engine.workloads.objects.on_demand = "Deployment", True
     assert world.replica("web-0", "a", node="n1")

@@ -54,7 +54,7 @@ def test_only_the_first_new_pod_gets_the_destination_of_a_released_pod():
 
 
 @pytest.mark.parametrize(("node", "device"), [("gone", "gpu0"), ("n2", "gone")])
-def test_a_destination_without_room_delays_no_pod(node, device):
+def test_replacement_is_placed_elsewhere_at_once_if_its_destination_is_gone(node, device):
     objects, model = cluster()
     release(objects, OLD, node, device)
     world = World(*objects, scoring=True)
@@ -77,7 +77,7 @@ def end_old_pod(world):
     world.gone("ResourceClaim", OLD, "default")
 
 
-def test_the_replacement_of_an_evicted_pod_waits_for_its_end_and_then_gets_the_destination():
+def test_replacement_waits_until_the_evicted_pod_is_gone_and_then_gets_the_destination():
     objects, model = cluster()
     world = evict(objects, "n2", "gpu1")
     create(world, model)
@@ -87,7 +87,7 @@ def test_the_replacement_of_an_evicted_pod_waits_for_its_end_and_then_gets_the_d
     assert place_of(world) == ("n2", "gpu1")
 
 
-def test_a_pod_that_does_not_end_holds_its_replacement_only_until_the_deadline():
+def test_replacement_waits_for_a_stuck_old_pod_only_until_the_deadline():
     objects, model = cluster()
     world = evict(objects, "n2", "gpu1")
     create(world, model)
@@ -124,7 +124,7 @@ def start_replacement(objects, *, ready):
 WARNINGS = [("Pod", OLD, "MoveUnfinished"), ("Deployment", "offline-b", "MoveUnfinished")]
 
 
-def test_a_move_is_reported_when_its_new_pod_has_been_available_for_a_while():
+def test_move_is_reported_as_unfinished_when_its_new_pod_has_been_available_for_a_while():
     world = start_replacement(cluster()[0], ready=True)
     assert [reported(world, seconds) for seconds in (0, durations.UNFINISHED_MOVE_DELAY, 5)] == [
         [],
@@ -136,12 +136,12 @@ def test_a_move_is_reported_when_its_new_pod_has_been_available_for_a_while():
     assert (reported(world, 3600), world.engine.unfinished_moves.has_open_moves) == ([], False)
 
 
-def test_a_slow_start_is_reported_only_after_the_deadline():
+def test_move_whose_new_pod_is_not_ready_is_reported_only_after_the_deadline():
     world = start_replacement(cluster()[0], ready=False)
     assert [reported(world, seconds) for seconds in (0, 290, 20, 30)] == [[], [], [], WARNINGS]
 
 
-def test_a_released_pod_is_no_revision_of_its_deployment():
+def test_pod_released_from_its_replica_set_does_not_look_like_a_rollout():
     world = start_replacement(cluster()[0], ready=True)
     assert find(world.objects.values(), "Pod", "new")["metadata"]["labels"]["pod-template-hash"] == HASH
     assert not world.engine.workloads.objects.rolling

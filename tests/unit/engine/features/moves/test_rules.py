@@ -98,7 +98,7 @@ def open_a_move(objects):
 
 
 @pytest.mark.parametrize("change", [opt_out, forbid, fail_probe, disown, open_a_move])
-def test_a_pod_that_is_protected_or_not_steady_stays(way, change):
+def test_pod_is_not_moved_if_it_is_protected_unready_unowned_or_already_moving(way, change):
     objects = way.cluster("c")
     assert way.node_of_mover(objects) == "n1"
     change(objects)
@@ -116,12 +116,12 @@ def test_a_pod_that_is_protected_or_not_steady_stays(way, change):
         ({"medium": "HugePages-2Mi"}, {}, True),
     ],
 )
-def test_an_empty_dir_on_disk_needs_consent(way, empty_dir, annotations, moves):
+def test_pod_with_an_empty_dir_on_disk_is_moved_only_with_an_annotation(way, empty_dir, annotations, moves):
     objects = annotated(way.cluster("c", pods=with_volume(emptyDir=empty_dir)), **annotations)
     assert way.node_of_mover(objects) == ("n1" if moves else None)
 
 
-def test_a_pod_whose_volume_claim_is_not_known_stays(way):
+def test_pod_with_an_unknown_volume_claim_is_not_moved(way):
     assert (
         way.node_of_mover(way.cluster("c", pods=with_volume(persistentVolumeClaim={"claimName": "x"})))
         is None
@@ -149,7 +149,7 @@ def test_data_in_a_host_path_keeps_a_pod_on_its_node(way, host_path, annotations
 
 
 @pytest.mark.parametrize("kinds", [{}, {"b": "StatefulSet"}])
-def test_a_pod_with_a_host_path_may_change_its_device(way, kinds):
+def test_pod_with_a_host_path_may_move_to_another_device_of_its_node(way, kinds):
     pods = with_volume(hostPath={"path": "/srv/models"})
     assert way.node_of_mover(way.cluster("c", "ddd", "ee", per_node=2, pods=pods, kinds=kinds)) == "n0"
 
@@ -161,23 +161,23 @@ def test_a_persistent_volume_in_a_host_path_keeps_a_pod_on_its_node(way, source,
 
 
 @pytest.mark.parametrize("kinds", [{}, {"b": "StatefulSet"}])
-def test_a_workload_keeps_two_nodes(way, kinds):
+def test_no_move_puts_all_replicas_on_one_node(way, kinds):
     assert way.node_of_mover(way.cluster("bcc", kinds=kinds)) is None
     assert way.node_of_mover(way.cluster("bcc", "d", kinds=kinds)) == "n2"
 
 
-def test_a_workload_keeps_two_zones(way):
+def test_no_move_puts_all_replicas_in_one_zone(way):
     assert way.node_of_mover(way.cluster("bccc", "ddd", zones="abb")) is None
     assert way.node_of_mover(way.cluster("bccc", "ddd", "e", zones="abbc")) == "n3"
 
 
-def test_replicas_of_one_node_and_zone_can_all_leave_it(way):
+def test_replicas_that_already_share_one_node_and_zone_may_move_away(way):
     objects = way.cluster("c", first="bb", zones="ab")
     assert way.node_of_mover(objects) == "n1"
 
 
 @pytest.mark.parametrize("when", ["DoNotSchedule", "ScheduleAnyway"])
-def test_a_spread_constraint_holds_without_the_old_pod(way, when):
+def test_no_move_breaks_a_spread_constraint_once_the_old_pod_is_gone(way, when):
     pods = {"b": spreads("offline-b", when=when)}
     gpus = ("bccc", "bb", "d")
     assert way.node_of_mover(way.cluster(*gpus, zones="aabb")) in ("n2", "n3")
@@ -193,18 +193,18 @@ def test_no_move_makes_the_skew_to_a_third_zone_too_large(way):
 
 
 @pytest.mark.parametrize("preference", [prefers_node(ZONE, "a"), prefers_pod("offline-c", "podAntiAffinity")])
-def test_a_pod_keeps_its_preferences(way, preference):
+def test_pod_is_not_moved_to_a_node_that_it_prefers_less(way, preference):
     assert way.node_of_mover(way.cluster("ccc", zones="ab", pods={"b": preference})) is None
     assert way.node_of_mover(way.cluster("ccc", "d", zones="aba", pods={"b": preference})) == "n2"
 
 
-def test_a_pod_gets_no_node_that_prefers_no_pods(way):
+def test_pod_is_not_moved_to_a_node_with_a_prefer_no_schedule_taint(way):
     objects = way.cluster("c")
     find(objects, "Node", "n1")["spec"]["taints"] = [{"key": "spot", "effect": "PreferNoSchedule"}]
     assert way.node_of_mover(objects) is None
 
 
-def test_a_pod_stays_near_one_that_requires_it(way):
+def test_pod_is_not_moved_away_from_a_pod_whose_affinity_requires_it(way):
     def client(node):
         spec = {"nodeName": node, "resourceClaims": [], **requires_pod("offline-b")}
         return o.pod(f"client-{node}", status={"phase": "Running"}, **spec)
@@ -215,7 +215,7 @@ def test_a_pod_stays_near_one_that_requires_it(way):
 
 
 @pytest.mark.parametrize(("models", "node"), [("ab", None), ("aba", "n2"), ("ba", None), ("bab", "n2")])
-def test_a_pod_keeps_its_alternative_of_first_available(way, models, node):
+def test_moved_pod_keeps_its_first_available_alternative(way, models, node):
     objects = way.cluster(*("ccc", "d")[: len(models) - 1])
     for raw, model in zip((raw for raw in objects if raw["kind"] == "ResourceSlice"), models, strict=True):
         raw["spec"]["devices"][0]["attributes"] = {"model": {"string": model}}
@@ -248,13 +248,13 @@ def test_a_pod_keeps_its_alternative_of_first_available(way, models, node):
         ({"b": prefers_node(HOST, "n0")}, False),
     ],
 )
-def test_capacity_advises_no_move_or_drain_that_breaks_a_rule(cli, pods, frees):
+def test_capacity_suggests_no_move_or_drain_that_loses_data_or_a_preference(cli, pods, frees):
     objects = Repacking(cli).cluster("c", pods=pods)
     (driver,) = cli.answer("capacity", "-f", cli.file(*objects))["drivers"]
     assert (bool(driver["repacking"]["devices"]), bool(driver["drains"])) == (frees, frees)
 
 
-def test_explain_says_that_data_keeps_a_holder(cli):
+def test_explain_says_that_an_empty_dir_keeps_a_pod_from_moving(cli):
     waiter = o.pod("waiter")
     waiter["metadata"]["labels"][LABEL] = "online"
     objects = dump("b", "c", keys=[TIER], pods=dict.fromkeys("bc", with_volume(emptyDir={})["b"]))

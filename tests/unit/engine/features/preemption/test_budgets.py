@@ -33,7 +33,7 @@ def guarded(holder=None, spec=None, healthy=(0, 0), namespace="default", budgets
     ],
     ids=["ready", "pending", "always", "two budgets", "enough healthy", "too few healthy", "none desired"],
 )
-def test_a_budget_that_allows_nothing(situation, evicted):
+def test_exhausted_budget_blocks_eviction_only_where_the_eviction_api_would(situation, evicted):
     assert guarded(**situation).evicted == ["holder"] * evicted
 
 
@@ -41,12 +41,12 @@ def test_a_budget_that_allows_nothing(situation, evicted):
     ("namespace", "named"),
     [("default", "PodDisruptionBudget pdb"), ("other", "a PodDisruptionBudget of another namespace")],
 )
-def test_the_waiter_is_told_the_budget(namespace, named):
+def test_preemptor_message_names_the_blocking_budget_only_in_its_own_namespace(namespace, named):
     w = guarded(namespace=namespace)
     assert f"1 holder(s) remain; {named} does not allow their eviction" in w.answers["waiter"].message
 
 
-def test_explain_names_the_budget_also_after_the_device_has_opened():
+def test_explain_names_the_blocking_budget_after_the_closed_device_has_reopened():
     w = guarded()
     w.wait(310)
     said = w.engine.explain(("default", "waiter"), w.now)
@@ -54,7 +54,7 @@ def test_explain_names_the_budget_also_after_the_device_has_opened():
     assert str(said.advice).endswith("PodDisruptionBudget default/pdb does not allow their eviction")
 
 
-def test_a_refusal_names_the_budget_that_has_changed():
+def test_eviction_refused_event_names_a_budget_that_was_added_after_planning():
     w = Preempting("evict")
     w.refusing = {"holder"}
     w.start("holder", "A")

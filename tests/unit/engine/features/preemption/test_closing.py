@@ -1,4 +1,4 @@
-"""Closing: the waiter gets the device after its present holders, and nobody is hurt more than helped."""
+"""Closing a device: the preemptor gets it after its present pods, and no workload loses a replica."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def contended(mode="close", priority=10, **options):
 
 
 @pytest.mark.parametrize(("mode", "joins"), [("off", True), ("close", False)])
-def test_lower_priorities_no_longer_keep_the_device_locked(mode, joins):
+def test_lower_priority_pod_cannot_join_a_device_closed_for_a_preemptor(mode, joins):
     w = contended(mode)
     assert bool(w.start("late", "A")) is joins
     w.end("holder")
@@ -26,7 +26,7 @@ def test_lower_priorities_no_longer_keep_the_device_locked(mode, joins):
     assert (w.closed(), w.evicted) == ({} if joins else {"eth1": "late"}, [])
 
 
-def test_both_pods_are_told_and_no_message_names_a_value_or_the_other_pod():
+def test_messages_explain_the_closed_device_without_naming_the_preemptor_to_others():
     w = contended()
     w.start("late", "A")
     assert "closed device node-a/eth1 for this pod, and 1 holder(s) remain" in w.answers["waiter"].message
@@ -34,21 +34,21 @@ def test_both_pods_are_told_and_no_message_names_a_value_or_the_other_pod():
     assert "waiter" not in w.answers["late"].message
 
 
-def test_younger_pods_of_equal_priority_join_only_during_the_first_minute():
+def test_younger_pods_of_equal_priority_join_a_closed_device_only_in_the_first_minute():
     w = contended(priority=0)
     assert w.start("early", "A")
     w.wait(60)
     assert w.start("late", "A") == []
 
 
-def test_the_emptied_device_goes_to_the_waiter_in_spite_of_its_back_off():
+def test_emptied_device_goes_to_the_preemptor_despite_its_back_off():
     w = contended(priority=0)
     w.release("holder")
     assert w.start("newcomer", "C") == []
     assert w.devices("waiter") == ["eth1"]
 
 
-def test_a_higher_priority_joins_and_that_ends_the_plan():
+def test_preemptor_closes_another_device_when_a_higher_priority_pod_joins_the_first():
     w = Preempting("close", *o.equipped("node-a"))
     w.start("a", "A", **JOB)
     w.start("c1", "C", **JOB)
@@ -59,7 +59,7 @@ def test_a_higher_priority_joins_and_that_ends_the_plan():
     assert w.closed() == {"eth2": "waiter"}
 
 
-def test_holders_that_will_end_count_less_than_few_holders():
+def test_device_with_three_jobs_is_closed_rather_than_one_with_a_long_running_pod():
     w = Preempting("close", *o.equipped("node-a"))
     w.start("server", "A")
     for name in ("job-1", "job-2", "job-3"):
@@ -78,7 +78,7 @@ def test_holders_that_will_end_count_less_than_few_holders():
     ],
 )
 @pytest.mark.parametrize("restart", [False, True])
-def test_a_replacement_is_never_kept_out(old, new, restart):
+def test_replacement_of_a_running_replica_may_join_a_closed_device(old, new, restart):
     w = contended()
     w.start("old", "A", 20, **old)
     w.wait(2)
@@ -90,7 +90,7 @@ def test_a_replacement_is_never_kept_out(old, new, restart):
     assert w.start("job", "A", owner="Job/batch") == []
 
 
-def test_a_device_whose_holders_stay_opens_again_and_rests_twice_as_long_each_time():
+def test_closed_device_reopens_if_its_pods_stay_and_its_back_off_doubles():
     w = contended()
     w.start("late", "A")
     seen = []
@@ -103,7 +103,7 @@ def test_a_device_whose_holders_stay_opens_again_and_rests_twice_as_long_each_ti
     assert w.events[0][:2] == ("DeviceReopened", "waiter")
 
 
-def test_a_leaving_holder_keeps_the_device_closed_but_a_replaced_one_does_not():
+def test_device_stays_closed_longer_when_a_pod_leaves_but_not_when_one_is_replaced():
     w = Preempting("close")
     for name, spec in (("job", JOB), ("web-1", WEB)):
         w.start(name, "A", **spec)
@@ -130,21 +130,21 @@ def test_a_leaving_holder_keeps_the_device_closed_but_a_replaced_one_does_not():
     ],
 )
 @pytest.mark.parametrize("mode", ["close", "evict"])
-def test_a_pod_that_could_not_run_there_closes_nothing(mode, spec):
+def test_pod_that_could_not_run_on_the_node_closes_no_device(mode, spec):
     w = Preempting(mode)
     w.start("holder", "A")
     w.start("waiter", "B", 10, **spec)
     assert (w.closed(), w.evicted) == ({}, [])
 
 
-def test_a_pod_that_lacks_only_cpu_closes_nothing():
+def test_pod_that_lacks_only_cpu_closes_no_device():
     w = Preempting("close")
     w.start("holder", "A", **o.cpu("8"))
     assert w.start("waiter", "A", **o.cpu("1")) == []
     assert w.closed() == {}
 
 
-def test_a_plan_ends_when_its_pod_is_gone_or_no_longer_fits():
+def test_closed_device_reopens_when_the_preemptor_is_deleted_or_no_longer_fits():
     w = contended()
     w.show(o.node(unschedulable=True))
     w.wait(12)
@@ -165,7 +165,7 @@ def eight_locked_devices(mode="close", **options):
     return w
 
 
-def test_a_namespace_closes_only_its_share_and_its_highest_priorities_get_it():
+def test_namespace_closes_only_its_share_of_devices_for_its_highest_priority_pods():
     w = eight_locked_devices()
     for number in range(4):
         w.start(f"low-{number}", f"S{number}", 1)
@@ -177,7 +177,7 @@ def test_a_namespace_closes_only_its_share_and_its_highest_priorities_get_it():
 
 
 @pytest.mark.parametrize("mode", ["close", "evict"])
-def test_pods_that_can_share_the_device_have_one_plan(mode):
+def test_pending_pods_that_can_share_a_device_close_only_one(mode):
     w = eight_locked_devices(mode, closed_share=1.0)
     w.show(budget("all", 0, selector={}))
     for name, spec in (("first", {}), ("equal", {}), ("larger", {"slots": "2"})):
@@ -189,7 +189,7 @@ def test_pods_that_can_share_the_device_have_one_plan(mode):
     assert w.devices("first") == w.devices("equal") == w.devices("larger") == [device]
 
 
-def test_the_next_leader_keeps_the_device_closed_and_the_condition_goes_with_the_bind():
+def test_new_leader_keeps_the_device_closed_and_removes_the_condition_after_the_bind():
     w = contended()
     w.wait(2)
     w.fail_over()
@@ -200,7 +200,7 @@ def test_the_next_leader_keeps_the_device_closed_and_the_condition_goes_with_the
     assert w.objects["Pod", "default", "waiter"]["status"]["conditions"] == []
 
 
-def test_explain_names_the_setting_that_would_help():
+def test_explain_names_the_preemption_mode_that_would_help_a_pending_pod():
     def advice(mode, priority):
         w = contended(mode, priority)
         found = w.engine.explain(("default", "waiter"), w.now).advice
@@ -212,7 +212,7 @@ def test_explain_names_the_setting_that_would_help():
     assert advice("close", 0) is advice("evict", 10) is None
 
 
-def test_a_service_that_was_kept_out_stays_out_after_a_restart():
+def test_replica_refused_by_a_closed_device_stays_pending_after_a_failover():
     w = contended()
     w.start("web", "A", **WEB)
     told = {"type": "sharingaffinity.dev/ClaimsAllocated", "status": "False"}
@@ -223,7 +223,7 @@ def test_a_service_that_was_kept_out_stays_out_after_a_restart():
     assert (w.closed(), w.devices("web")) == ({"eth1": "waiter"}, [])
 
 
-def test_a_pod_does_not_wait_for_the_end_of_its_own_claim():
+def test_pod_does_not_close_a_device_that_its_own_claim_holds():
     w = Preempting("close")
     w.place("shared", "A")
     w.show(o.claim("second", "B"), o.pod("waiter", ["shared", "second"], priority=10))
@@ -231,7 +231,7 @@ def test_a_pod_does_not_wait_for_the_end_of_its_own_claim():
     assert w.closed() == {}
 
 
-def test_the_end_of_a_plan_wakes_only_pods_that_can_join_and_passes_the_device_on():
+def test_deleting_the_preemptor_requeues_only_matching_pods_and_the_next_pod_closes_the_device():
     w = contended()
     w.start("same", "A")
     w.start("other", "C", 5)
@@ -242,7 +242,7 @@ def test_the_end_of_a_plan_wakes_only_pods_that_can_join_and_passes_the_device_o
     assert w.closed() == {"eth1": "other"}
 
 
-def test_a_replica_joins_a_closed_device_also_before_the_one_before_it_is_bound():
+def test_replica_joins_a_closed_device_while_the_previous_replica_is_still_unbound():
     w = Preempting("close", *o.equipped("node-a", "eth1"), *o.equipped("node-b", "eth2"))
     w.start("holder", "A")
     w.start("waiter", "B", 10, nodeSelector={"kubernetes.io/hostname": "node-a"})
@@ -253,7 +253,7 @@ def test_a_replica_joins_a_closed_device_also_before_the_one_before_it_is_bound(
     ]
 
 
-def test_an_equal_pod_takes_the_plan_over_when_its_waiter_is_deleted():
+def test_device_is_closed_for_an_equal_pod_when_the_preemptor_is_deleted():
     w = Preempting("close")
     for name, subnet in (("holder", "A"), ("waiter", "B"), ("twin", "B")):
         w.start(name, subnet)
@@ -263,7 +263,7 @@ def test_an_equal_pod_takes_the_plan_over_when_its_waiter_is_deleted():
     assert w.closed() == {"eth1": "twin"}
 
 
-def test_a_victims_replacement_waits_for_the_bind_and_then_closes_the_best_device(monkeypatch):
+def test_replacement_of_a_victim_closes_the_best_device_only_after_the_preemptor_is_bound(monkeypatch):
     w, unbound = Preempting("evict", *o.equipped("node-a", "eth1", "eth2")), []
     for name in ("web-1", "web-2", "web-3", "db-1", "db-2"):
         w.start(name, name[0])

@@ -18,7 +18,7 @@ def with_a_waiting_pod(mode=DEFAULT, priority=10, holder=JOB):
     return world
 
 
-def test_later_pods_of_lower_priority_wait_however_long_the_job_takes():
+def test_lower_priority_pods_stay_off_a_closed_device_however_long_its_job_runs():
     world = with_a_waiting_pod()
     world.wait(1000)
     assert not world.start("later", "a", **JOB)
@@ -27,13 +27,13 @@ def test_later_pods_of_lower_priority_wait_however_long_the_job_takes():
     assert (world.devices("important"), world.devices("later"), world.evicted) == (["eth1"], [], [])
 
 
-def test_later_pods_of_equal_priority_join():
+def test_equal_priority_pods_may_join_a_closed_device_in_the_default_mode():
     world = with_a_waiting_pod()
     world.wait(120)
     assert world.start("later", "a", 10, **JOB)
 
 
-def test_the_device_opens_when_a_pod_has_joined_that_never_ends():
+def test_closed_device_reopens_when_a_long_running_pod_joins_it():
     world = with_a_waiting_pod()
     assert world.start("server", "a", 10)
     world.wait(12)
@@ -41,6 +41,6 @@ def test_the_device_opens_when_a_pod_has_joined_that_never_ends():
 
 
 @pytest.mark.parametrize("case", [{"mode": "off"}, {"priority": 0}, {"holder": {}}], ids=str)
-def test_no_device_is_closed_in_vain_or_against_the_flag(case):
+def test_no_device_is_closed_with_mode_off_equal_priority_or_a_long_running_holder(case):
     world = with_a_waiting_pod(**case)
     assert (world.closed(), world.start("later", "a", **JOB)) == ({}, ["eth1"])

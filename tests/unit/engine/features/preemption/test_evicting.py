@@ -23,7 +23,7 @@ def held(*priorities, objects=(), **spec):
     return w
 
 
-def test_all_holders_are_evicted_their_replacements_stay_out_and_the_waiter_gets_the_device():
+def test_preemptor_evicts_all_holders_and_gets_the_device_before_their_replacements():
     w = held(1, 2, owner="ReplicaSet/web")
     w.start("waiter", "B", 10, namespace="other")
     assert sorted(w.evicted) == ["pod-0", "pod-1"]
@@ -37,7 +37,7 @@ def test_all_holders_are_evicted_their_replacements_stay_out_and_the_waiter_gets
     assert w.events == [("EvictedFromDevice", name, message) for name in ("pod-0", "pod-1")]
 
 
-def test_the_cheapest_device_has_the_lowest_top_priority_then_the_fewest_victims():
+def test_victims_are_chosen_by_lowest_priority_and_then_by_fewest_pods():
     w = Preempting("evict", *o.equipped("node-a", "eth1", "eth2", "eth3"))
     for name, priority in (("a", 5), ("b1", 1), ("b2", 1), ("b3", 1), ("c1", 1), ("c2", 1)):
         w.start(name, name[0], priority)
@@ -45,7 +45,7 @@ def test_the_cheapest_device_has_the_lowest_top_priority_then_the_fewest_victims
     assert sorted(w.evicted) == ["c1", "c2"]
 
 
-def test_for_capacity_as_few_as_needed_are_evicted():
+def test_preemptor_that_lacks_only_capacity_evicts_as_few_pods_as_needed():
     w = held(20)
     for name, slots in (("large", "4"), *((f"small-{n}", "1") for n in range(11))):
         w.start(name, "A", slots=slots)
@@ -53,7 +53,7 @@ def test_for_capacity_as_few_as_needed_are_evicted():
     assert w.evicted == ["large"]
 
 
-def test_a_pod_with_two_devices_also_keeps_the_free_one():
+def test_preemptor_that_needs_two_devices_also_reserves_the_free_one():
     w = Preempting("evict", *o.equipped("node-a"))
     w.start("holder", "A")
     w.start("waiter", "B", 10, claim={"requests": [o.request(count=2)]})
@@ -62,7 +62,7 @@ def test_a_pod_with_two_devices_also_keeps_the_free_one():
     assert (w.evicted, w.devices("waiter")) == (["holder"], ["eth1", "eth2"])
 
 
-def test_holders_that_are_ending_already_spare_all_others():
+def test_no_pod_is_evicted_when_a_terminating_pod_will_free_a_device():
     w = Preempting("evict", *o.equipped("node-a"))
     w.start("low", "A")
     w.start("ending", "C", 20)
@@ -92,14 +92,14 @@ def test_holders_that_are_ending_already_spare_all_others():
         "group",
     ],
 )
-def test_nobody_is_evicted_and_the_device_is_only_closed(world, waiter):
+def test_device_is_only_closed_when_its_pods_may_not_be_evicted(world, waiter):
     w = world()
     w.start("waiter", "B", 10, **waiter)
     w.wait(30)
     assert (w.evicted, w.closed()) == ([], {"eth1": "waiter"})
 
 
-def test_a_claim_that_replacements_would_join_by_name_is_left_alone():
+def test_replica_is_not_evicted_if_its_replacement_would_reuse_the_named_claim():
     w = Preempting("evict")
     pod = o.pod("web")
     pod["metadata"]["ownerReferences"] = [{"kind": "ReplicaSet", "name": "web", "controller": True}]
@@ -109,7 +109,7 @@ def test_a_claim_that_replacements_would_join_by_name_is_left_alone():
     assert (w.devices("web"), w.evicted) == (["eth1"], [])
 
 
-def test_a_closing_turns_into_evictions_when_the_budget_allows():
+def test_pods_on_a_closed_device_are_evicted_once_their_budget_allows_it():
     w = held(1, 1, objects=[budget("pdb", 1)], **GUARDED)
     w.start("waiter", "B", 10)
     w.show(budget("pdb", 2))
@@ -117,7 +117,7 @@ def test_a_closing_turns_into_evictions_when_the_budget_allows():
     assert sorted(w.evicted) == ["pod-0", "pod-1"]
 
 
-def test_two_plans_do_not_count_on_one_budget():
+def test_only_one_of_two_preemptors_evicts_when_the_budget_allows_one_eviction():
     w = Preempting("evict", *o.equipped("node-a"), budget("pdb", 1), closed_share=1.0)
     w.start("a", "A", **GUARDED)
     w.start("b", "B", **GUARDED)
@@ -137,7 +137,7 @@ def test_nothing_is_evicted_before_the_plan_is_stored():
     assert {type(order) for order in orders if isinstance(order, StorePlan | Evict)} == {StorePlan}
 
 
-def test_a_refusal_is_repeated_until_the_deadline_and_then_reported():
+def test_refused_eviction_is_retried_until_the_deadline_and_then_reported():
     w = held(1, 1, objects=[budget("pdb", 2)], **GUARDED)
     w.refusing = {"pod-0"}
     w.start("waiter", "B", 10)
@@ -152,7 +152,7 @@ def test_a_refusal_is_repeated_until_the_deadline_and_then_reported():
     assert sorted(w.evicted) == ["late", "pod-0", "pod-1"], "the first plan had evicted nobody"
 
 
-def test_a_refusal_that_ends_in_time():
+def test_refused_eviction_succeeds_when_it_is_allowed_before_the_deadline():
     w = held(1, 1)
     w.refusing = {"pod-1"}
     w.start("waiter", "B", 10)
@@ -163,7 +163,7 @@ def test_a_refusal_that_ends_in_time():
 
 
 @pytest.mark.parametrize("turns", range(8))
-def test_a_new_leader_finishes_the_plan_and_evicts_no_other_device(turns):
+def test_new_leader_finishes_the_evictions_and_picks_no_further_victims(turns):
     w = Preempting("evict", *o.equipped("node-a"))
     for name in ("a1", "a2", "b1", "b2", "b3"):
         w.start(name, name[0])
@@ -182,7 +182,7 @@ def test_a_new_leader_finishes_the_plan_and_evicts_no_other_device(turns):
 
 
 @pytest.mark.parametrize("restart", [False, True])
-def test_a_pod_that_loses_its_device_to_a_higher_priority_is_told_and_evicts_again_after_a_rest(restart):
+def test_preemptor_displaced_by_a_higher_priority_gets_an_event_and_evicts_after_a_back_off(restart):
     w = Preempting("evict", *o.equipped("node-a"))
     for name in ("a", "b1", "b2"):
         w.start(name, name[0])
@@ -200,7 +200,7 @@ def test_a_pod_that_loses_its_device_to_a_higher_priority_is_told_and_evicts_aga
     assert w.evicted == ["a", "b1", "b2"]
 
 
-def test_the_rest_grows():
+def test_eviction_back_off_doubles_each_time_the_preemptor_loses_its_device():
     w = Preempting("evict", *o.equipped("node-a", "eth1", "eth2", "eth3"))
     for priority, name in enumerate("abc"):
         w.start(name, name, priority)
@@ -213,7 +213,7 @@ def test_the_rest_grows():
     assert w.evicted == ["a", "b", "c"]
 
 
-def test_a_plan_that_the_watch_brings_late_replaces_the_new_leaders_own():
+def test_plan_stored_by_the_previous_leader_replaces_the_new_leaders_plan_when_seen_late():
     w = Preempting("evict", *o.equipped("node-a"))
     for name in ("a", "b1", "b2"):
         w.start(name, name[0])
@@ -236,7 +236,7 @@ def test_a_plan_that_the_watch_brings_late_replaces_the_new_leaders_own():
     ],
     ids=["equal priority", "no node", "more than it needs"],
 )
-def test_a_forged_plan_evicts_nobody_that_a_real_one_would_not(priority, spec, devices, needed):
+def test_forged_plan_evicts_only_pods_that_a_real_plan_would_evict(priority, spec, devices, needed):
     w = Preempting("evict", *o.equipped("node-a"))
     w.start("eth1", "A")
     w.start("eth2", "B")
@@ -249,7 +249,7 @@ def test_a_forged_plan_evicts_nobody_that_a_real_one_would_not(priority, spec, d
 
 
 @pytest.mark.parametrize("message", ["", "[]", "{", '{"version":2}', '{"version":1,"devices":[1]}'])
-def test_a_condition_that_cannot_be_read_counts_as_an_earlier_eviction(message):
+def test_pod_with_an_unreadable_preemption_condition_closes_a_device_but_does_not_evict(message):
     w = held(1)
     condition = {"type": "sharingaffinity.dev/Preemption", "status": "True", "message": message}
     w.show(o.claim("waiter", "B"), o.pod("waiter", priority=10, status={"conditions": [condition]}))

@@ -1,4 +1,4 @@
-"""An allocation without a node gives way to a more important pod, while kube-scheduler is behind."""
+"""An unbound pod loses its devices to a pod of higher priority, while kube-scheduler is behind."""
 
 from random import Random
 
@@ -23,7 +23,7 @@ def on(node):
 
 
 @pytest.mark.parametrize(("name", "guarded"), [("", False), ("system-node-critical", False), ("high", True)])
-def test_only_a_cluster_with_priorities_pays_for_a_guard(name, guarded):
+def test_allocation_gets_a_guard_only_if_the_cluster_has_its_own_priority_classes(name, guarded):
     world = Rolling(*nodes("n1"), *([priority_class(name)] if name else []))
     assert world.assume("pod", "a").writes[0].guarded is guarded
 
@@ -33,7 +33,7 @@ def test_only_a_cluster_with_priorities_pays_for_a_guard(name, guarded):
     [({}, True), ({"nodeName": "n1"}, False), ({"schedulerName": "other"}, False)],
     ids=["queued", "bound", "of another scheduler"],
 )
-def test_so_does_a_cluster_whose_scheduler_is_behind(spec, guarded):
+def test_allocation_gets_a_guard_while_kube_scheduler_has_a_backlog(spec, guarded):
     world = Rolling(*nodes("n1"), o.pod("plain", resourceClaims=[], **spec))
     world.now += 5.0
     assert world.assume("pod", "a").writes[0].guarded is guarded
@@ -43,7 +43,7 @@ def test_so_does_a_cluster_whose_scheduler_is_behind(spec, guarded):
 
 @pytest.mark.parametrize("mode", ["off", "close", "evict"])
 @pytest.mark.parametrize(("subnet", "losers"), [("a", 1), ("w", 4)], ids=["same value", "other value"])
-def test_the_fewest_and_youngest_give_way_at_once(mode, subnet, losers):
+def test_fewest_and_youngest_unbound_pods_lose_their_devices_to_a_higher_priority(mode, subnet, losers):
     world = Behind(*nodes("n1", "n2"), mode=mode)
     world.queue("old", 4, **on("n1"))
     world.queue("young", 4, **on("n2"))
@@ -53,14 +53,14 @@ def test_the_fewest_and_youngest_give_way_at_once(mode, subnet, losers):
     assert "urgent" not in {one.owner.name for one in world.engine.reservations(world.now)}
 
 
-def test_a_pod_that_never_preempts_goes_first_too():
+def test_pod_with_preemption_policy_never_still_takes_devices_from_unbound_pods():
     world = Behind()
     world.queue("low", 4)
     assert world.start("urgent", "w", 100, preemptionPolicy="Never")
 
 
 @pytest.mark.parametrize("why", ["equal priority", "kube-scheduler has reserved it", "a running holder"])
-def test_nothing_is_taken_in_vain(why):
+def test_unbound_pods_keep_their_device_if_the_preemptor_could_not_get_it(why):
     world = Behind()
     world.queue("low", 3, priority=100 if why == "equal priority" else 0)
     if why != "equal priority":
@@ -70,7 +70,7 @@ def test_nothing_is_taken_in_vain(why):
     assert (world.gave_way(), world.devices("urgent")) == ([], [])
 
 
-def test_the_guard_stays_for_as_long_as_kube_scheduler_is_behind():
+def test_unbound_pods_stay_preemptible_while_kube_scheduler_is_behind():
     world = Behind()
     world.queue("low", 2)
     world.refuse_with("low0", UNALLOCATED)
@@ -78,7 +78,7 @@ def test_the_guard_stays_for_as_long_as_kube_scheduler_is_behind():
     assert world.start("urgent", "w", 100)
 
 
-def test_a_pod_gets_the_reservation_if_kube_scheduler_cannot_write_it():
+def test_operator_adds_the_pod_to_reserved_for_if_kube_scheduler_cannot():
     world = Behind()
     world.queue("low", 1)
     world.refuse_with("low0", 'running PreBind plugin "DynamicResources": add reservation to claim: denied')
@@ -86,7 +86,7 @@ def test_a_pod_gets_the_reservation_if_kube_scheduler_cannot_write_it():
     assert [one["name"] for one in world.claims_of("low0")[0]["status"]["reservedFor"]] == ["low0"]
 
 
-def test_the_end_of_the_last_running_holder_lets_the_others_give_way():
+def test_preemptor_takes_the_device_from_unbound_pods_once_its_last_running_pod_ends():
     world = Behind()
     world.running("job", 1)
     world.queue("low", 2)
@@ -97,7 +97,7 @@ def test_the_end_of_the_last_running_holder_lets_the_others_give_way():
 
 
 @pytest.mark.parametrize("step", ["reserve", "schedule"])
-def test_the_pod_searches_again_if_kube_scheduler_is_faster(step):
+def test_preemptor_picks_other_victims_if_kube_scheduler_reserves_or_binds_one_first(step):
     world = Behind(*nodes("n1", "n2"), mode="evict")
     world.queue("old", 4, **on("n1"))
     world.queue("young", 4, **on("n2"))
@@ -110,7 +110,7 @@ def test_the_pod_searches_again_if_kube_scheduler_is_faster(step):
     assert world.gave_way() == [f"old{number}" for number in range(4)]
 
 
-def test_allocations_that_cannot_be_cleared_close_no_device_for_ever():
+def test_reserved_device_reopens_at_the_deadline_if_victims_cannot_be_deallocated():
     world = Behind()
     world.queue("low", 2)
     world.releasing = False
@@ -121,7 +121,7 @@ def test_allocations_that_cannot_be_cleared_close_no_device_for_ever():
     assert world.devices("further")
 
 
-def test_an_allocation_that_is_not_written_yet_is_withdrawn():
+def test_unwritten_allocation_is_withdrawn_for_a_higher_priority_pod():
     world = Behind()
     world.writing = False
     for number in range(4):
@@ -131,7 +131,7 @@ def test_an_allocation_that_is_not_written_yet_is_withdrawn():
     assert world.engine.assumed() == ()
 
 
-def test_equally_important_pods_share_what_gives_way():
+def test_preemptors_of_equal_priority_share_a_device_taken_from_unbound_pods():
     world = Behind(*nodes("n1", "n2"), mode="evict")
     world.running("busy", 4, "b", **on("n2"))
     world.queue("low", 4)
@@ -144,7 +144,7 @@ def test_equally_important_pods_share_what_gives_way():
     assert (world.gave_way(), world.evicted) == (["low1", "low2", "low3"], [])
 
 
-def test_the_loser_keeps_its_place_among_its_equals():
+def test_unbound_victim_gets_the_device_back_before_a_younger_pod():
     world = Behind()
     world.queue("low", 4)
     assert not world.start("later", "a")
@@ -155,7 +155,7 @@ def test_the_loser_keeps_its_place_among_its_equals():
     assert (world.devices("low3"), world.devices("later")) == (["eth1"], [])
 
 
-def test_devices_of_no_node_give_way():
+def test_unbound_pods_also_lose_a_device_that_all_nodes_can_use():
     pool = o.device_slice([o.device("link", "4")], pool="fabric", allNodes=True)
     metadata = o.metadata_slice(pool="fabric")
     metadata["spec"] = {**metadata["spec"], "nodeName": None, "allNodes": True}
@@ -174,7 +174,7 @@ def test_a_shared_claim_has_the_priority_of_its_most_important_pod(priority, giv
 
 
 def loser_beside_a_free_node(**options):
-    """The loser fits on n2, to which it must not move while kube-scheduler may be binding it to n1."""
+    """The victim fits on n2, but must not move there while kube-scheduler may be binding it to n1."""
     world = Behind(*nodes("n1"), **options)
     world.queue("low", 1)
     world.refuse_with("low0", UNALLOCATED)
@@ -188,7 +188,7 @@ def consumers(world, pod):
 
 
 @pytest.mark.parametrize("new_process", [False, True])
-def test_the_loser_changes_its_node_when_kube_scheduler_has_refused_it(new_process):
+def test_unbound_victim_changes_node_only_after_kube_scheduler_has_refused_it(new_process):
     """The bind of a later pod proves nothing, because it may have overtaken."""
     world = loser_beside_a_free_node()
     world.schedule("urgent")
@@ -202,7 +202,7 @@ def test_the_loser_changes_its_node_when_kube_scheduler_has_refused_it(new_proce
     assert (world.node_of("low0"), consumers(world, "low0")) == ("n2", ["guards"])
 
 
-def test_the_loser_is_told_why_it_cannot_have_the_free_device():
+def test_explain_says_why_an_unbound_victim_cannot_use_a_free_device_yet():
     world = loser_beside_a_free_node()
     answer = world.engine.explain(("default", "low0"), world.now)
     assert "has just given its devices" in answer.message
@@ -212,7 +212,7 @@ def test_the_loser_is_told_why_it_cannot_have_the_free_device():
 
 @pytest.mark.parametrize("new_process", [False, True])
 @pytest.mark.parametrize("priority", [0, -5], ids=["an equal", "a lower priority"])
-def test_the_loser_keeps_its_place_on_another_node(priority, new_process):
+def test_device_on_another_node_is_reserved_for_an_unbound_victim(priority, new_process):
     world = loser_beside_a_free_node()
     world.wait(4)
     assert not world.start("other-value", "b", priority)
@@ -225,7 +225,7 @@ def test_the_loser_keeps_its_place_on_another_node(priority, new_process):
     assert (world.node_of("low0"), world.engine.reservations(world.now)) == ("n2", ())
 
 
-def test_the_place_of_a_loser_is_free_when_it_is_deleted():
+def test_device_reserved_for_an_unbound_victim_is_freed_when_the_pod_is_deleted():
     world = loser_beside_a_free_node()
     assert not world.start("later", "b")
     world.end("low0")
@@ -234,7 +234,7 @@ def test_the_place_of_a_loser_is_free_when_it_is_deleted():
 
 
 @pytest.mark.parametrize("mode", ["off", "close", "evict"])
-def test_a_loser_takes_the_devices_of_less_important_pods_on_another_node(mode):
+def test_unbound_victim_takes_devices_from_lower_priority_pods_on_another_node(mode):
     world = Behind(*nodes("n1"), mode=mode)
     world.queue("middle", 2, "m", 10)
     world.show(*nodes("n2"))
@@ -251,7 +251,7 @@ def test_a_loser_takes_the_devices_of_less_important_pods_on_another_node(mode):
     assert (world.node_of("middle0"), world.node_of("middle1"), world.evicted) == ("n2", "n2", [])
 
 
-def test_a_standby_keeps_the_loser_on_its_node():
+def test_unbound_victim_does_not_change_node_when_a_standby_takes_over():
     world = loser_beside_a_free_node()
     world.fail_over()
     world.now += 100
@@ -261,7 +261,7 @@ def test_a_standby_keeps_the_loser_on_its_node():
 
 
 @pytest.mark.parametrize("why", ["cool-down", "nomination", "error"])
-def test_the_loser_stays_while_a_bind_may_follow(why):
+def test_unbound_victim_does_not_change_node_while_a_bind_may_follow(why):
     world = loser_beside_a_free_node()
     world.refuse_with("low0", "claim got deallocated elsewhere" if why == "error" else UNALLOCATED)
     world.change(("default", "low0"), "status", nominatedNodeName="n1" if why == "nomination" else "")
@@ -273,13 +273,13 @@ def test_the_loser_stays_while_a_bind_may_follow(why):
     assert (world.node_of("low0"), consumers(world, "low0")) == ("n2", ["guards"])
 
 
-def test_without_a_refusal_the_loser_moves_late_and_without_a_guard():
+def test_unbound_victim_changes_node_late_and_unguarded_if_kube_scheduler_never_refuses_it():
     world = loser_beside_a_free_node()
     world.wait(320)
     assert (world.node_of("low0"), consumers(world, "low0")) == ("n2", ["pods"])
 
 
-def test_the_record_of_the_loser_ends_with_its_cool_down():
+def test_claim_annotation_of_an_unbound_victim_is_removed_after_its_cool_down():
     world = loser_beside_a_free_node()
     world.show(o.node("n2", unschedulable=True))
     world.wait(60)
@@ -289,14 +289,14 @@ def test_the_record_of_the_loser_ends_with_its_cool_down():
     assert world.claims_of("low0")[0]["metadata"]["annotations"] == {}
 
 
-def test_the_loser_returns_to_its_node_at_once():
+def test_unbound_victim_returns_to_its_node_without_a_cool_down():
     world = loser_beside_a_free_node()
     world.end("urgent")
     world.wait(12)
     assert world.node_of("low0") == "n1"
 
 
-def test_a_new_leader_goes_on():
+def test_new_leader_finishes_deallocating_unbound_victims():
     world = Behind()
     world.queue("low", 4)
     world.releasing = False
@@ -310,7 +310,7 @@ def test_a_new_leader_goes_on():
 
 
 @pytest.mark.parametrize(("priority", "seconds"), [(100, 36), (0, 160)])
-def test_a_pod_that_kube_scheduler_has_refused_gives_way_after_the_cool_down(priority, seconds):
+def test_pod_refused_by_kube_scheduler_loses_its_device_after_the_cool_down(priority, seconds):
     world = Behind()
     world.queue("low", 1)
     world.refuse_with("low0", NOT_THERE)
@@ -335,7 +335,7 @@ def test_no_running_pod_is_evicted_while_another_device_has_only_unbound_holders
     assert (world.evicted, world.node_of("running0")) == ([], "n1")
 
 
-def test_the_unbound_victims_of_a_plan_give_way_and_are_not_evicted():
+def test_unbound_victims_are_deallocated_and_only_running_victims_are_evicted():
     world = Behind(*nodes("n1", "n2"), mode="evict")
     world.running("two", 2, "b", **on("n1"))
     world.running("one", 1, **on("n2"))
@@ -348,7 +348,7 @@ def test_the_unbound_victims_of_a_plan_give_way_and_are_not_evicted():
     assert world.node_of("urgent") == "n2"
 
 
-def test_nobody_is_evicted_for_a_loser_that_will_get_another_node():
+def test_no_pod_is_evicted_for_an_unbound_victim_that_will_get_another_node():
     world = Behind(*nodes("n1", devices=("eth1", "eth2")), mode="evict")
     world.running("least", 1, "b", -5)
     world.queue("low", 1)
@@ -370,7 +370,7 @@ def evicting_for_first():
 
 
 @pytest.mark.parametrize("policy", ["Never", "PreemptLowerPriority"])
-def test_a_pod_for_which_others_were_evicted_gives_way_to_a_newer_one(policy):
+def test_unbound_preemptor_loses_its_device_to_a_newer_pod_of_higher_priority(policy):
     world = evicting_for_first()
     assert world.devices("first")
     assert world.start("second", "x", 100, preemptionPolicy=policy)
@@ -378,7 +378,7 @@ def test_a_pod_for_which_others_were_evicted_gives_way_to_a_newer_one(policy):
     assert (world.gave_way(), world.evicted, world.node_of("second")) == (["first"], ["victim0"], "n1")
 
 
-def test_a_plan_whose_pod_has_its_device_uses_none_of_the_closed_share():
+def test_preemptor_that_has_its_device_does_not_count_for_the_share_of_closed_devices():
     world = evicting_for_first()
     assert not world.start("second", "x", 100, **on("n2"))
     world.wait(4)
@@ -390,7 +390,7 @@ class BehindAndBounded(Lagging, Bounded):
 
 
 @pytest.mark.parametrize(("namespace", "placed"), [("default", True), (OTHER, False)])
-def test_giving_way_keeps_to_the_lock_limit(namespace, placed):
+def test_taking_devices_from_unbound_pods_respects_the_lock_limit(namespace, placed):
     """Only an unbound pod of its own namespace gives the pod a part of the limit."""
     world = BehindAndBounded(bounded(1), 2)
     if namespace == OTHER:
@@ -444,7 +444,7 @@ def many_nodes(count):
 
 
 @pytest.mark.parametrize("count", [2, 12])
-def test_no_running_pod_is_preempted_if_another_node_needs_none(count):
+def test_preemptor_prefers_the_node_where_no_running_pod_must_be_preempted(count):
     w, names = many_nodes(count)
     for node in names:
         assert w.start(f"low-{node}", "a", **on(node))
@@ -457,7 +457,7 @@ def test_no_running_pod_is_preempted_if_another_node_needs_none(count):
 
 
 @pytest.mark.parametrize("count", [2, 12])
-def test_the_most_important_victim_decides_between_nodes(count):
+def test_node_whose_most_important_victim_has_the_lowest_priority_is_chosen(count):
     w, names = many_nodes(count)
     assert w.start("p10", "a", 10, **on(names[0]))
     for node in names[1:]:
@@ -467,7 +467,7 @@ def test_the_most_important_victim_decides_between_nodes(count):
     assert w.gave_way() == ["p10"]
 
 
-def test_fewer_victims_of_equal_priority_are_better():
+def test_node_with_fewer_victims_is_chosen_when_priorities_are_equal():
     w, names = many_nodes(2)
     w.queue("alone", 1, **on(names[0]))
     w.queue("younger", 3, **on(names[1]))
@@ -475,7 +475,7 @@ def test_fewer_victims_of_equal_priority_are_better():
     assert w.gave_way() == ["alone0"]
 
 
-def test_the_preemptor_does_not_wait_for_a_comparison_of_all_equal_nodes(monkeypatch):
+def test_search_for_unbound_victims_stops_after_eight_equal_nodes(monkeypatch):
     (w, names), tried, fewest = many_nodes(20), set(), UnboundSearch._fewest
     for node in names:
         w.queue(f"low-{node}-", 2, **on(node))

@@ -15,7 +15,7 @@ def two_holders(mode):
     return w
 
 
-def test_a_waiter_closes_the_device_whose_holder_has_its_cpu():
+def test_preemptor_closes_the_device_whose_pod_uses_the_cpu_that_it_needs():
     w = two_holders("close")
     w.start("waiter", "C", 10, **o.cpu("4"))
     (plan,) = w.engine.plans()
@@ -26,7 +26,7 @@ def test_a_waiter_closes_the_device_whose_holder_has_its_cpu():
     assert w.devices("waiter") == ["eth2"]
 
 
-def test_a_waiter_evicts_the_holder_of_its_counters():
+def test_preemptor_evicts_the_pod_that_uses_the_shared_counters_that_it_needs():
     split = workloads.slices("node-a", workloads.Machine({"half-0": 1, "half-1": 1, "whole": 2}))
     w = Preempting("evict", o.node(), *workloads.setting()[:2], *split)
     w.show(o.allocated(o.claim("holder", "A"), "whole"), o.pod("holder", nodeName="node-a"))
@@ -37,7 +37,7 @@ def test_a_waiter_evicts_the_holder_of_its_counters():
 
 
 def needing_both():
-    """Each holder has CPU that the waiter needs."""
+    """Each holder has CPU that the preemptor needs."""
     w = Preempting("close", *o.equipped("node-a"))
     w.start("first", "A", **o.cpu("3"))
     w.start("second", "B", **o.cpu("3"))
@@ -46,7 +46,7 @@ def needing_both():
     return w
 
 
-def test_a_new_leader_continues_a_plan_with_a_device_that_the_waiter_does_not_get():
+def test_new_leader_keeps_a_device_closed_that_is_emptied_only_to_free_cpu():
     w = needing_both()
     (plan,) = w.engine.plans()
     w.fail_over()
@@ -54,7 +54,7 @@ def test_a_new_leader_continues_a_plan_with_a_device_that_the_waiter_does_not_ge
     assert (w.closed(), w.engine.plans()) == ({"eth1": "waiter", "eth2": "waiter"}, (plan,))
 
 
-def test_a_device_that_is_empty_stays_closed_until_the_other_is():
+def test_emptied_device_stays_closed_until_the_second_device_of_the_plan_is_empty():
     w = needing_both()
     w.end("first")
     w.wait(30)
@@ -63,7 +63,7 @@ def test_a_device_that_is_empty_stays_closed_until_the_other_is():
     assert w.devices("waiter")
 
 
-def test_a_forged_plan_closes_no_device_that_its_waiter_does_not_need():
+def test_forged_plan_closes_no_device_that_the_preemptor_does_not_need():
     w = two_holders("close")
     both = tuple((o.DRIVER, "node-a", name) for name in ("eth1", "eth2"))
     status = storing(StoredPlan(w.now, "node-a", both), "")["status"]

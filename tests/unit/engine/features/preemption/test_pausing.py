@@ -1,4 +1,4 @@
-"""A plan waits for things that are away for a while, but not for ever."""
+"""A preemption plan pauses while its node or pool is missing, but only until a deadline."""
 
 import pytest
 from harness.builders import objects as o
@@ -26,7 +26,7 @@ def without_the_node(w, seconds):
 
 
 @pytest.mark.parametrize("mode", ["close", "evict"])
-def test_a_plan_outlasts_its_node(mode):
+def test_preemption_plan_survives_a_short_absence_of_its_node(mode):
     w = planned(mode)
     (plan,) = w.engine.plans()
     without_the_node(w, 100)
@@ -35,7 +35,7 @@ def test_a_plan_outlasts_its_node(mode):
     assert w.engine.plans() == (plan,)
 
 
-def test_after_the_deadline_the_waiter_is_told_why():
+def test_preemptor_gets_an_event_when_its_node_is_still_missing_at_the_deadline():
     w = planned()
     w.gone("Node", "node-a")
     w.wait(20)
@@ -48,7 +48,7 @@ def test_after_the_deadline_the_waiter_is_told_why():
     assert w.events[-1] == ("DeviceReopened", "waiter", f"device node-a/eth1 opened again: {why}")
 
 
-def test_a_paused_plan_evicts_nobody_and_its_deadline_stands_still():
+def test_paused_plan_evicts_no_pod_and_its_deadline_does_not_advance():
     w = planned(refusing="b")
     w.wait(60)
     w.show(o.node(taints=[{"key": "not-ready", "effect": "NoSchedule"}]))
@@ -60,7 +60,7 @@ def test_a_paused_plan_evicts_nobody_and_its_deadline_stands_still():
     assert (w.evicted, w.closed()) == (["a", "b"], {"eth1": "waiter"})
 
 
-def test_a_plan_that_has_cost_nothing_ends_at_once_and_without_a_rest():
+def test_preemptor_replans_without_back_off_if_its_node_goes_before_any_eviction():
     w = planned(refusing="ab")
     w.show(*o.equipped("node-b", "eth2"), o.allocated(o.claim("c", "C"), "eth2", pool="node-b"))
     w.show(o.pod("c", nodeName="node-b", priority=5))
@@ -69,14 +69,14 @@ def test_a_plan_that_has_cost_nothing_ends_at_once_and_without_a_rest():
     assert (w.evicted, [event[0] for event in w.events]) == (["c"], ["EvictedFromDevice"])
 
 
-def test_a_victim_that_its_owner_deletes_is_not_told_that_it_was_evicted():
+def test_victim_deleted_by_its_owner_gets_no_eviction_event():
     w = planned(refusing="ab")
     w.change(("default", "a"), "metadata", deletionTimestamp=o.EPOCH)
     w.end("b")
     assert w.events == []
 
 
-def test_a_waiter_gets_its_settled_device_although_an_older_equal_pod_is_tried_for_both():
+def test_preemptor_and_an_older_equal_pod_both_get_the_device_after_its_fence_settles():
     w = Preempting("evict", fence_settle=10.0)
     w.wait(12)
     w.start("holder", "A")

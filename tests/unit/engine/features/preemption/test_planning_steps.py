@@ -27,7 +27,7 @@ def step(world):
 
 
 @pytest.mark.parametrize("cheapest", ["n000", "n040", LAST])
-def test_each_step_looks_at_few_nodes_and_the_best_of_all_wins(cheapest, monkeypatch):
+def test_victim_search_checks_few_nodes_per_step_and_still_finds_the_best_node(cheapest, monkeypatch):
     world, looked, held = full(cheapest), [], planner.Planner._held
     monkeypatch.setattr(planner.Planner, "_held", lambda self, node: looked.append(node) or held(self, node))
     steps = []
@@ -39,7 +39,7 @@ def test_each_step_looks_at_few_nodes_and_the_best_of_all_wins(cheapest, monkeyp
     assert [plan.node for plan in world.engine.plans()] == [cheapest]
 
 
-def test_the_best_node_may_go_between_two_steps():
+def test_victim_search_picks_another_node_if_the_best_is_deleted_between_steps():
     world = full(first := f"n{victims.NODES % NODES:03}")
     step(world)
     world.gone("Node", first)

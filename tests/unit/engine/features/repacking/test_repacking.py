@@ -18,7 +18,7 @@ def pending(cluster):
 
 @pytest.mark.parametrize("waited", [10, 20, 30])
 @pytest.mark.parametrize("repack", [False, True], ids=["repacking off", "repacking on"])
-def test_no_pod_is_moved_into_the_share_of_a_restarting_workload(repack, waited):
+def test_no_pod_is_moved_to_capacity_reserved_for_a_restarting_workload(repack, waited):
     """Repacking is tried every 30 seconds. The wait decides when in the restart that is."""
     cluster = Cluster(ONE_DEVICE, repack=repack)
     cluster.add_node("a")
@@ -57,7 +57,7 @@ def take_turns(cluster):
 
 
 @pytest.mark.parametrize("rivals", [[], ["rival"]], ids=["alone", "another pod waits at the limit"])
-def test_a_moved_pod_keeps_its_part_of_the_lock_limit(rivals):
+def test_moved_pod_can_return_to_its_device_although_another_pod_waits_at_the_lock_limit(rivals):
     """The targets of the move are cordoned, so the replacement has to lock its old device again."""
     cluster = Cluster(ONE_DEVICE, repack=True, clean_reserve=0.0)
     cluster.show(bounded(3, (), [o.SUBNET]))
@@ -88,7 +88,7 @@ def test_a_moved_pod_keeps_its_part_of_the_lock_limit(rivals):
 
 
 @pytest.mark.parametrize(("limit", "moves"), [(3, True), (2, False)], ids=["at the limit", "above the limit"])
-def test_no_pod_moves_that_could_not_lock_its_device_again(limit, moves):
+def test_no_pod_is_moved_while_its_namespace_is_above_the_lock_limit(limit, moves):
     cluster = Cluster(ONE_DEVICE, repack=True, clean_reserve=0.0)
     for _ in range(3):
         cluster.add_node()
