@@ -82,10 +82,10 @@ ROUTINE_GATHER: Final = 0.100
 """Seconds that routine changes and confirmations may wait for a turn (:mod:`routine`)."""
 BACKLOG: Final = 500
 """Changes that may wait for the engine. Each holds a decoded object of tens of KiB."""
-RELEASES: Final = 0.5
-BURST_RELEASES: Final = 5.0
+DEALLOCATIONS: Final = 0.5
+BURST_DEALLOCATIONS: Final = 5.0
 """Seconds between two searches for allocations to release. In a burst, hundreds only wait for their bind."""
-RELEASES_SHARE: Final = 0.1
+SEARCHES_SHARE: Final = 0.1
 """Maximum share of the time for these searches. Among a thousand idle allocations, one takes long."""
 FOLLOW_UPS: Final = 0.1
 """Seconds between two searches for follow-ups. They get the same share of the time as releases."""
@@ -132,9 +132,9 @@ class _Result:
     decided: tuple[Decided, ...] = ()
     durations: list[float] = field(default_factory=list)
     """The seconds that each decision took."""
-    let_go: list[asyncio.Future[None]] = field(default_factory=list)
+    decided_requests: list[asyncio.Future[None]] = field(default_factory=list)
     """The requests of the pod webhook whose pods are decided."""
-    releases: tuple[Deallocation, ...] = ()
+    deallocations: tuple[Deallocation, ...] = ()
     follow_ups: tuple[FollowUp, ...] = ()
     review: Review | None = None
     wants_workloads: bool = False
@@ -193,7 +193,7 @@ class Controller:
         self._remaining = 1
         """The minimum number of extractions that decisions wait for."""
         self._next_at = 0.0
-        self._releases, self._follow_ups = Budget(clock), Budget(clock)
+        self._deallocations, self._follow_ups = Budget(clock), Budget(clock)
         """When to search for each. Only the engine's thread uses them."""
         self._plan_turns = PlanTurns(clock)
         self.spare_time = SpareTime(clock)
@@ -468,17 +468,20 @@ class Controller:
             result.decided = engine.work(
                 now, self._new_uuid, _Stopwatch(self._clock, until, result.durations)
             )
-            if now >= self._releases.due(RELEASES_SHARE, BURST_RELEASES if orders.burst else RELEASES):
-                result.releases = self._releases.spend(now, engine.releases)
-            if now >= self._follow_ups.due(RELEASES_SHARE, FOLLOW_UPS):
+            interval = BURST_DEALLOCATIONS if orders.burst else DEALLOCATIONS
+            if now >= self._deallocations.due(SEARCHES_SHARE, interval):
+                result.deallocations = self._deallocations.spend(now, engine.releases)
+            if now >= self._follow_ups.due(SEARCHES_SHARE, FOLLOW_UPS):
                 result.follow_ups = self._follow_ups.spend(now, engine.follow_ups)
             result.next_at = self._plan_turns.judge(engine, now, busy=orders.burst or bool(result.remaining))
         if orders.report:
             self._report(result, orders.shown, now if decides else None)
         if decides:
-            result.releases += engine.urgent_releases(now)
+            result.deallocations += engine.urgent_releases(now)
             result.remaining = engine.extract(0)
-        result.let_go = [request for request, pod in orders.delayed.items() if engine.is_decided(*pod)]
+        result.decided_requests = [
+            request for request, pod in orders.delayed.items() if engine.is_decided(*pod)
+        ]
         self._delays.follow(engine, result.decided, deciding=orders.decide)
         is_due = orders.decide and engine.next_at() <= now
         self.spare_time.behind = is_due or result.handled < len(items) or bool(result.remaining)
@@ -495,7 +498,7 @@ class Controller:
         plans_at = self._plan_turns.next_at if orders.report else float("inf")
         result.next_at = min(result.next_at, engine.next_at(), plans_at)
         if engine.expects_follow_ups():
-            result.next_at = min(result.next_at, self._follow_ups.due(RELEASES_SHARE, FOLLOW_UPS))
+            result.next_at = min(result.next_at, self._follow_ups.due(SEARCHES_SHARE, FOLLOW_UPS))
         return result
 
     def _report(self, result: _Result, shown: Wanted | None, plan_at: float | None) -> None:
@@ -574,11 +577,11 @@ class Controller:
                 self.reporting.refused(decided)
         if members:
             self.writes.join(members)
-        self.delayed_pods.decided(result.let_go)
+        self.delayed_pods.decided(result.decided_requests)
         self.writes.withdraw(result.withdrawn)
         if may_write:
-            for release in result.releases:
-                self.writes.release(release)
+            for deallocation in result.deallocations:
+                self.writes.deallocate(deallocation)
             for order in result.follow_ups:
                 self.writes.follow_up(order)
         if result.review is not None:

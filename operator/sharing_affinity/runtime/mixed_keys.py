@@ -24,7 +24,7 @@ REPEAT: Final = 600.0
 
 async def run(controller: Controller, lead: Lead, metrics: Metrics) -> None:
     """Report mixed devices until cancelled."""
-    told: dict[Notice, float] = {}
+    reported: dict[Notice, float] = {}
     seen = UNSEEN
     while True:
         await asyncio.sleep(INTERVAL)
@@ -36,9 +36,9 @@ async def run(controller: Controller, lead: Lead, metrics: Metrics) -> None:
         elif not controller.blind():
             found, now = await controller.ask_later(Engine.mixed_devices), controller.now()
             metrics.mixed_devices.set(len(found))
-            told = {notice: at for notice, at in told.items() if now - at < REPEAT}
-            new = {notice: now for device in found for notice in device.notices if notice not in told}
+            reported = {notice: at for notice, at in reported.items() if now - at < REPEAT}
+            new = {notice: now for device in found for notice in device.notices if notice not in reported}
             controller.tell(new)
-            told |= new
+            reported |= new
             if not found:
                 seen = latest

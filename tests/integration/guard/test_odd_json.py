@@ -77,7 +77,7 @@ def try_patches(site, name, entry):
 
 @pytest.mark.parametrize("seeds", [range(12), pytest.param(range(12, 300), marks=pytest.mark.long)], ids=str)
 async def test_from_the_allocation_to_the_release(site, verbatim, writer, pod, seeds):
-    async def release(name, **more):
+    async def deallocate(name, **more):
         order = Deallocation(*identity(site.get_claim(name)), "unused", {pod["uid"]: pod["name"]}, **more)
         result = await writer.release(order)
         assert result.outcome is Outcome.WRITTEN, result.message
@@ -93,11 +93,11 @@ async def test_from_the_allocation_to_the_release(site, verbatim, writer, pod, s
         verbatim.report(path, {**entry, "data": HERE}, data)
         if seed % 3:
             assert (await writer.unguard(site.namespace, name))["status"]["reservedFor"] == [pod]
-            await release(name)
+            await deallocate(name)
             assert verbatim.stores(path, data), name
-            await release(name)
+            await deallocate(name)
         else:
-            await release(name, node="gives-way")
+            await deallocate(name, node="gives-way")
         assert site.get_claim(name)["status"] == {}
         assert verbatim.stores(path, config), name
 

@@ -482,7 +482,7 @@ async def test_a_missing_binding_permission_is_reported(
     assert "resourceclaims/binding" in result.message
 
 
-def release(claim: Object, *pods: Object) -> Deallocation:
+def deallocation(claim: Object, *pods: Object) -> Deallocation:
     """The next step for a claim as it is, for these pods and the one of `order`."""
     meta = claim["metadata"]
     names = {pod["metadata"]["uid"]: pod["metadata"]["name"] for pod in pods} | {USER: "user"}
@@ -493,11 +493,11 @@ def release(claim: Object, *pods: Object) -> Deallocation:
 
 async def free(writer: Writer, claims: Claims, name: str) -> None:
     """Take an allocation back: the reservation first."""
-    assert (await writer.release(release(claims.get(name)))).outcome is Outcome.WRITTEN
+    assert (await writer.release(deallocation(claims.get(name)))).outcome is Outcome.WRITTEN
     status = claims.get(name)["status"]
     assert status["allocation"]
     assert "reservedFor" not in status
-    assert (await writer.release(release(claims.get(name)))).outcome is Outcome.WRITTEN
+    assert (await writer.release(deallocation(claims.get(name)))).outcome is Outcome.WRITTEN
 
 
 async def test_a_release_removes_allocation_record_and_finalizer(client: Client, claims: Claims) -> None:
@@ -518,8 +518,8 @@ async def test_a_claim_in_use_is_not_released(client: Client, claims: Claims) ->
     claim = claims.get("c")
 
     for step in (
-        replace(release(claim), pods={}),
-        replace(release(claim), resource_version=claim["metadata"]["resourceVersion"] + "0"),
+        replace(deallocation(claim), pods={}),
+        replace(deallocation(claim), resource_version=claim["metadata"]["resourceVersion"] + "0"),
     ):
         assert (await writer.release(step)).outcome is Outcome.CONFLICT
     assert claims.get("c")["status"] == claim["status"]
@@ -541,7 +541,7 @@ async def test_a_claim_is_not_released_while_its_pod_is_being_bound(
         control_plane.request("PATCH", f"{path}/p/status", change, content_type=MERGE)
     await writer.write(order(claims.create("c")))
 
-    result = await writer.release(release(claims.get("c"), pod))
+    result = await writer.release(deallocation(claims.get("c"), pod))
     assert (result.outcome, result.message) == (Outcome.CONFLICT, "pod p is being bound")
     assert claims.get("c")["status"]["reservedFor"]
 

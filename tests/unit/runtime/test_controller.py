@@ -66,7 +66,7 @@ async def test_writes_that_do_not_end_in_time_are_cancelled_and_reported() -> No
 
     writer = Hanging()
     tested = controller(writer=writer)
-    tested.writes.release(Deallocation("ns", "claim", "uid", "1", "nobody needs it"))
+    tested.writes.deallocate(Deallocation("ns", "claim", "uid", "1", "nobody needs it"))
     await asyncio.sleep(0)
 
     assert await tested.stop(0.05) is False

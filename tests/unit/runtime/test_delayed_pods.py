@@ -30,7 +30,7 @@ async def timed(pods, uid="uid"):
     ],
 )
 def test_the_length_of_a_delay(decision, write, expected):
-    async def play():
+    async def scenario():
         writing = {}
 
         def decide():
@@ -45,18 +45,18 @@ def test_the_length_of_a_delay(decision, write, expected):
         assert not pods.undecided
         assert not any(task.cancelling() for task in writing.values())
 
-    run(play())
+    run(scenario())
 
 
 def test_beyond_the_bound_pods_pass_at_once():
-    async def play():
+    async def scenario():
         pods = DelayedPods({}, lambda: True, lambda: None)
         for _ in range(2):
             results = await asyncio.gather(*(timed(pods, str(number)) for number in range(50)))
             assert results == [("timeout", 0.5)] * MAX_DELAYED + [("full", 0)] * (50 - MAX_DELAYED)
 
     assert MAX_DELAYED <= 25
-    run(play())
+    run(scenario())
 
 
 def test_an_operator_that_cannot_allocate_delays_no_pod():

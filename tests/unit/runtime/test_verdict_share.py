@@ -52,7 +52,7 @@ async def test_the_verdicts_of_a_release_get_their_share_of_the_time(monkeypatch
     world.now += 2
     world.extract()
     world.engine.work(world.now, world.new_uuid)
-    rehearsals = slow_down(monkeypatch, Play, "rehearsal")
+    simulations = slow_down(monkeypatch, Play, "rehearsal")
     decisions = slow_down(monkeypatch, Engine, "decide") if disturb else []
     tested, began = leading(world, conditions=conditions), now()
 
@@ -62,7 +62,7 @@ async def test_the_verdicts_of_a_release_get_their_share_of_the_time(monkeypatch
     async with in_background(tested.run()), asyncio.timeout(30):
         while world.engine.judge_rollouts_at() <= tested.now():
             await (tested.ask(disturb) if disturb else asyncio.sleep(STEP))
-        shares = [len(calls) * STEP / (now() - began) for calls in (rehearsals, decisions)]
+        shares = [len(calls) * STEP / (now() - began) for calls in (simulations, decisions)]
         assert shares == pytest.approx([share, 1 - share], abs=0.12)
         await until(lambda: len(told()) == len(NAMES))
 

@@ -64,7 +64,7 @@ def _adopts_anyway(driver: Mapping[str, Any]) -> bool:
     return annotations.get(names.ADOPT_ANYWAY_ANNOTATION) == "true"
 
 
-def _wishes(driver: Mapping[str, Any]) -> tuple[object, ...]:
+def _intent(driver: Mapping[str, Any]) -> tuple[object, ...]:
     """Return what the administrator has said with an object."""
     metadata = driver["metadata"]
     return metadata["uid"], metadata["generation"], _adopts_anyway(driver)
@@ -181,7 +181,7 @@ class Fences:
         while self._leading():
             await asyncio.sleep(HELD_BACK_POLL)
             latest = await snapshot.get(self._client, DRIVERS.item("", name))
-            if latest is None or _wishes(latest) != _wishes(driver):
+            if latest is None or _intent(latest) != _intent(driver):
                 self._held_back.pop(uid, None)
                 return
             if self._now() >= until:

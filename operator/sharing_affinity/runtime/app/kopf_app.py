@@ -44,7 +44,7 @@ LOOK: Final = 0.5
 log = structlog.get_logger("kopf")
 
 
-class _Patience:
+class _EndlessBackoff:
     """Endless delays between kopf's retries. kopf exits when they run out."""
 
     def __iter__(self) -> Iterator[float]:
@@ -278,7 +278,7 @@ def configure(settings: kopf.OperatorSettings) -> None:
     settings.persistence.diffbase_storage = kopf.AnnotationsDiffBaseStorage(prefix="kopf.sharingaffinity.dev")
     settings.posting.enabled = False
     settings.scanning.disabled = True
-    settings.networking.error_backoffs = _Patience()
+    settings.networking.error_backoffs = _EndlessBackoff()
     logging.getLogger("kopf.objects").setLevel(logging.WARNING)
 
 

@@ -165,7 +165,7 @@ class Elector:
         self._renewed: float | None = None
         self._renewed_at_server = 0.0
         self._newest = 0
-        self._told = False
+        self._reported_leading = False
         self._looked = threading.Event()
         self._stop = threading.Event()
         self._wake: Callable[[], object] = lambda: None
@@ -176,7 +176,7 @@ class Elector:
     def leading(self) -> bool:
         """Whether this process certainly holds the lease and may write."""
         # Until ``changed`` was called, `term` is that of an earlier leadership.
-        return self._told and self.budget() > 0
+        return self._reported_leading and self.budget() > 0
 
     def budget(self) -> float:
         """The maximum seconds for a write that is sent now. 0 or less: nothing may be written."""
@@ -234,10 +234,10 @@ class Elector:
                     self.problem = str(error)
                 except RestoredError as error:
                     self._renewed = None
-                    self._tell()
+                    self._report_leadership()
                     self._restored(error)
                     await woken.wait()
-                self._tell()
+                self._report_leadership()
                 self._looked.set()
                 pause = self.timing.retry * (1 + 0.2 * self._random.random())
                 if self._renewed is not None:
@@ -247,7 +247,7 @@ class Elector:
                     async with asyncio.timeout(pause):
                         await woken.wait()
             self._renewed = None
-            self._tell()
+            self._report_leadership()
             if self._release.is_set() and seen is not None and seen.holder == self.identity:
                 await self._give_up(client, seen, acquired)
         self._wake = lambda: None
@@ -296,7 +296,7 @@ class Elector:
         self.holder = self.identity
         if holding and self.budget() <= 0:
             # No other replica has led, but writes may have been given up. A new term settles them.
-            self._tell()
+            self._report_leadership()
         self._renewed, self._renewed_at_server = sent, server_time
         return seen, wanted["acquireTime"]
 
@@ -320,14 +320,14 @@ class Elector:
         except (ApiError, NoAnswerError) as error:
             log.warning("lease not released", problem=str(error))
 
-    def _tell(self) -> None:
+    def _report_leadership(self) -> None:
         leading = self.budget() > 0
         if not leading:
             self._renewed = None
-        if leading != self._told:
+        if leading != self._reported_leading:
             if leading:
                 self.term, self.since = self.term + 1, self._clock()
-            self._told = leading
+            self._reported_leading = leading
             log.info("leading" if leading else "not leading", identity=self.identity, holder=self.holder)
             self._changed()
 

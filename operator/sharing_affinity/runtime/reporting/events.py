@@ -41,7 +41,7 @@ class _Series:
     namespace: str
     count: int
     written: int
-    told_at: float
+    emitted_at: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,9 +97,9 @@ class Recorder:
         key = (about, reason, note)
         series = self._known.get(key)
         now = self._clock()
-        if series is not None and now - series.told_at < self._fold:
+        if series is not None and now - series.emitted_at < self._fold:
             series.count += 1
-            if now - series.told_at < self._repeat:
+            if now - series.emitted_at < self._repeat:
                 return False
         waiting = self._queue.get((about, reason))
         if waiting is not None and waiting.note != note:
@@ -113,12 +113,13 @@ class Recorder:
             self._queue.move_to_end((about, reason), last=False)
         self._rest.clear()
         self._work.set()
-        if series is None or now - series.told_at >= self._fold:
+        if series is None or now - series.emitted_at >= self._fold:
             series = self._known[key] = _Series("", about.namespace or self._namespace, 1, 0, now)
-        series.told_at = now
+        series.emitted_at = now
         self._known.move_to_end(key)
         while self._known and (
-            len(self._known) > self._remembered or now - next(iter(self._known.values())).told_at > self._fold
+            len(self._known) > self._remembered
+            or now - next(iter(self._known.values())).emitted_at > self._fold
         ):
             self._known.popitem(last=False)
         return True

@@ -50,7 +50,7 @@ BUSY_VIEWS: Final = 60.0
 each pod changes another view, which costs the API server a third as much as the pod itself."""
 FIGURES: Final = 0.5
 """Seconds between two updates of the metrics that are read from the engine."""
-UNTOLD: Final = 30.0
+STANDBY_RETENTION: Final = 30.0
 """Seconds for which a standby keeps notices. During this time there may be no leader."""
 
 LISTED_CLAIMS: Final = 16
@@ -138,7 +138,7 @@ class Reporting:
         self._looked_at = self._counted_at = 0.0
         self._fed_at = self._placed_at = float("-inf")
         self._leads = False
-        self._untold: deque[tuple[float, Notice]] = deque(maxlen=1000)
+        self._unreported: deque[tuple[float, Notice]] = deque(maxlen=1000)
 
     # --- what has changed -----------------------------------------------------------------------------------
 
@@ -254,11 +254,11 @@ class Reporting:
         claim to change. Log and Event have the id of the decision. Repetitions are only counted."""
         decision = decision or self._new_id()
         self._conditions.failed(pod, uid, reason, message, verdict)
-        told = self._recorder.emit(About("Pod", *pod, uid), reason, message, decision=decision)
+        is_new = self._recorder.emit(About("Pod", *pod, uid), reason, message, decision=decision)
         if claim_uid:
             about = About(CLAIMS.kind, pod[0], claim, claim_uid)
             self._recorder.emit(about, reason, message, decision=decision)
-        say = log.info if told else log.debug
+        say = log.info if is_new else log.debug
         say("not allocated", decision=decision, pod="/".join(pod), reason=reason.value, message=message)
 
     def _new_id(self) -> str:
@@ -272,9 +272,9 @@ class Reporting:
             self.tell(notices)
             return
         now = self._clock()
-        self._untold.extend((now, notice) for notice in notices)
-        while self._untold and now - self._untold[0][0] > UNTOLD:
-            self._untold.popleft()
+        self._unreported.extend((now, notice) for notice in notices)
+        while self._unreported and now - self._unreported[0][0] > STANDBY_RETENTION:
+            self._unreported.popleft()
 
     def tell(self, notices: Iterable[Notice]) -> None:
         for notice in notices:
@@ -292,8 +292,8 @@ class Reporting:
         self._leads = True
         self._metrics.leader.set(1)
         self.noticed((), leading=False)
-        self.tell(notice for _, notice in self._untold)
-        self._untold.clear()
+        self.tell(notice for _, notice in self._unreported)
+        self._unreported.clear()
         self._mark_all(pools)
 
     def show_all(self, pools: Iterable[PoolId]) -> None:

@@ -61,13 +61,15 @@ class Planning:
         """Plan until cancelled."""
         controller = self._controller
         ended, spent, planned = float("-inf"), 0.0, None
-        may_rest, has_waiters, seen = False, False, UNSEEN
+        may_rest, has_pending_pods, seen = False, False, UNSEEN
         while True:
             await asyncio.sleep(LOOK)
             if may_rest:
                 await self._rest(seen)
             may_rest, latest = False, controller.revisions.latest
-            is_quiet = (self._is_quiet() or not has_waiters) and not controller.revisions.changed(seen, _ALL)
+            is_quiet = (self._is_quiet() or not has_pending_pods) and not controller.revisions.changed(
+                seen, _ALL
+            )
             # A standby plans too, and so knows the samples when it takes over.
             pause, factor, revision = durations.NODE_SAMPLE_REFRESH, RARELY, None
             try:
@@ -79,13 +81,13 @@ class Planning:
                 if controller.blind() or controller.now() < ended + max(pause, spent * factor):
                     continue
                 seen = latest
-                before, has_waiters = self.latest, bool(await controller.ask(Engine.waiting))
+                before, has_pending_pods = self.latest, bool(await controller.ask(Engine.waiting))
                 self.latest, spent = await self._plan()
                 if self.latest is not None:
                     self._metrics.show_scale_up(self.latest)
                 if self.latest != before:
                     controller.revisions.note([Topic.SCALE_UP])
-                may_rest = not has_waiters and (is_quiet or not self._has_groups())
+                may_rest = not has_pending_pods and (is_quiet or not self._has_groups())
             except Exception:
                 # Allocation must not depend on this.
                 log.exception("planning failed")

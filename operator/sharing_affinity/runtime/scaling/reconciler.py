@@ -189,7 +189,7 @@ class _Group:
             self._tell(group, GroupReason.REQUESTED, message, warning=False)
         is_shown = needs is not None and await self._show(fleet, orders, waiting)
         return is_shown and not (
-            self._problem or around.planning.resting[group.name] or _is_moving(fleet, orders, now)
+            self._problem or around.planning.resting[group.name] or _needs_another_round(fleet, orders, now)
         )
 
     async def _carry_out(self, fleet: Fleet, orders: Orders) -> int:
@@ -245,7 +245,7 @@ class _Group:
         return True
 
 
-def _is_moving(fleet: Fleet, orders: Orders, now: float) -> bool:
+def _needs_another_round(fleet: Fleet, orders: Orders, now: float) -> bool:
     """Whether a write is under way, or time alone can change the orders."""
     writes = orders.delete or orders.keep or orders.block or orders.ask
     awaits_pods = fleet.keeps.keys() & fleet.unused.keys()

@@ -64,7 +64,7 @@ class ClaimWrites:
         self.by_pod: WeakValueDictionary[str, asyncio.Future[Any]] = WeakValueDictionary()
         """By the UID of a pod, the end of the writes that kube-scheduler needs to bind it."""
         self._withdrawn: WeakSet[asyncio.Future[bool]] = WeakSet()
-        self._releasing: set[str] = set()
+        self._deallocating: set[str] = set()
         self._following: set[str] = set()
 
     @property
@@ -96,11 +96,11 @@ class ClaimWrites:
             self._withdrawn.add(self._written[uid])
             self._writer.hurry(uid)
 
-    def release(self, release: Deallocation) -> None:
+    def deallocate(self, order: Deallocation) -> None:
         """Free an allocation that nobody uses."""
-        if release.uid not in self._releasing:
-            self._releasing.add(release.uid)
-            self._start(self._release(release))
+        if order.uid not in self._deallocating:
+            self._deallocating.add(order.uid)
+            self._start(self._deallocate(order))
 
     def follow_up(self, order: FollowUp) -> None:
         """Take a step, unless one for the same object is in progress."""
@@ -218,14 +218,14 @@ class ClaimWrites:
 
     # --- releases -------------------------------------------------------------------------------------------
 
-    async def _release(self, release: Deallocation) -> None:
+    async def _deallocate(self, order: Deallocation) -> None:
         try:
-            result = await self._writer.release(release)
+            result = await self._writer.release(order)
             self._metrics.releases.labels(result.outcome.value).inc()
             log.info(
                 "released",
-                claim=f"{release.namespace}/{release.name}",
-                why=release.reason,
+                claim=f"{order.namespace}/{order.name}",
+                why=order.reason,
                 outcome=result.outcome.value,
                 problem=result.message,
             )
@@ -235,7 +235,7 @@ class ClaimWrites:
                 # The watch shows what changed; until it does, asking again would give the same answer.
                 await self._rest(1.0)
         finally:
-            self._releasing.discard(release.uid)
+            self._deallocating.discard(order.uid)
 
     async def _rest(self, seconds: float) -> None:
         """Sleep, but not through the end of the process."""

@@ -37,7 +37,7 @@ async def follow_up(order: FollowUp, writer: Writer, ask: Ask) -> None:
                 # A driver may be about to read the claim.
                 await writer.unguard(order.namespace, order.name, urgent=True)
             case Step.CHECK:
-                if not await _is_at_rest(order, writer):
+                if not await _is_unbound(order, writer):
                     return
                 await ask(lambda engine: engine.checked(order))
     except (ApiError, NoAnswerError) as error:
@@ -52,7 +52,7 @@ async def _unmark(order: FollowUp, writer: Writer, pod: Any) -> None:
         await _patch_pod(order, writer, patch)
 
 
-async def _is_at_rest(order: FollowUp, writer: Writer) -> bool:
+async def _is_unbound(order: FollowUp, writer: Writer) -> bool:
     """Whether the API server shows the pod without node and nomination."""
     pods = (await _list(writer, PODS, order.namespace, order.name))["items"]
     if not pods or pods[0]["metadata"]["uid"] != order.uid or may_be_bound(pods[0]):

@@ -212,7 +212,7 @@ class Writer:
         record and the finalizer. An allocation that gives way is cleared at once, and keeps its record."""
         async with self._slot(order.namespace):
             try:
-                return await self._release(order)
+                return await self._deallocate(order)
             except _Ended as ended:
                 return Result(order.uid, ended.outcome, ended.message)
             except ApiError as error:
@@ -221,7 +221,7 @@ class Writer:
             except NoAnswerError as error:
                 return Result(order.uid, Outcome.RETRY, str(error))
 
-    async def _release(self, order: Deallocation) -> Result:
+    async def _deallocate(self, order: Deallocation) -> Result:
         found = await self._step(partial(self._fetch, order.namespace, order.name))
         if found is None or found["metadata"]["uid"] != order.uid:
             return Result(order.uid, Outcome.GONE)
@@ -243,11 +243,11 @@ class Writer:
                 if gives_way:
                     await self._reset_refusal(order.namespace, name, pod)
         if gives_way:
-            found = await self._step(partial(self._note_release, found, order))
+            found = await self._step(partial(self._record_deallocation, found, order))
         elif reservations:
             await self._unreserve(order)
             return Result(order.uid, Outcome.WRITTEN, "reservation removed")
-        written = await self._step(partial(self._deallocate, found))
+        written = await self._step(partial(self._clear_allocation, found))
         if not reservations:
             await self._remove_record(written)
         return Result(order.uid, Outcome.WRITTEN)
@@ -257,7 +257,7 @@ class Writer:
         claim = await self._step(partial(self._fetch_bytes, path, order.resource_version))
         await self._step(partial(self._put_bytes, f"{path}/status", wire.with_consumers(claim, ())))
 
-    async def _deallocate(self, claim: Mapping[str, Any], within: float) -> Any:
+    async def _clear_allocation(self, claim: Mapping[str, Any], within: float) -> Any:
         ending = ("allocation", "reservedFor", "devices")
         status = {key: value for key, value in claim["status"].items() if key not in ending}
         return await self._put_status({**claim, "status": status}, within)
@@ -272,7 +272,7 @@ class Writer:
             except _Ended as ended:  # a missing right must not pause allocations
                 raise _Ended(Outcome.CONFLICT, ended.message) from ended
 
-    async def _note_release(self, claim: Mapping[str, Any], order: Deallocation, within: float) -> Any:
+    async def _record_deallocation(self, claim: Mapping[str, Any], order: Deallocation, within: float) -> Any:
         """Add the node to the record first, so that no later leader misses the cool-down."""
         meta = claim["metadata"]
         stored = records.decode((meta.get("annotations") or {}).get(names.RECORD_ANNOTATION, ""))
@@ -293,7 +293,7 @@ class Writer:
         message = "the API server dropped " + ", ".join(lost) + ": a feature gate that is needed is off"
         log.error("fields dropped", claim=f"{order.namespace}/{order.name}", fields=lost)
         try:
-            cleared = await self._step(partial(self._deallocate, stored))
+            cleared = await self._step(partial(self._clear_allocation, stored))
             await self._remove_record(cleared)
         except (_Ended, ApiError, NoAnswerError) as error:
             # The allocation stays, and holds its device like any other.

@@ -8,7 +8,7 @@ and the operator checks every slice again.
 * `judging` finds the problems of a slice
 * `peers` knows the other slices of its pool, from a watch
 * `certificates` creates the TLS certificates
-* `keeper` stores them in a Secret, and makes the API server trust them
+* `certificate_rotator` stores them in a Secret, and makes the API server trust them
 * `server` is kopf's admission server with certificates that change while it runs
 * `app` starts all of these
 

@@ -30,8 +30,8 @@ from sharing_affinity.kube.reflector import Reflector
 from sharing_affinity.process.probes import Probes
 from sharing_affinity.runtime.app import kopf_app
 from sharing_affinity.runtime.app.webhook import judging
+from sharing_affinity.runtime.app.webhook.certificate_rotator import CertificateRotator
 from sharing_affinity.runtime.app.webhook.certificates import Material
-from sharing_affinity.runtime.app.webhook.keeper import Keeper
 from sharing_affinity.runtime.app.webhook.peers import Peers
 from sharing_affinity.runtime.app.webhook.server import Server
 
@@ -86,7 +86,7 @@ class Admission:
         self.metrics = Metrics(self.registry)
         self.feed = Reflector(self.client, METADATA, self.peers.deliver, random=Random())
         self.server = Server(settings.listen, self._listening)
-        self.keeper = Keeper(
+        self.rotator = CertificateRotator(
             self.client,
             namespace=settings.namespace,
             secret=settings.secret,
@@ -123,13 +123,13 @@ class Admission:
             await self._probes.start()
             log.info("probes", port=self._probes.port)
         self._run(self.feed.run(), "feed")
-        while not await self._kept() or not self.feed.synced:  # noqa: ASYNC110 - two conditions, once
+        while not await self._sync_certificate() or not self.feed.synced:  # noqa: ASYNC110 - two conditions, once
             await asyncio.sleep(0.5)
-        self._run(self.keeper.run(self.settings.check), "certificates")
+        self._run(self.rotator.run(self.settings.check), "certificates")
 
-    async def _kept(self) -> bool:
+    async def _sync_certificate(self) -> bool:
         try:
-            await self.keeper.once()
+            await self.rotator.once()
         except (ApiError, NoAnswerError) as error:
             log.warning("no certificate yet", problem=str(error))
             return False

@@ -31,7 +31,7 @@ from sharing_affinity.kube.kinds import POD_WEBHOOK, PODS
 from sharing_affinity.process.listening import listen
 from sharing_affinity.runtime import delayed_pods
 from sharing_affinity.runtime.app.webhook import certificates
-from sharing_affinity.runtime.app.webhook.keeper import CONFIGURATIONS, trust
+from sharing_affinity.runtime.app.webhook.certificate_rotator import CONFIGURATIONS, trust
 from sharing_affinity.runtime.app.webhook.server import LARGEST, load
 from sharing_affinity.runtime.replica import Replica
 

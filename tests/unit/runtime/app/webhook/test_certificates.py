@@ -8,8 +8,8 @@ import pytest
 from cryptography import x509
 from cryptography.x509.verification import PolicyBuilder, Store, VerificationError
 
+from sharing_affinity.runtime.app.webhook.certificate_rotator import data, read
 from sharing_affinity.runtime.app.webhook.certificates import SKEW, Material, due, make
-from sharing_affinity.runtime.app.webhook.keeper import data, read
 
 NOW = datetime.datetime(2026, 11, 30, 12, tzinfo=datetime.UTC)
 LIFETIME = datetime.timedelta(days=90)

@@ -33,7 +33,7 @@ CONFIGURATIONS: Final = Kind(
 log = structlog.get_logger("certificates")
 
 
-class Keeper:
+class CertificateRotator:
     """`once` updates Secret and configuration, and `run` repeats that. ``show`` gets each new certificate."""
 
     def __init__(
@@ -55,7 +55,7 @@ class Keeper:
         self._hosts, self._lifetime = hosts, lifetime
         self._show, self._wall, self._settle = show, wall, settle
         self._shown: Material | None = None
-        self._untold = True
+        self._warn_if_missing = True
 
     async def run(self, period: float) -> None:
         """Update every ``period`` seconds, until cancelled."""
@@ -102,11 +102,11 @@ class Keeper:
         except ApiError as error:
             if error.status != 404:
                 raise
-            if self._untold:
+            if self._warn_if_missing:
                 log.warning(
                     "not asked by the API server: there is no configuration", path=self._configuration
                 )
-                self._untold = False
+                self._warn_if_missing = False
             return
         await trust(self._client, found, authorities)
 
