@@ -20,7 +20,7 @@ def report_not_ready(site, name):
     site.cluster.request("PATCH", site.path("claim", name, "status"), patch, content_type=MERGE)
 
 
-def play(site, folder, *, shared, reports):
+def count_joining_pods(site, folder, *, shared, reports):
     """Start a holder that never runs, and then eight pods in turn. Returns how many join the holder."""
     for name in "abcd":
         node = site.node(name, allocatable={"cpu": "8"})
@@ -60,8 +60,8 @@ def foreseen(site, file):
 
 @pytest.mark.parametrize("reports", [True, False], ids=["Ready=False", "Pending for the grace"])
 def test_the_operator_sends_no_pod_to_the_device(operator, site, tmp_path, reports):
-    assert play(site, tmp_path, shared=True, reports=reports) == 0
+    assert count_joining_pods(site, tmp_path, shared=True, reports=reports) == 0
 
 
 def test_kube_scheduler_sends_some(operator, site, tmp_path):
-    assert 0 < play(site, tmp_path, shared=False, reports=True) < 8
+    assert 0 < count_joining_pods(site, tmp_path, shared=False, reports=True) < 8

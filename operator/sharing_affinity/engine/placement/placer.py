@@ -145,7 +145,7 @@ class Placer:
             pod_claims.progress = paused.pop(key).begin_turn() if key in paused else Progress()
         try:
             with WhatIf(self._state) as world:
-                view = self._make_way(pod_claims.pod, world, now)
+                view = self._prepare_view(pod_claims.pod, world, now)
                 return self._decide(pod_claims, view, new_uuid, detail)
         except Paused:
             assert pod_claims.progress is not None
@@ -170,7 +170,7 @@ class Placer:
         with suppress(Abort, TooManySignatures), WhatIf(state) as world:
             pod_claims = self.reader.open(key)
             if isinstance(pod_claims, PodClaims) and not self._extraction_problem(pod_claims):
-                view = self._make_way(pod_claims.pod, world, now)
+                view = self._prepare_view(pod_claims.pod, world, now)
                 when = state.soon(now) if soon else now
                 return work(LiveAttempt(state, self.reader, pod_claims, when, view))
         return None
@@ -185,7 +185,7 @@ class Placer:
         finally:
             self._state.pool_cache.forget_node(node.name)
 
-    def _make_way(self, pod: Pod, world: WhatIf, now: float) -> View:
+    def _prepare_view(self, pod: Pod, world: WhatIf, now: float) -> View:
         world.count(pod, "")  # the pod is not its own neighbour
         view = View(self._state.reservations, pod, now)
         world.keep_room(view.places)
@@ -221,7 +221,7 @@ class Placer:
             or self._place(pod_claims, view, new_uuid, detail)
         )
         if isinstance(decision, Unplaced) and hand_over.can_serve(
-            self.reader, pod_claims, now, last_hope=True
+            self.reader, pod_claims, now, last_resort=True
         ):
             return self._leave(pod_claims, now, decision.hints)
         return decision
@@ -238,12 +238,12 @@ class Placer:
                 outcome = self.reader.outcome(pod_claims, pool, alternative.claim, alternative.name)
                 pending = self.reader.read_preferred(pod_claims, alternative, pool.driver) or pending
                 if isinstance(outcome, Awaited):
-                    if pending is None and self._witness(pod_claims, pools) is not None:
+                    if pending is None and self._reachable_pool(pod_claims, pools) is not None:
                         pending = outcome
                 elif isinstance(outcome, SliceError | ClaimError):
-                    witness = self._witness(pod_claims, pools)
-                    if witness is not None:
-                        found.append((witness, alternative, outcome))
+                    reachable = self._reachable_pool(pod_claims, pools)
+                    if reachable is not None:
+                        found.append((reachable, alternative, outcome))
         if pending is not None:
             raise NotReady(hints.evaluated(*pending))
         withhold = self._state.options.withhold_failing
@@ -266,12 +266,12 @@ class Placer:
         ways = next(ways for ways in pod_claims.alternatives if failing in ways)
         return any(
             isinstance(self.reader.outcome(pod_claims, pool, way.claim, way.name), Extracted | Unsatisfied)
-            and self._witness(pod_claims, pools) is not None
+            and self._reachable_pool(pod_claims, pools) is not None
             for way in ways
             for pool, pools in self.reader.extractor_sets(way)
         )
 
-    def _witness(self, pod_claims: PodClaims, pools: Iterable[tuple[str, str]]) -> Pool | None:
+    def _reachable_pool(self, pod_claims: PodClaims, pools: Iterable[tuple[str, str]]) -> Pool | None:
         """One of these pools on a node that the pod can use."""
         state = self._state
         fit = NodeFit(pod_claims.pod, state.population, state.allocations(pod_claims.allocated))
@@ -412,7 +412,7 @@ class Placer:
             return None if preempts or isinstance(decision, Unplaced) else decision
         if hand_over.has_declined(self._state, pod_claims, now):
             return None
-        if hand_over.can_serve(self.reader, pod_claims, now, last_hope=False):
+        if hand_over.can_serve(self.reader, pod_claims, now, last_resort=False):
             return self._leave(pod_claims, now, frozenset({hints.ORDINARY_TAKEN}))
         return None
 

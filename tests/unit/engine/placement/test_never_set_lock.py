@@ -120,9 +120,9 @@ def test_a_label_that_is_added_while_the_pod_waits_counts():
 def test_a_label_that_is_added_opens_the_device_that_the_pod_has_closed():
     w = Preempting("close")
     w.start("holder", "A")
-    w.start("waiter", "B", 10)
-    assert w.closed() == {"eth1": "waiter"}
-    relabel(w, "waiter", **JOINS)
+    w.start("pending", "B", 10)
+    assert w.closed() == {"eth1": "pending"}
+    relabel(w, "pending", **JOINS)
     w.wait(20)
     assert not w.closed()
 
@@ -130,9 +130,9 @@ def test_a_label_that_is_added_opens_the_device_that_the_pod_has_closed():
 def test_a_pod_that_was_kept_out_joins_when_the_device_opens():
     w = Preempting("close")
     w.start("holder", "A")
-    w.start("waiter", "B", 10)
+    w.start("pending", "B", 10)
     assert w.start("joiner", "A", claim=JOINS) == []
-    w.end("waiter")
+    w.end("pending")
     w.wait(2)
     assert w.devices("joiner") == ["eth1"]
 

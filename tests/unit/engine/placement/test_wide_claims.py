@@ -206,11 +206,11 @@ def test_a_release_on_a_node_that_was_ruled_out_wakes_the_pod(case, holder):
 def test_a_holder_is_evicted_from_a_node_that_was_ruled_out():
     w = Preempting("evict", *o.equipped("node-a"))
     w.start("holder", "A")
-    w.show(o.claim("waiter", "B", requests=[o.request(count=2)]), o.pod("waiter", priority=10))
+    w.show(o.claim("pending", "B", requests=[o.request(count=2)]), o.pod("pending", priority=10))
     w.wait(10)
     assert w.evicted == ["holder"]
     w.end("holder")
-    assert w.devices("waiter") == ["eth1", "eth2"]
+    assert w.devices("pending") == ["eth1", "eth2"]
 
 
 def test_a_node_is_planned_only_while_the_existing_one_is_ruled_out():
@@ -218,7 +218,7 @@ def test_a_node_is_planned_only_while_the_existing_one_is_ruled_out():
     w.boot("node-a")
     w.wait(10)
     w.start("holder", "A")
-    w.show(o.claim("waiter", "B", requests=[o.request(count=2)]), o.pod("waiter"))
+    w.show(o.claim("pending", "B", requests=[o.request(count=2)]), o.pod("pending"))
     w.wait(10)
     assert w.plan().nodes.total() == 1
     w.release("holder")

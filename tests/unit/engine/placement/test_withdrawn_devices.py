@@ -26,14 +26,14 @@ def withdrawn():
 
 def test_the_waiting_pod_is_told_and_gets_the_device_that_returns():
     w = withdrawn()
-    refusal = w.refuse("waiter", "B")
+    refusal = w.refuse("pending", "B")
     assert (refusal.reason, refusal.finding.cause) == (Reason.NO_NODE, Cause.WITHDRAWN)
     assert f"driver {o.DRIVER} no longer publishes 1 device(s) that are in use" in refusal.message
     w.turns()
     assert [(one.driver, one.category) for one in w.engine.waiting_pods()] == [(o.DRIVER, Category.SHORTAGE)]
     w.release("holder")
     w.show(published("eth1"))
-    assert "waiter" in w.turns()
+    assert "pending" in w.turns()
     assert w.locks() == {"eth1": "subnet=B"}
 
 
@@ -82,7 +82,7 @@ def test_a_node_that_has_withdrawn_all_devices_is_named_beside_the_others():
     w = withdrawn()
     w.show(o.node("node-b"), o.device_slice([o.device("eth1", fence=False)], pool="node-b"), o.node("node-c"))
     w.place("other", "A")
-    message = w.refuse("waiter", "B").message
+    message = w.refuse("pending", "B").message
     assert f"1 node(s): device is in use, and driver {o.DRIVER} no longer publishes it" in message
     assert "1 node(s) had no matching device" in message
 
@@ -93,14 +93,14 @@ def test_a_node_that_has_withdrawn_all_devices_is_named_beside_the_others():
 def test_withdrawn_devices_count_for_the_size_of_a_request(count, expected):
     w = withdrawn()
     w.show(published("eth2"))
-    w.refuse("waiter", "B", requests=[o.request(count=count)])
+    w.refuse("pending", "B", requests=[o.request(count=count)])
     assert closest(w) == expected
 
 
 def test_withdrawn_devices_do_not_hide_a_missing_key():
     w = withdrawn()
     w.show(published("eth2"))
-    w.refuse("waiter")
+    w.refuse("pending")
     assert closest(w) == [(o.DRIVER, Category.USER, Cause.NO_KEYS)]
 
 
@@ -133,7 +133,7 @@ def test_many_nodes_with_withdrawn_devices_are_not_called_too_small():
     for name in map("n{}".format, range(DETAIL + 5)):
         w.show(o.node(name), o.device_slice([o.device("eth2", fence=False)], pool=name))
         w.show(o.allocated(o.claim(name, "A"), "eth1", pool=name))
-    counts = w.refuse("waiter", "B", requests=[o.request(count=2)]).diagnosis.counts()
+    counts = w.refuse("pending", "B", requests=[o.request(count=2)]).diagnosis.counts()
     assert Cause.NEVER_ENOUGH() not in counts
     assert closest(w) == SHORTAGE
 
@@ -141,18 +141,18 @@ def test_many_nodes_with_withdrawn_devices_are_not_called_too_small():
 def test_an_adopted_driver_stays_ours_without_any_slice():
     w = withdrawn()
     w.gone("ResourceSlice", "node-a-dev")
-    assert "its slices are gone, although devices are in use" in w.refuse("waiter", "A").message
+    assert "its slices are gone, although devices are in use" in w.refuse("pending", "A").message
     assert closest(w) == [(o.DRIVER, Category.DRIVER, Cause.NO_DEVICES)]
     w.show(o.device_slice([o.device("eth1", fence=False)], "again"))
     assert w.locks() == {"eth1": "subnet=A"}
-    assert isinstance(w.decide("waiter"), Placed)
+    assert isinstance(w.decide("pending"), Placed)
 
 
 def test_a_released_device_no_longer_counts_as_withdrawn():
     w = withdrawn()
-    assert w.refuse("waiter", "B").finding.cause is Cause.WITHDRAWN
+    assert w.refuse("pending", "B").finding.cause is Cause.WITHDRAWN
     w.release("holder")
-    assert w.decide("waiter").finding.cause is Cause.NO_DEVICES
+    assert w.decide("pending").finding.cause is Cause.NO_DEVICES
 
 
 def test_equal_pods_share_the_answer():
@@ -172,20 +172,20 @@ def contested():
 def test_nobody_is_evicted_from_a_device_that_may_not_match():
     w = contested()
     w.show(published())
-    w.start("waiter", "B", 10)
+    w.start("pending", "B", 10)
     w.wait(20)
-    assert (w.evicted, w.closed(), w.answers["waiter"].finding.cause) == ([], {}, Cause.WITHDRAWN)
+    assert (w.evicted, w.closed(), w.answers["pending"].finding.cause) == ([], {}, Cause.WITHDRAWN)
 
 
 def test_a_device_that_is_withdrawn_after_an_eviction_returns_to_the_waiter():
     w = contested()
-    w.start("waiter", "B", 10)
+    w.start("pending", "B", 10)
     w.wait(2)
     w.show(published())
     w.wait(20)
-    assert (w.evicted, w.closed()) == (["holder"], {"eth1": "waiter"})
+    assert (w.evicted, w.closed()) == (["holder"], {"eth1": "pending"})
     w.start("replacement", "A")
     w.end("holder")
     w.show(published("eth1"))
     w.wait(20)
-    assert (w.devices("waiter"), w.devices("replacement"), w.evicted) == (["eth1"], [], ["holder"])
+    assert (w.devices("pending"), w.devices("replacement"), w.evicted) == (["eth1"], [], ["holder"])

@@ -317,10 +317,10 @@ def ordered(state: ClusterState, pod: Pod, choice: Choice, now: float) -> Iterat
     if first in nodes:
         yield nodes[first]
     rest = (nodes[name] for name, _ in choice.tiers(state.options.scoring) if name != first and name in nodes)
-    yield from sorted(rest, key=setbacks(state, pod, now)) if state.node_backoff.of(pod) else rest
+    yield from sorted(rest, key=backoff_order(state, pod, now)) if state.node_backoff.of(pod) else rest
 
 
-def setbacks(state: ClusterState, pod: Pod, now: float) -> Callable[[Node], tuple[int, bool]]:
+def backoff_order(state: ClusterState, pod: Pod, now: float) -> Callable[[Node], tuple[int, bool]]:
     """Return a sort key: how often kube-scheduler refused a node, then whether it just did in that zone."""
     if not (failed := state.node_backoff.of(pod)):
         return lambda _: (0, False)

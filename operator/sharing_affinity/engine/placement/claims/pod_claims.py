@@ -189,7 +189,7 @@ class ClaimReader:
         if excess(pod, claims):
             return self._may_be_ours(claims)
         state.device_index.require(self.signatures(claims), pod.meta.namespace)
-        requests = (ways for claim in claims for ways in self._wishes(0, claim))
+        requests = (ways for claim in claims for ways in self._alternatives(0, claim))
         return any(map(_is_behind_fence, requests)) or self._extended_problem(pod) is not None
 
     def _may_be_ours(self, claims: Iterable[Claim]) -> bool:
@@ -204,7 +204,7 @@ class ClaimReader:
     def _awaited_class(self, claims: Iterable[Claim]) -> Finding | None:
         """Find a request without any device, whose DeviceClass is about to get devices."""
         awaited = self.state.awaited_classes
-        for ways in (ways for claim in claims for ways in self._wishes(0, claim)):
+        for ways in (ways for claim in claims for ways in self._alternatives(0, claim)):
             if not any(matches.affinity or matches.stock for way in ways for matches in way.matches):
                 for way in ways:
                     if way.matches and way.spec.device_class in awaited:
@@ -217,7 +217,7 @@ class ClaimReader:
         found = (
             pool_id
             for claim in claims
-            for ways in self._wishes(0, claim)
+            for ways in self._alternatives(0, claim)
             for way in ways
             for matches in way.matches
             for pool_id in matches.stock
@@ -237,7 +237,7 @@ class ClaimReader:
     def _unmatched(self, claims: Iterable[Claim]) -> Finding | None:
         """Find a request that no device matches. Its driver may not have published any yet."""
         for claim in claims:
-            for request, ways in zip(claim.requests, self._wishes(0, claim), strict=True):
+            for request, ways in zip(claim.requests, self._alternatives(0, claim), strict=True):
                 if any(matches.affinity or matches.stock for way in ways for matches in way.matches):
                     continue
                 name, classes = claim.meta.name, [way.device_class for way in ways if way.device_class]
@@ -314,7 +314,7 @@ class ClaimReader:
         others: list[Claim] = []
         wanted: list[tuple[Alternative, ...]] = []
         for claim in sorted(claims, key=_ONLY_JOINS):
-            alternatives = self._wishes(len(ours), claim)
+            alternatives = self._alternatives(len(ours), claim)
             fenced, stock, neither = _reach(claim, alternatives)
             newer = _newer_class(alternatives)
             # What this version cannot read may exclude the shared devices. Then the claim is an ordinary one.
@@ -382,13 +382,13 @@ class ClaimReader:
             and all(names.assumed_rule(*i) in rules for way in ways for m in way.matches for i in m.affinity)
         ]
 
-    def _wishes(self, index: int, claim: Claim) -> Alternatives:
+    def _alternatives(self, index: int, claim: Claim) -> Alternatives:
         return tuple(
-            tuple(self._wish(index, name, spec) for name, spec in request.alternatives())
+            tuple(self._alternative(index, name, spec) for name, spec in request.alternatives())
             for request in claim.requests
         )
 
-    def _wish(self, index: int, name: str, spec: RequestSpec) -> Alternative:
+    def _alternative(self, index: int, name: str, spec: RequestSpec) -> Alternative:
         device_class = self.state.classes.get(spec.device_class)
         known = (self.state.device_index.matches(device_class, spec),) if device_class is not None else ()
         return Alternative(index, name, spec, device_class, known)

@@ -129,7 +129,7 @@ class Attempt(NodeFit):
     def fits(self, node: Node) -> bool:
         """Whether the pod can run on a node now, devices aside."""
         self.pod_claims.cost += self._comparisons
-        reason = self.fixed(node) or (self._setback(node) if self._has_history else None)
+        reason = self.fixed(node) or (self._backoff_reason(node) if self._has_history else None)
         if reason is None:
             reason = self.beside(node)
             if reason is None:
@@ -150,7 +150,7 @@ class Attempt(NodeFit):
         others = ordinary_problem(state, (*claims.others, *extended), node)
         return not search or all(self._budget.search(problem, Ledger()) for problem in (ours, others))
 
-    def _setback(self, node: Node) -> Finding | None:
+    def _backoff_reason(self, node: Node) -> Finding | None:
         """Why the pod cannot use a node for a while."""
         state, pod = self.state, self.pod
         for claim in self.pod_claims.ours:

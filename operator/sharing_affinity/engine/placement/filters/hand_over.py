@@ -23,20 +23,20 @@ MAX_ORDINARY: Final = 64
 """Maximum number of nodes to search for free ordinary devices."""
 
 
-def can_serve(reader: ClaimReader, pod_claims: PodClaims, now: float, *, last_hope: bool) -> bool:
+def can_serve(reader: ClaimReader, pod_claims: PodClaims, now: float, *, last_resort: bool) -> bool:
     """Whether kube-scheduler can allocate all claims of a pod.
 
-    As a ``last_hope``, preemption counts, and so do too many nodes to look at.
+    As a ``last_resort``, preemption counts, and so do too many nodes to look at.
     """
     if not all(map(_reaches_ordinary, pod_claims.alternatives)):
         return False
     every = PodClaims(pod_claims.pod, (), (*pod_claims.ours, *pod_claims.others), pod_claims.allocated)
     attempt = Attempt(reader.state, reader, every, now)
     nodes = _nodes_with_room(reader.state, pod_claims.alternatives[0])
-    fitting = (node for node in nodes if attempt.fits(node) or (last_hope and attempt.victims(node)))
+    fitting = (node for node in nodes if attempt.fits(node) or (last_resort and attempt.victims(node)))
     for searched, node in enumerate(fitting):
         if searched >= MAX_ORDINARY:
-            return last_hope
+            return last_resort
         if attempt.search(node) is not None:
             return True
     return False

@@ -99,7 +99,9 @@ class Contest:
         requests = (request for claim in claims.ours for request in claim.requests)
         self._listed = [index for index, request in enumerate(requests) if request.first_available]
         self._first_ways = [request[0] for request in choice.supplies]
-        self._hoped = tuple(0 for claim in claims.others for r in claim.requests if r.first_available)
+        self._assumed_choices = tuple(
+            0 for claim in claims.others for r in claim.requests if r.first_available
+        )
         self._settled = tuple(self._allocated_choices())
         self._batch, self._compared, self._corrected, self._drawn = 1, 0, 0, 0
         limit, used = state.options.spread_devices, len(scorer.replicas)
@@ -300,12 +302,16 @@ class Contest:
             agreement = preference.FULL * sum(way.preferred_keys * way.devices for way in ways)
         if self._least_used is None:
             clean = {way.lock: way.devices if way.lock else 0 for way in ways if name not in way.packed}
-            return _Entry(node, ways, choices + self._hoped, bool(clean), sum(clean.values()), agreement)
+            return _Entry(
+                node, ways, choices + self._assumed_choices, bool(clean), sum(clean.values()), agreement
+            )
         use, on_idle = self._least_used.estimate(node, ways)
         locks = 0
         for way in on_idle:
             locks, agreement = locks + (way.devices if way.lock else 0), 0
-        return _Entry(node, ways, choices + self._hoped, bool(on_idle), locks, agreement, use, on_idle)
+        return _Entry(
+            node, ways, choices + self._assumed_choices, bool(on_idle), locks, agreement, use, on_idle
+        )
 
     def _search(self, entry: _Entry) -> bool:
         """Run the DRA allocator for a node, and replace the estimate of its devices by the result.
@@ -356,7 +362,7 @@ class Contest:
 
     def _choices_at(self, node: Node, solution: Solution) -> tuple[int, ...]:
         claims = self._attempt.pod_claims
-        ordinary = _choices(claims.others, self._attempt.ordinary[node.name]) if self._hoped else ()
+        ordinary = _choices(claims.others, self._attempt.ordinary[node.name]) if self._assumed_choices else ()
         return (*self._settled, *_choices(claims.ours, solution), *ordinary)
 
     def _allocated_choices(self) -> Iterator[int]:

@@ -162,12 +162,14 @@ class _Lookahead:
         devices = max(sum(way.spec.count for way in own) for own in ways)
         requests = reduce(or_, (Counter(claims.pod.requests) for claims in pods))
         return all(
-            any(seats >= count for seats in accumulate(self._seats(claims, way, devices, requests)))
+            any(seats >= count for seats in accumulate(self._pods_per_node(claims, way, devices, requests)))
             for claims in kinds.values()
             for way in claims.holding()
         )
 
-    def _seats(self, claims: PodClaims, way: Alternative, devices: int, requests: Amounts) -> Iterator[int]:
+    def _pods_per_node(
+        self, claims: PodClaims, way: Alternative, devices: int, requests: Amounts
+    ) -> Iterator[int]:
         """Yield for each node of a request how many of the largest pods fit on its idle devices."""
         state, attempt = self._state, self._trials.attempt_of(claims)
         for matches in way.matches:

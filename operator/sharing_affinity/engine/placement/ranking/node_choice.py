@@ -26,7 +26,7 @@ from sharing_affinity.engine.placement.ranking.contest import Contest, Winner
 from sharing_affinity.engine.placement.ranking.least_used import least_used_of, spreads
 from sharing_affinity.engine.placement.ranking.lookahead import leaving_room
 from sharing_affinity.engine.placement.ranking.sample import ALL_NODES
-from sharing_affinity.engine.placement.ranking.thrift import is_affordable, thrifty
+from sharing_affinity.engine.placement.ranking.thrift import best_within_limit, is_affordable
 from sharing_affinity.nodes.preemption import Victims
 
 
@@ -56,7 +56,7 @@ def _best_fitting(attempt: Attempt, choice: Choice) -> Winner | None:
     if pod.nominated_node in state.nodes and (winner := _first(attempt, [state.nodes[pod.nominated_node]])):
         return _on_its_node(attempt, choice, _least_used(attempt, choice, winner))
     if attempt.headroom is not None:
-        return thrifty(attempt, attempt.headroom, choice, _best_scored)
+        return best_within_limit(attempt, attempt.headroom, choice, _best_scored)
     return _best_scored(attempt, choice)
 
 

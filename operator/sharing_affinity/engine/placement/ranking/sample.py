@@ -25,7 +25,7 @@ from zlib import crc32
 from sharing_affinity.api import Node
 from sharing_affinity.api.parsing.selectors import Term
 from sharing_affinity.engine.placement.candidates.node_lists import Tier, listed, rotated
-from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply, ordered, setbacks
+from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply, backoff_order, ordered
 from sharing_affinity.engine.placement.claims.pod_claims import Alternative
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking.least_used import LeastUsed
@@ -96,7 +96,7 @@ class Sample:
                 yield from self._joining(choice.supplies[0][0], small)
             if not small:
                 yield self._draw()
-        for _, nodes in groupby(ordered(state, self._pod, choice, now), setbacks(state, self._pod, now)):
+        for _, nodes in groupby(ordered(state, self._pod, choice, now), backoff_order(state, self._pod, now)):
             names = map(attrgetter("meta.name"), nodes)
             while batch := self._take(names, ALL_NODES, len(state.nodes)):
                 yield batch
@@ -106,11 +106,11 @@ class Sample:
         packed, gauge, patience = supply.packed, self._scorer.gauge, len(self._state.nodes)
         names = packed.names(self._start) if gauge is None else packed.kept(packed.tightest(self._start))
         if self._state.surroundings.shunned:
-            names = filterfalse(self._is_shunned, names)
+            names = filterfalse(self._has_soft_taint, names)
         if gauge is not None and not small and (batch := self._take(names, 1, patience)):
             # A pod that strands nothing on the fullest device needs no second choice.
-            modest = gauge.is_modest(batch[0], supply.way)
-            yield batch if modest else batch + self._take(names, _SOME)
+            is_fair = gauge.takes_fair_share(batch[0], supply.way)
+            yield batch if is_fair else batch + self._take(names, _SOME)
         while batch := self._take(names, ALL_NODES if small and gauge is None else _PLAIN, patience):
             yield batch
 
@@ -128,7 +128,7 @@ class Sample:
             and not any(r.first_available for c in self._attempt.pod_claims.others for r in c.requests)
         )
 
-    def _is_shunned(self, name: str) -> bool:
+    def _has_soft_taint(self, name: str) -> bool:
         node = self._state.nodes.get(name)
         return node is not None and untolerated(self._pod.tolerations, node, ("PreferNoSchedule",)) > 0
 

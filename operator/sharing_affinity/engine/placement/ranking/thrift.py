@@ -32,7 +32,7 @@ from sharing_affinity.engine.placement.ranking.demand import Demand
 Best = Callable[[Attempt, Choice], Winner | None]
 
 
-def thrifty(attempt: Attempt, headroom: Headroom, choice: Choice, best: Best) -> Winner | None:
+def best_within_limit(attempt: Attempt, headroom: Headroom, choice: Choice, best: Best) -> Winner | None:
     """Choose a node with ``best``, by the rules above."""
     own, left = attempt.view.own_devices(), attempt.view.headroom
     is_tight = own and any(

@@ -140,7 +140,7 @@ class Gauge:
             if driver in self.pressures
         )
 
-    def is_modest(self, node: Node, way: Alternative) -> bool:
+    def takes_fair_share(self, node: Node, way: Alternative) -> bool:
         """Whether the pod takes no larger part of a node's CPU and memory than of its matching devices."""
         if not (stocks := way.matches[0].where.stocks.get(node.meta.name)):
             return False
