@@ -66,24 +66,24 @@ class Deallocations:
     def __init__(self, state: ClusterState, misfit: Callable[[PodKey], Finding | None]) -> None:
         """``misfit`` says why a pod cannot run on the node of its claims."""
         self._state, self._misfit = state, misfit
-        self._fine: dict[ClaimKey, _Fine] = {}
+        self._kept: dict[ClaimKey, _Examined] = {}
         self._wanted: dict[ClaimKey, tuple[str, float]] = {}
         """The last reason to free each allocation, and when it was first found."""
 
     def due(self, now: float, decide: Decide) -> tuple[Deallocation, ...]:
         """The steps that are due now, by namespace and name."""
         state = self._state
-        self._fine = {
-            key: fine
-            for key, fine in self._fine.items()
-            if key in state.idle and now < fine.until and fine.basis == _basis(state, state.claims[key])
+        self._kept = {
+            key: kept
+            for key, kept in self._kept.items()
+            if key in state.idle and now < kept.until and kept.basis == _basis(state, state.claims[key])
         }
-        examined = [key for key in state.idle if key not in self._fine]
+        examined = [key for key in state.idle if key not in self._kept]
         found = _steps(state, examined, now, decide)
-        released = {(step.namespace, step.name) for step in found}
-        for claim in (state.claims[key] for key in examined if key not in released):
-            if now < (until := _fine_until(state, claim)):
-                self._fine[claim.key] = _Fine(until, _basis(state, claim))
+        deallocating = {(step.namespace, step.name) for step in found}
+        for claim in (state.claims[key] for key in examined if key not in deallocating):
+            if now < (until := _may_keep_until(state, claim)):
+                self._kept[claim.key] = _Examined(until, _basis(state, claim))
         self._wanted = {key: wanted for key, wanted in self._wanted.items() if key in state.idle}
         return tuple(step for step in found if not self._awaits_refusal(step, now))
 
@@ -106,14 +106,14 @@ class Deallocations:
         return may_pass and state.pinned_node(pod) in state.nodes and self._misfit(pod.key) is None
 
 
-class _Fine(NamedTuple):
+class _Examined(NamedTuple):
     """An allocation has no reason to be freed ``until`` this time, unless one of these objects changes."""
 
     until: float
     basis: list[object]
 
 
-def _fine_until(state: ClusterState, claim: Claim) -> float:
+def _may_keep_until(state: ClusterState, claim: Claim) -> float:
     """The end of the grace time, if `_basis` has all that counts before it."""
     pods = state.waiting_pods(claim)
     if claim.allocation is None or not claim.reserved_for or any(p.group or p.claims[1:] for p in pods):
@@ -134,9 +134,9 @@ def _basis(state: ClusterState, claim: Claim) -> list[object]:
 
 def _steps(state: ClusterState, keys: list[ClaimKey], now: float, decide: Decide) -> tuple[Deallocation, ...]:
     found = []
-    others = _Others(state, decide, now)
+    others = _RefusedPods(state, decide, now)
     # Claims without a reservation come first.
-    keys = sorted(keys, key=lambda key: (state.idle[key], _lot(key, now)))
+    keys = sorted(keys, key=lambda key: (state.idle[key], _shuffle_key(key, now)))
     for claim, unreserved_since in [(state.claims[key], state.idle[key]) for key in keys]:
         if claim.allocation is None or not is_own(claim):
             continue
@@ -160,17 +160,22 @@ def _steps(state: ClusterState, keys: list[ClaimKey], now: float, decide: Decide
     return tuple(sorted(found, key=lambda r: (r.namespace, r.name)))
 
 
-def _lot(key: tuple[str, str], now: float) -> bytes:
+def _shuffle_key(key: tuple[str, str], now: float) -> bytes:
     """A sort key for an order that changes every second, because only some can be examined in one search."""
     return blake2b(f"{key}{now:.0f}".encode(), digest_size=8).digest()
 
 
 def _reason(
-    state: ClusterState, claim: Claim, allocation: Allocation, pods: list[Pod], now: float, others: _Others
+    state: ClusterState,
+    claim: Claim,
+    allocation: Allocation,
+    pods: list[Pod],
+    now: float,
+    others: _RefusedPods,
 ) -> str:
     if not pods:
         return "no live pod references the claim"
-    reason = _lost(state, claim, allocation, pods)
+    reason = _why_unusable(state, claim, allocation, pods)
     if reason:
         return reason
     if all(map(state.groups.is_stuck, pods)):
@@ -210,7 +215,7 @@ def _was_refused(state: ClusterState, pod: Pod, since: float) -> bool:
     return for_another_reason and state.scheduler_seen >= since + state.options.grace
 
 
-def _lost(state: ClusterState, claim: Claim, allocation: Allocation, pods: list[Pod]) -> str:
+def _why_unusable(state: ClusterState, claim: Claim, allocation: Allocation, pods: list[Pod]) -> str:
     """Why no pod can use the allocation on its node."""
     node_name = allocation.node
     if node_name is not None and node_name not in state.nodes:
@@ -245,7 +250,7 @@ def _can_follow(state: ClusterState, pod: Pod) -> bool:
     )
 
 
-class _Others:
+class _RefusedPods:
     """The refused pods that could be placed if an allocation was freed."""
 
     def __init__(self, state: ClusterState, decide: Decide, now: float) -> None:
@@ -279,7 +284,7 @@ class _Others:
             users = (state.pods[key] for claim in claims for key in state.pods_of_claim.get(claim.key, ()))
             room = [hints.room_on(node) for pod in users if (node := world.count(pod, ""))]
             groups = state.pending.waiting_for([*state.freed(devices), *room])
-            for pods in sorted(groups, key=lambda pods: _lot(next(iter(pods)), self._now)):
+            for pods in sorted(groups, key=lambda pods: _shuffle_key(next(iter(pods)), self._now)):
                 pod = next((key for key in pods if key not in self._helped and key not in own), None)
                 if pod is None or state.pods[pod].priority <= above:
                     continue

@@ -24,7 +24,7 @@ class Acceptance(NamedTuple):
 def accept(state: ClusterState, extractors: Collection[Extractor], *, declared: bool = False) -> Acceptance:
     """Judge the extractors of a pool. ``declared``: they are those of a SharingAffinityDriver."""
     total, budget = 0, names.POOL_COST_BUDGET
-    too_dear: list[Extractor] = []
+    too_expensive: list[Extractor] = []
     for extractor in extractors:
         cost = state.pool_cache.estimate(extractor.expression)
         if cost is None:
@@ -33,14 +33,14 @@ def accept(state: ClusterState, extractors: Collection[Extractor], *, declared: 
             return Acceptance(False, SliceReason.DOES_NOT_COMPILE, message, None, extractor.name)
         total += cost
         if cost > budget:
-            too_dear.append(extractor)
+            too_expensive.append(extractor)
     if total <= budget:
         return Acceptance(True, SliceReason.COMPILES, "all expressions compile within their cost", total)
     subject, cost, blamed = "its expressions", total, extractors
-    if too_dear:
-        blamed = too_dear[:1]
-        subject = f"the expression of key {too_dear[0].name}"
-        cost = state.pool_cache.estimate(too_dear[0].expression) or total
+    if too_expensive:
+        blamed = too_expensive[:1]
+        subject = f"the expression of key {too_expensive[0].name}"
+        cost = state.pool_cache.estimate(too_expensive[0].expression) or total
     advice = cost_advice(*(extractor.expression for extractor in blamed), declared=declared)
     message = f"for {subject}, {estimated_cost(cost)}, over the budget of {budget}; {advice}"
     return Acceptance(False, SliceReason.TOO_EXPENSIVE, message, total)

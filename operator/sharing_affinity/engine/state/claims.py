@@ -88,12 +88,12 @@ class ClaimTracker:
             touched = frozenset()
             if assumption is None:
                 touched = freed = self._hold(claim)
-            if (node := _released_from(claim)) is not None:
+            if (node := _deallocated_from(claim)) is not None:
                 if before is None or before.allocation is not None or before.record != claim.record:
                     self._pods.note_given_way(claim, node, now)
             elif before is not None and before.allocation is not None:
                 self._pods.note_cleared(claim, before, now)
-            elif before is not None and claim.record is None and _released_from(before) is not None:
+            elif before is not None and claim.record is None and _deallocated_from(before) is not None:
                 self._pods.node_backoff.cleared.pop(uid, None)  # the leader has ended the cool-down
         given = self._pools.freed(freed) | self._pods.repin(claim.key)
         self._pods.note_idle(claim, now)
@@ -258,7 +258,7 @@ class ClaimTracker:
         return Changes(given, self._pools.affinity_pools(d[:2] for d in freed))
 
 
-def _released_from(claim: Claim) -> str | None:
+def _deallocated_from(claim: Claim) -> str | None:
     return claim.record.released_from if claim.record is not None else None
 
 

@@ -330,11 +330,11 @@ class ClusterState:
 
     def _apply_claim(self, claim: Claim, now: float) -> Changes:
         if claim.allocation is None:
-            self._releasing(claim.key, now)
+            self._before_deallocation(claim.key, now)
         return self._store_claim(claim.key, claim, now)
 
     def _remove_claim(self, key: ClaimKey, now: float) -> Changes:
-        self._releasing(key, now)
+        self._before_deallocation(key, now)
         if claim := self.claims.get(key):
             if self.last_settings.by_pool and claim.meta.uid in self.assumed:
                 self._note_settings(claim, now)
@@ -352,7 +352,7 @@ class ClusterState:
             return changes | Changes(exempted)
         return changes
 
-    def _releasing(self, key: ClaimKey, now: float) -> None:
+    def _before_deallocation(self, key: ClaimKey, now: float) -> None:
         if (claim := self.claims.get(key)) is not None and claim.allocation is not None:
             for feature in self.features:
                 feature.claim_releasing(claim, now)

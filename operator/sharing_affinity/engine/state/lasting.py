@@ -81,9 +81,9 @@ def is_lasting(state: ClusterState, diagnosis: Diagnosis, awaited: Hints) -> boo
                     return False
                 are_pods_in_the_way = True
             elif reason is Cause.NO_CAPACITY or reason is cause is Cause.TOGETHER:
-                if any(releases := [*ends.of_holders(device)]):
+                if any(may_end := [*ends.of_holders(device)]):
                     return False
-                are_pods_in_the_way |= bool(releases)
+                are_pods_in_the_way |= bool(may_end)
             elif reason.actor is Actor.NOBODY and reason is not Cause.TOGETHER:
                 return False
     others = {reason.cause for reason, _ in diagnosis.rest if reason.cause.actor is Actor.NOBODY}

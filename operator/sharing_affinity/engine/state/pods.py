@@ -388,7 +388,7 @@ class PodTracker:
         now."""
         self.wishes.pop(pod.key, None)
         placed = not pod.node_name and not pod.finished and self._is_coming(pod)
-        if placed and _sleeps(pod):
+        if placed and _needs_wake_up(pod):
             self.asleep[pod.key] = None
         else:
             self.asleep.pop(pod.key, None)
@@ -450,7 +450,7 @@ def _lives(pod: Pod, claim: Claim) -> bool:
     return not pod.finished and not pod.meta.deleting and claim.owner_pod in ("", pod.meta.uid)
 
 
-def _sleeps(pod: Pod) -> bool:
+def _needs_wake_up(pod: Pod) -> bool:
     refused = pod.refusal is not None and pod.refusal.no_node and not pod.refusal.for_claims
     return refused and pod.preempts and not pod.nominated_node and not pod.meta.deleting
 

@@ -159,7 +159,7 @@ class PoolCache:
             self._own_rules[rule.meta.name] = rule.taint.added
         before = self.rules.get(rule.meta.name)
         left: tuple[PoolId, ...] = ()
-        if before is not None and _does(before) != _does(rule):
+        if before is not None and _effect_of(before) != _effect_of(rule):
             # The API server keeps the time of the taint when a rule changes. For new devices it begins now.
             self._changed_at[rule.meta.name] = now
             left = self._unfence(before, rule if _origin(before) == _origin(rule) else None)
@@ -319,6 +319,6 @@ def _origin(rule: TaintRule) -> object:
     return (rule.meta.uid, rule.taint and rule.taint.added)
 
 
-def _does(rule: TaintRule) -> object:
+def _effect_of(rule: TaintRule) -> object:
     taint = rule.taint and (rule.taint.key, rule.taint.effect)
     return (rule.driver, rule.pool, rule.device, rule.unsupported, taint, _origin(rule))

@@ -169,7 +169,7 @@ class PoolTracker:
         for version in filter(None, (before, after)):
             self._fill.devices_changed(version.node_name)
         self.withdrawals.changed(pool.id)
-        if before is None or after is None or _judged_by(before) != _judged_by(after):
+        if before is None or after is None or _key_settings(before) != _key_settings(after):
             for uid in self._holders.ledger.claims_in(pool.id):
                 self.touch(self._holders.derive(uid))
         if after is not None and (not after.affinity or after.state is PoolState.UNFENCED):
@@ -210,5 +210,5 @@ class PoolTracker:
         return frozenset(p for p in pools if p not in self.pools or self.pools[p].affinity)
 
 
-def _judged_by(pool: Pool) -> tuple[object, ...]:
+def _key_settings(pool: Pool) -> tuple[object, ...]:
     return (pool.affinity, pool.declared, pool.extractors, pool.preferred, pool.by_namespace)
