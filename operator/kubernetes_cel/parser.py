@@ -295,8 +295,9 @@ class _Builder:
 
     def _arguments(self, rest: list[Any]) -> Generator[_Tree, Expr, list[Expr]]:
         args: list[Expr] = []
-        for child in rest[0].children if rest else ():
-            args.append((yield child))
+        if rest:
+            for child in rest[0].children:
+                args.append((yield child))
         return args
 
     def _expand(self, node: int, function: str, target: Expr | None, args: list[Expr]) -> Expr:
@@ -317,23 +318,25 @@ class _Builder:
         node = self._at(children[0])
         elements: list[Expr] = []
         optional: set[int] = set()
-        for child in children[1].children if len(children) > 1 else ():
-            if child.data == "optional":
-                optional.add(len(elements))
-                child = child.children[1]
-            elements.append((yield child))
+        if len(children) > 1:
+            for child in children[1].children:
+                if child.data == "optional":
+                    optional.add(len(elements))
+                    child = child.children[1]
+                elements.append((yield child))
         return ListLiteral(node, elements, frozenset(optional))
 
     def _map(self, children: list[Any]) -> _Build:
         node = self._at(children[0])
         entries: list[Entry] = []
-        for init in children[1].children if len(children) > 1 else ():
-            key_tree, colon, value_tree = init.children
-            entry = self._at(colon)
-            optional = key_tree.data == "optional"
-            key = yield key_tree.children[1] if optional else key_tree
-            value = yield value_tree
-            entries.append(Entry(entry, key, value, optional))
+        if len(children) > 1:
+            for init in children[1].children:
+                key_tree, colon, value_tree = init.children
+                entry = self._at(colon)
+                optional = key_tree.data == "optional"
+                key = yield key_tree.children[1] if optional else key_tree
+                value = yield value_tree
+                entries.append(Entry(entry, key, value, optional))
         return MapLiteral(node, entries)
 
     def _struct(self, children: list[Any]) -> _Build:
@@ -342,12 +345,13 @@ class _Builder:
             raise self._fail(children[1].start_pos or 0, "Syntax error: unexpected '{'")
         node = self._at(children[1])
         fields: list[Field] = []
-        for init in children[2].children if len(children) > 2 else ():
-            tokens, value_tree = init.children[:-1], init.children[-1]
-            field = self._at(tokens[-1])
-            label = tokens[-2].value.strip("`")
-            value = yield value_tree
-            fields.append(Field(field, label, value, tokens[0].type == "QUESTION"))
+        if len(children) > 2:
+            for init in children[2].children:
+                tokens, value_tree = init.children[:-1], init.children[-1]
+                field = self._at(tokens[-1])
+                label = tokens[-2].value.strip("`")
+                value = yield value_tree
+                fields.append(Field(field, label, value, tokens[0].type == "QUESTION"))
         return StructLiteral(node, name, fields)
 
     def _dotted(self, tree: _Tree) -> str | None:

@@ -86,13 +86,14 @@ def parse_semver(text: str, normalize: bool = False) -> Semver:
     patch, dash, released = rest.partition("-")
     patch_number = _number(patch, "patch")
     pre: list[int | str] = []
-    for part in released.split(".") if dash else ():
-        if _DIGITS.match(part):
-            pre.append(_number(part, "prerelease"))
-        elif _WORD.match(part):
-            pre.append(part)
-        else:
-            raise EvaluationError(f'invalid prerelease "{part}"')
+    if dash:
+        for part in released.split("."):
+            if _DIGITS.match(part):
+                pre.append(_number(part, "prerelease"))
+            elif _WORD.match(part):
+                pre.append(part)
+            else:
+                raise EvaluationError(f'invalid prerelease "{part}"')
     build = built.split(".") if plus else []
     for part in build:
         if not _WORD.match(part):

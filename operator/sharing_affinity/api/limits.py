@@ -81,9 +81,10 @@ def _of_pod(pod: Pod) -> tuple[int, ...]:
     """Return the amounts of the first limits, in their order."""
     expressions, values = len(pod.node_selector), 0
     has_terms = pod.node_affinity or pod.pod_affinity or pod.pod_anti_affinity or pod.spread
-    for term in _terms(pod) if has_terms or pod.preferences is not NO_PREFERENCES else ():
-        expressions += len(term) or 1
-        values += sum([len(one.values) for one in term])
+    if has_terms or pod.preferences is not NO_PREFERENCES:
+        for term in _terms(pod):
+            expressions += len(term) or 1
+            values += sum([len(one.values) for one in term])
     return len(pod.claims), len(pod.tolerations), len(pod.volumes), expressions, values
 
 
@@ -104,7 +105,10 @@ def _of_claims(claims: Sequence[Claim]) -> tuple[int, ...]:
 def _terms(pod: Pod) -> Iterator[tuple[Requirement, ...]]:
     """Yield the expressions of each term and constraint, whether it is required or preferred."""
     soft = pod.preferences
-    for term in (*(pod.node_affinity.terms if pod.node_affinity else ()), *(one for _, one in soft.nodes)):
+    if pod.node_affinity:
+        for term in pod.node_affinity.terms:
+            yield term.expressions + term.fields
+    for _, term in soft.nodes:
         yield term.expressions + term.fields
     for other in (*pod.pod_affinity, *pod.pod_anti_affinity, *(one for _, one in soft.pods)):
         selectors = filter(None, (other.selector, other.namespace_selector))

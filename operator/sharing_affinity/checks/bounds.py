@@ -22,11 +22,12 @@ def ineffective(snapshot: Snapshot) -> Iterator[CheckResult]:
         if not (own := [pool for pool in pools if pool.driver == driver.meta.name]):
             continue
         keys = {extractor.name for pool in own for extractor in (*pool.extractors, *driver.required)}
-        problems = {
-            f"{ACCEPTED_VALUES}.{key}": f"no pool of the driver has this key{suggestion(key, sorted(keys))}"
-            for key in (driver.accepted_values.by_key if driver.accepted_values else ())
-            if key not in keys
-        }
+        problems: dict[str, str] = {}
+        if driver.accepted_values:
+            for key in driver.accepted_values.by_key:
+                if key not in keys:
+                    hint = suggestion(key, sorted(keys))
+                    problems[f"{ACCEPTED_VALUES}.{key}"] = f"no pool of the driver has this key{hint}"
         if driver.lock_limits and not (keys or driver.by_namespace):
             problems[LOCK_LIMITS] = (
                 "without a required key or shareWithin, the devices have no locks to limit"
@@ -38,7 +39,9 @@ def ineffective(snapshot: Snapshot) -> Iterator[CheckResult]:
 
 def unknown_namespaces(snapshot: Snapshot) -> Iterator[CheckResult]:
     existing = sorted(snapshot.inventory.namespaces)
-    for driver in snapshot.declared if existing else ():
+    if not existing:
+        return
+    for driver in snapshot.declared:
         if driver.lock_limits and (absent := sorted(driver.lock_limits.namespaces.keys() - existing)):
             found = (
                 f"driver {driver.meta.name} has a lock limit for namespace {some(absent)}, which does not "

@@ -92,4 +92,8 @@ def is_checked(snapshot: Snapshot, classes: Iterable[str]) -> bool:
 
 
 def _one_of(name: str, known: Sequence[str]) -> str:
-    return suggestion(name, known)[2:] or "correct the name" + f" (found: {some(known)})" * bool(known)
+    if hint := suggestion(name, known)[2:]:
+        return hint
+    if known:
+        return f"correct the name (found: {some(known)})"
+    return "correct the name"

@@ -84,8 +84,9 @@ def on_down_nodes(snapshot: Snapshot) -> Iterator[CheckResult]:
 def with_stuck_holders(snapshot: Snapshot) -> Iterator[CheckResult]:
     by_node: dict[str, list[dict[str, object]]] = {}
     for device, entries in named_holders.stuck(snapshot.engine, snapshot.now).items():
-        for entry in entries if device[0] in snapshot.drivers else ():
-            by_node.setdefault(entry["node"] or "", []).append(entry)
+        if device[0] in snapshot.drivers:
+            for entry in entries:
+                by_node.setdefault(entry["node"] or "", []).append(entry)
     for node, entries in sorted(by_node.items()):
         found = f"holders do not end: {named_holders.listing(entries)}"
         yield CheckResult("holders", WARNING, found, Cause.HOLDERS_STUCK.advice, _node(node))

@@ -38,7 +38,8 @@ def _misnamed(snapshot: Snapshot) -> dict[str, list[str]]:
     """Give each such object the names of all drivers."""
     known = {*snapshot.known_drivers, *(pool.driver for pool in snapshot.pools)}
     for claim in snapshot.claims.values():
-        known.update(one.driver for one in (claim.allocation.results if claim.allocation else ()))
+        if claim.allocation:
+            known.update(one.driver for one in claim.allocation.results)
         known.update(one.driver for one in claim.configs if not snapshot.publishing)
     absent = (one.meta.name for one in snapshot.declared if known and one.meta.name not in known)
     return {

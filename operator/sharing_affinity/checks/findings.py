@@ -50,7 +50,9 @@ class CheckResult:
         return f" [{self.code}]" if self.code else ""
 
     def __str__(self) -> str:
-        return f"{self.where}: " * bool(self.where) + self.sentence + self.tag
+        if self.where:
+            return f"{self.where}: {self.sentence}{self.tag}"
+        return self.sentence + self.tag
 
     def as_json(self) -> dict[str, Any]:
         optional = {

@@ -75,13 +75,15 @@ def describe(entry: JSON) -> str:
     """Say who is stuck, where, and since when."""
     kind, name = ("pod", entry["pod"]) if entry["pod"] else ("claim", entry["claim"])
     where = f" on node {entry['node']}" if entry["node"] else ""
+    if entry["nodeDown"]:
+        where += " (down)"
     state = {
         "Gone": f"has no pod, but has been Terminating since {entry['due']}",
         "Finished": f"has finished, but has kept its claim since {entry['due']}",
         "Terminating": f"is Terminating, due to end at {entry['due']}",
         "Unreachable": "cannot be stopped",
     }[entry["state"]]
-    return f"{kind} {entry['namespace']}/{name}{where}{' (down)' * entry['nodeDown']} {state}"
+    return f"{kind} {entry['namespace']}/{name}{where} {state}"
 
 
 def listing(entries: Iterable[JSON], most: int | None = _LISTED) -> str:

@@ -102,8 +102,9 @@ def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
 
     async def load(client: Client) -> tuple[offline.Simulation, list[dict[str, Any]]]:
         _, simulation, unseen = await _live.load(client, args.namespace, args)
-        for raw in await down_nodes.reported(client) if "Node" in simulation.unseen else ():
-            simulation.engine.observe(Applied(raw), simulation.now)
+        if "Node" in simulation.unseen:
+            for raw in await down_nodes.reported(client):
+                simulation.engine.observe(Applied(raw), simulation.now)
         return simulation, unseen
 
     simulation, unseen = _access.ask(args, load)

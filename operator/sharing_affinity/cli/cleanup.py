@@ -131,4 +131,8 @@ def _show(
 def _outcome(leftover: Leftover, problem: str, tried: bool) -> str:
     if leftover.obstacle:
         return f"{leftover.action.value}; {leftover.obstacle}"
-    return f"failed: {problem}" if problem else f"{'done: ' * tried}{leftover.action.value}"
+    if problem:
+        return f"failed: {problem}"
+    if tried:
+        return f"done: {leftover.action.value}"
+    return leftover.action.value

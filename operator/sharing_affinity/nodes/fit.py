@@ -82,9 +82,10 @@ def shortage(pod: Pod, amounts: Iterable[tuple[str, int]], node: Node, others: L
     # A node without allocatable comes from a hand-written file, and has enough of everything.
     if "pods" in node.allocatable and len(others.pods) + 1 > node.allocatable["pods"]:
         return Cause.TOO_MANY_PODS()
-    for name, amount in amounts if node.allocatable else ():
-        if amount + others.amounts.get(name, 0) > node.allocatable.get(name, 0):
-            return Cause.INSUFFICIENT(resource=name)
+    if node.allocatable:
+        for name, amount in amounts:
+            if amount + others.amounts.get(name, 0) > node.allocatable.get(name, 0):
+                return Cause.INSUFFICIENT(resource=name)
     if pod.host_ports and _ports_clash(pod, others.pods.values()):
         return Cause.HOST_PORTS()
     return None

@@ -56,10 +56,11 @@ class Population:
                 usage.assign(pod, name)
             if index % _STEP == 0:
                 yield
-        for index, volume in enumerate(tuple(storage.volumes.values()) if whole else (), 1):
-            storage.supply.add(volume)
-            if index % (10 * _STEP) == 0:
-                yield
+        if whole:
+            for index, volume in enumerate(tuple(storage.volumes.values()), 1):
+                storage.supply.add(volume)
+                if index % (10 * _STEP) == 0:
+                    yield
         return Population(nodes, usage, census, storage, self.extended)
 
     # Only for a fork. Events change the population of the cluster.

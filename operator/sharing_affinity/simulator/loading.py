@@ -154,8 +154,9 @@ class _Loader:
         self._fence()
         self._assume_native_feature()
         extract_all(self._engine)
-        for document, path, problem in quoting.unmatched_values(inventory.objects.values()) if apply else ():
-            inventory.notes.add(document, path, problem)
+        if apply:
+            for document, path, problem in quoting.unmatched_values(inventory.objects.values()):
+                inventory.notes.add(document, path, problem)
         simulation.warnings += (*inventory.notes.lines(), *self._defaults.conversion.warnings)
         simulation.has_node_groups = any(key[0] == names.NODE_GROUP_KIND for key in inventory.objects)
         simulation.objects, simulation.manifests = [*inventory.objects.values()], self._manifests

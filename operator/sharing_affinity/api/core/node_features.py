@@ -50,7 +50,9 @@ def with_volumes(needed: frozenset[str], spec: Reader) -> frozenset[str]:
     for volume in spec.items("volumes"):
         # Nearly every pod has a projected volume, and a Reader for each source would slow down pod events.
         try:
-            for source in volume["projected"]["sources"] if "projected" in volume else ():
+            if "projected" not in volume:
+                continue
+            for source in volume["projected"]["sources"]:
                 if "podCertificate" in source and source["podCertificate"]["keyType"] in _ML_DSA_KEYS:
                     return needed | {"PodCertificateMLDSA"}
         except (KeyError, TypeError):

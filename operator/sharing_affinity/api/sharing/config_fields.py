@@ -131,7 +131,10 @@ def wanted(extractor: Extractor, configs: Sequence[Mapping[str, Any]]) -> str:
     by_type: dict[str, dict[str, None]] = {}
     for field in sorted(fields, key=lambda field: len(field.config_type)):
         by_type.setdefault(_config(extractor, field.config_type), {})[_quoted(field.path)] = None
-    ways = [f"field{'s' * (len(names) > 1)} {some([*names])} in {where}" for where, names in by_type.items()]
+    ways = []
+    for where, names in by_type.items():
+        noun = "fields" if len(names) > 1 else "field"
+        ways.append(f"{noun} {some([*names])} in {where}")
     return " or ".join(ways[:2]) or f"a value for key {extractor.name} in {_config(extractor, {})}"
 
 

@@ -99,8 +99,10 @@ def _status(raw: Json) -> Iterator[_Problem]:
 
 
 def _classes(group: NodeGroup, classes: Sequence[str] | None) -> Iterator[_Problem]:
-    for name in sorted(group.device_classes - set(classes)) if classes is not None else ():
-        found = f"names DeviceClass {name}, which does not exist{suggestion(name, classes or ())}"
+    if classes is None:
+        return
+    for name in sorted(group.device_classes - set(classes)):
+        found = f"names DeviceClass {name}, which does not exist{suggestion(name, classes)}"
         yield WRONG, found, "install the driver, or correct spec.deviceClassNames"
 
 

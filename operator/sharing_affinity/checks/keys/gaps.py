@@ -71,8 +71,9 @@ def _gaps(driver: AffinityDriver, samples: Samples, history: Iterable[Extractor]
             )
         elif any(samples.lets_pass(one, configs) for configs in requests):
             found[one.name] = _of_unset_key(one, samples, every)
-    for earlier in filter(samples.can_read, history if len(extractors) == len(driver.extractors) else ()):
-        found[earlier.name] = found.get(earlier.name) or _of_earlier_key(driver, earlier, samples)
+    if len(extractors) == len(driver.extractors):
+        for earlier in filter(samples.can_read, history):
+            found[earlier.name] = found.get(earlier.name) or _of_earlier_key(driver, earlier, samples)
     return list(filter(None, found.values()))
 
 
@@ -141,7 +142,9 @@ def _of_unset_key(
 
 
 def _of_hidden_config(extractor: Extractor, samples: Samples, unset: Iterable[Configs]) -> CheckResult | None:
-    for configs in unset if extractor.last_only and extractor.kind == ANY else ():
+    if not extractor.last_only or extractor.kind != ANY:
+        return None
+    for configs in unset:
         kinds = [found.get("kind") if isinstance(found := one.parameters, dict) else None for one in configs]
         for config, kind in zip(configs, kinds, strict=True):
             if kind and kind != kinds[-1] and samples.value(extractor, (config,)):

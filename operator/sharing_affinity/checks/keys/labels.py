@@ -31,7 +31,9 @@ def similar(snapshot: Snapshot) -> Iterator[CheckResult]:
 def _unused(snapshot: Snapshot, is_meant: Callable[[str, LabelExtractor], bool]) -> Iterator[CheckResult]:
     """Find keys whose label no pod has. That is right if nobody needs it yet, so a like name must exist."""
     for samples, key in _keys(snapshot):
-        for label in () if _is_used(samples, key) else _other_labels(samples, key):
+        if _is_used(samples, key):
+            continue
+        for label in _other_labels(samples, key):
             if is_meant(label, key):
                 effect = effect_of(key) if key.default or key.preferred else "all pods wait"
                 problem = f'no pod has the label "{key.label}", so {effect}'
@@ -44,7 +46,9 @@ def misspelt(snapshot: Snapshot) -> Iterator[CheckResult]:
     for samples, key in _keys(snapshot):
         others = _other_labels(samples, key)
         slips = [label for label in others if len(label) == len(key.label) and is_slip(label, key.label)]
-        for ref, pod in _lacking(samples.pods, key).items() if slips and _is_used(samples, key) else ():
+        if not slips or not _is_used(samples, key):
+            continue
+        for ref, pod in _lacking(samples.pods, key).items():
             for label in filter(pod.labels.get, slips):
                 path = _POD_LABELS.get(ref.kind, "spec.template.metadata.labels")
                 problem = f'key {key.name} does not read the label "{label}"'

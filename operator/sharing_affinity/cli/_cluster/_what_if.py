@@ -44,9 +44,11 @@ def load(args: argparse.Namespace) -> Simulation:
     """Read the files and the cluster, and print the warnings. Raises `CommandError`."""
     documents = read(args.filename, args.recursive)
     options_of(args)  # a wrong flag needs no cluster
-    for document in documents if args.namespace else ():
-        if document.raw["kind"] in NAMESPACED and _namespace(document, args.namespace) != args.namespace:
-            raise InputError([document.describe("metadata.namespace", f"differs from -n {args.namespace}")])
+    if args.namespace:
+        for document in documents:
+            if document.raw["kind"] in NAMESPACED and _namespace(document, args.namespace) != args.namespace:
+                problem = f"differs from -n {args.namespace}"
+                raise InputError([document.describe("metadata.namespace", problem)])
     return _access.ask(args, lambda client: _load(client, documents, args))
 
 

@@ -69,9 +69,8 @@ def show(
             reason = "Running"
         never = ", but never started" if "neverStarted" in content else ""
         hosts = sorted({one["node"] for one in alike or [content]})
-        print(
-            formats.wrap(f"{pod}: {reason} on node{'s' * (len(hosts) > 1)} {listed(hosts)}{never}", "  ", "")
-        )
+        noun = "nodes" if len(hosts) > 1 else "node"
+        print(formats.wrap(f"{pod}: {reason} on {noun} {listed(hosts)}{never}", "  ", ""))
         if finding:
             print(formats.wrap(f"{_text(finding)}; {finding['advice']}", "  "))
         for changed in content.get("changedLabels", ()):

@@ -190,13 +190,13 @@ def _summary(rows: Sequence[Row], why_idle: Mapping[DeviceId, IdleReason], *, by
         parts.append(f"{overlapped} overlapped")
     if unusable := sum(row.use.obstacle is not None for row in rows) - overlapped:
         parts.append(f"{unusable} unusable")
-    text = f"{len(rows)} device{'s' * (len(rows) != 1)}: {', '.join(parts)}."
+    noun = "device" if len(rows) == 1 else "devices"
+    text = f"{len(rows)} {noun}: {', '.join(parts)}."
     if not (idle and shared):
         return text
     if None in idle:
         return f"{text} Pods share while a device is idle."
     for reason, count in sorted(Counter(filter(None, idle)).items()):
-        text += (
-            f" {count} stay{'s' * (count == 1)} idle {_WHY_IDLE[reason.why].format('/'.join(reason.pod))}."
-        )
+        verb = "stays" if count == 1 else "stay"
+        text += f" {count} {verb} idle {_WHY_IDLE[reason.why].format('/'.join(reason.pod))}."
     return text

@@ -40,7 +40,10 @@ def show(plan: RebalancePlan, scope: Scope, form: str, *, dry_run: bool) -> None
 
 
 def _why(move: Move) -> str:
-    return ("mixed device" if move.separates else "crowded device") + ", with downtime" * (not move.overlaps)
+    reason = "mixed device" if move.separates else "crowded device"
+    if not move.overlaps:
+        reason += ", with downtime"
+    return reason
 
 
 def _as_json(plan: RebalancePlan, scope: Scope, *, dry_run: bool) -> dict[str, Any]:

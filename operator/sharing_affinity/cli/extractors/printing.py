@@ -64,7 +64,9 @@ def explain(change: PoolChange, pool: LivePool) -> None:
 
 
 def _problems(change: PoolChange) -> Iterable[str]:
-    for device in change.devices if change.breaks else ():
+    if not change.breaks:
+        return
+    for device in change.devices:
         if device.breaks:
             yield f"  device {device.device}: {device.after.doubt}\n"
             for hold in device.after.holds:

@@ -82,8 +82,10 @@ class CheckedObjects:
             self.operator_namespace, _ = await leadership.locate(self._client, lease)
         except ApiError:
             self._refused["the operator's ClusterRoleBinding"] = None
-        has_waiters = kueue.waiting(await self.all(kinds.PODS) or ())
-        for kind in (kinds.NAMESPACES, *_KUEUE, *([_KUEUE_WORKLOADS] if has_waiters else ())):
+        needed = [kinds.NAMESPACES, *_KUEUE]
+        if kueue.waiting(await self.all(kinds.PODS) or ()):
+            needed.append(_KUEUE_WORKLOADS)
+        for kind in needed:
             await self.all(kind)
         # A search by name would also find a tenant's ConfigMap. Kueue's definitions name its Service.
         for definition in await self.named(_DEFINITIONS, "localqueues.kueue.x-k8s.io") or ():
@@ -100,7 +102,8 @@ class CheckedObjects:
         with suppress(ApiError):
             listed, found = await self._reader.visible(kind)
             if listed is not None:
-                self.objects += () if kind.kind in self._taken else found
+                if kind.kind not in self._taken:
+                    self.objects += found
                 self._taken.add(kind.kind)
                 return found
         self.lacks.add(kind.kind)

@@ -34,9 +34,10 @@ async def read(
     )
     pods = list(valid(parse_pod, wanted))
     missing = {uid for claim in claims for uid in claim.reserved_for} - {pod.meta.uid for pod in pods}
-    for fields in _FINISHED if missing else ():
-        finished = (await ClusterReader(client).look([kinds.PODS], namespace, fields)).objects
-        pods += valid(parse_pod, (raw for raw in finished if raw["metadata"]["uid"] in missing))
+    if missing:
+        for fields in _FINISHED:
+            finished = (await ClusterReader(client).look([kinds.PODS], namespace, fields)).objects
+            pods += valid(parse_pod, (raw for raw in finished if raw["metadata"]["uid"] in missing))
     return pods, sight.unseen
 
 

@@ -28,8 +28,9 @@ def find(claims: Iterable[Claim], pods: Iterable[Pod], now: float, grace: float)
     """Find the claims of which no pod has started. ``pods`` need not include those that run."""
     users: dict[ClaimKey, dict[str, Pod]] = {}
     for pod in pods:
-        for entry in pod.claims if pod.node_name and not pod.finished else ():
-            users.setdefault((pod.meta.namespace, entry.claim), {})[pod.meta.uid] = pod
+        if pod.node_name and not pod.finished:
+            for entry in pod.claims:
+                users.setdefault((pod.meta.namespace, entry.claim), {})[pod.meta.uid] = pod
     found: dict[DeviceId, dict[ClaimKey, tuple[PodKey, ...]]] = {}
     for claim in claims:
         bound = users.get(claim.key)

@@ -113,7 +113,8 @@ def without_class(objects: Sequence[JSON]) -> Iterator[CheckResult]:
     remedy = "put the label into the manifest of a class of your own (docs/tasks/extended-resources.md)"
     if not classes:
         found = f"the conversion is on, but no DeviceClass has the label {LABEL}=convert"
-        found += f"; {some(former)} has lost it" if former else ""
+        if former:
+            found += f"; {some(former)} has lost it"
         yield CheckResult(CHECK, WRONG, found, f"{remedy}, or turn the conversion off")
     elif former:
         found = f"DeviceClass {some(former)} has converted pods, but has lost the label {LABEL}=convert"

@@ -33,7 +33,8 @@ class Evictor:
         if time.monotonic() < self._next_attempt.get(user.uid, -math.inf):
             return
         if user.uid not in self._next_attempt:
-            print(f"evicting {user}{' (server dry run)' * dry_run}", flush=True)
+            suffix = " (server dry run)" if dry_run else ""
+            print(f"evicting {user}{suffix}", flush=True)
         self._next_attempt[user.uid] = math.inf
         before = self.refused.pop(user.uid, "")
         path, body = eviction(user.namespace, user.name, user.uid)

@@ -63,7 +63,8 @@ async def drain(client: Client, name: str, driver: str | None, options: Options)
     cordon = next(iter(rules.cordons(device)), None)
     if options.dry_run != "client":
         needed = [("get", rules.kind, ""), ("get", CLAIMS, "")]
-        needed += [("create", rules.kind, "")] * (cordon is None)
+        if cordon is None:
+            needed.append(("create", rules.kind, ""))
         for namespace in sorted({holder.claim.meta.namespace for holder in present}):
             needed += [("get", PODS, namespace), ("create", rights.EVICTIONS, namespace)]
         await rights.require(client, needed)
@@ -83,7 +84,9 @@ async def drain(client: Client, name: str, driver: str | None, options: Options)
             announce(device, "drained", options.dry_run)
         finally:
             if run.cordoned:
-                command = f"sharing-affinity uncordon device {device}{f' --driver {driver}' * bool(driver)}"
+                command = f"sharing-affinity uncordon device {device}"
+                if driver:
+                    command += f" --driver {driver}"
                 print(f"the device stays cordoned until you run `{command}`", file=sys.stderr)
 
 

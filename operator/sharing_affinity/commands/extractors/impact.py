@@ -105,7 +105,9 @@ def impact(
     labels = labels_by_claim(claims, pods)
     for claim in claims:
         of_pod = labels.get(claim.meta.uid, NO_LABELS)
-        for result in claim.allocation.results if claim.allocation is not None else ():
+        if claim.allocation is None:
+            continue
+        for result in claim.allocation.results:
             if result.driver == driver and not result.admin:
                 results.setdefault((result.pool, result.device), []).append((claim, result, of_pod))
 

@@ -82,8 +82,8 @@ def _extractors(document: Document, metadata: MetadataSlice) -> Iterator[LintFin
             f"the native field has no {SHARE_WITHIN}; claims of different namespaces would share devices"
         )
         yield finding(document, f"spec.{SHARE_WITHIN}", "native", message)
-    for bound in (LOCK_LIMITS, ACCEPTED_VALUES) if document.raw["kind"] == names.DRIVER_KIND else ():
-        if document.raw["spec"].get(bound):
+    for bound in (LOCK_LIMITS, ACCEPTED_VALUES):
+        if document.raw["kind"] == names.DRIVER_KIND and document.raw["spec"].get(bound):
             message = f"the native feature has no {bound}; one namespace could lock all devices to any values"
             yield finding(document, f"spec.{bound}", "native", message)
     for index, extractor in enumerate(metadata.extractors):
@@ -122,7 +122,9 @@ def _extractors(document: Document, metadata: MetadataSlice) -> Iterator[LintFin
 
 def _claims(documents: Sequence[Document], slices: Sequence[MetadataSlice]) -> Iterator[LintFinding]:
     evaluator = CelEvaluator()
-    for document, request in requests(documents, slices) if slices else ():
+    if not slices:
+        return
+    for document, request in requests(documents, slices):
         configs = in_scope_configs(request.configs, request.driver, request.request)
         equals = [replace(config, source=FROM_CLAIM) for config in configs]
         native = [replace(extractor, default="", last_only=False) for extractor in request.extractors]

@@ -182,7 +182,8 @@ def _pools(
             )
             if judged.state not in (pools.PoolState.JOINED, pools.PoolState.STOCK):
                 message = f"pool {driver}/{pool}: {judged.state}: {judged.message}"
-                message += f"; {judged.remedy}" if judged.remedy else ""
+                if judged.remedy:
+                    message += f"; {judged.remedy}"
                 if judged.state is pools.PoolState.MANAGED_BY_SCHEDULER:
                     message += f"; add --target native, or move the extractors to a {names.DRIVER_KIND}"
                 yield finding(first, "", "pool", message)

@@ -81,8 +81,9 @@ def findings(
     if not (outlook.effects or lesser):
         is_whole = after.lacks.isdisjoint(WORKLOADS) and not problems
         subject = "no workload" if is_whole else "of those that were read, none"
+        noun = "object" if outlook.tried == 1 else "objects"
         found = (
-            f"{subject} would wait; checked {outlook.tried} object{'s' * (outlook.tried != 1)}. "
+            f"{subject} would wait; checked {outlook.tried} {noun}. "
             "Workloads of custom kinds count only with their present pods"
         )
         yield CheckResult("workloads", OK, found)

@@ -63,6 +63,8 @@ def moves(
     if plan.moves:
         down = sum(not move.overlaps for move in plan.moves)
         found = f"driver {name}: rebalance would move {len(plan.moves)} pod(s)"
-        found += f", {down} of them only with --allow-downtime" * bool(down)
-        found += f"; {plan.after.mixed_devices} device(s) would stay mixed" * bool(plan.after.mixed_devices)
+        if down:
+            found += f", {down} of them only with --allow-downtime"
+        if plan.after.mixed_devices:
+            found += f"; {plan.after.mixed_devices} device(s) would stay mixed"
         yield CheckResult("placement", OK, found)

@@ -140,10 +140,12 @@ class Owner:
         """Read the devices of the claims that are reserved for a pod."""
         devices: set[DeviceId] = set()
         for entry in pod.claims:
-            raw = (
-                await snapshot.get(self.client, CLAIMS.item(pod.key[0], entry.claim)) if entry.claim else None
-            )
-            for claim in valid(parse_claim, [raw] if raw else []):
+            if not entry.claim:
+                continue
+            raw = await snapshot.get(self.client, CLAIMS.item(pod.key[0], entry.claim))
+            if not raw:
+                continue
+            for claim in valid(parse_claim, [raw]):
                 if claim.allocation is not None and pod.meta.uid in claim.reserved_for:
                     devices.update((one.driver, one.pool, one.device) for one in claim.allocation.results)
         return devices

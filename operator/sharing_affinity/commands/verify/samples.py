@@ -58,7 +58,8 @@ def read(files: Iterable[str], driver: str) -> list[Sample]:
     found = []
     for file in files:
         documents, parameters = read_parameters(file)
-        found += [] if documents else [as_sample(parameters)]
+        if not documents:
+            found.append(as_sample(parameters))
         for claim in (located(one, parse) for one in documents if one.raw["kind"] in CLAIM_KINDS):
             for name, spec in (way for request in claim.requests for way in request.alternatives()):
                 configs = tuple(config.parameters for config in in_scope_configs(claim.configs, driver, name))
@@ -103,7 +104,8 @@ def pairs(samples: Sequence[Sample], classes: Mapping[str, DeviceClass], pool: P
         scope = in_scope_configs((*classes[sample.device_class].configs, *own), driver, "")
         match extract(pool.extractors, scope, evaluator, usual):
             case Extracted(keys):
-                keyed += [] if (keys, sample) in keyed else [(keys, sample)]
+                if (keys, sample) not in keyed:
+                    keyed.append((keys, sample))
             case Unsatisfied(missing):
                 problems.append(f"configuration {number}: no value for {', '.join(missing)}")
             case error:

@@ -154,10 +154,12 @@ def _requests(needs: Sequence[list[int]], stays: Sequence[bool]) -> tuple[tuple[
         line = [*owned, max(0, *(amount - sum(owned[index:]) for index, amount in enumerate(row)))]
         starts = list(accumulate(line, initial=0))
         for place, size in enumerate(line):
-            for index, amount in enumerate(row if size else ()):
+            if not size:
+                continue
+            for index, amount in enumerate(row):
                 if 0 <= starts[place] - starts[index] < amount:
                     uses[index].append(len(counts))
-            counts += [size] if size else []
+            counts.append(size)
     return tuple(counts), uses
 
 

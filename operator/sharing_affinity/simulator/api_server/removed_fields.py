@@ -111,7 +111,9 @@ def _fields(value: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
 
 
 def _owned(fields: Any, path: Path = ()) -> Iterator[Path]:
-    for step, below in fields.items() if isinstance(fields, dict) else ():
+    if not isinstance(fields, dict):
+        return
+    for step, below in fields.items():
         kind, _, name = step.partition(":")
         if kind == "k":
             with suppress(LookupError, TypeError, ValueError, RecursionError):

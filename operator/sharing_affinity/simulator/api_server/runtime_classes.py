@@ -60,10 +60,11 @@ class RuntimeClasses:
             problem = f"differs from that of {KIND} {name}" if name else f"is set without a {KIND}"
             return refusal(spec.at("overhead"), problem, "remove the field")
         own = spec.text_map("nodeSelector")
-        for key, value in found.selector.items() if found else ():
-            if own.get(key, value) != value:
-                problem = f"conflicts with {key}={value} of {KIND} {name}"
-                return refusal(spec.obj("nodeSelector").at(key), problem, "remove the key")
+        if found:
+            for key, value in found.selector.items():
+                if own.get(key, value) != value:
+                    problem = f"conflicts with {key}={value} of {KIND} {name}"
+                    return refusal(spec.obj("nodeSelector").at(key), problem, "remove the key")
         read_tolerations(spec)
         return Verdict()
 

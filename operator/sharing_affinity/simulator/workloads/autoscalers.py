@@ -64,7 +64,9 @@ def by_target(inventory: Inventory) -> dict[Identity, list[Autoscaler]]:
             else:
                 found.setdefault(target, []).append(autoscaler)
     for (kind, _, name), rivals in found.items():
-        for autoscaler in rivals if len(rivals) > 1 else ():
+        if len(rivals) < 2:
+            continue
+        for autoscaler in rivals:
             problem = f"{kind} {name} has {len(rivals)} autoscalers, which work against each other; keep one"
             inventory.notes.add(autoscaler.document, TARGET, problem)
     return found

@@ -92,12 +92,14 @@ def _deployment(workload: Workload) -> PodChanges:
     same = next((owner for owner, raw in sets.items() if _has_template(raw, workload)), None)
     # A manifest with the stored template continues a rollout that is under way.
     earlier = {f"ReplicaSet/{owner.name}" for owner in sets if workload.is_applied and same and owner != same}
-    old = [
-        pod
-        for pod in ([] if paused else pods)
-        if (workload.is_outdated(pod) or pod.controller in earlier)
-        and not (same and pod.owner == f"ReplicaSet/{same.name}")
-    ]
+    old = []
+    if not paused:
+        old = [
+            pod
+            for pod in pods
+            if (workload.is_outdated(pod) or pod.controller in earlier)
+            and not (same and pod.owner == f"ReplicaSet/{same.name}")
+        ]
     outdated = {pod.key for pod in old}
     current = [pod for pod in pods if pod.key not in outdated]
     name = f"{workload.name}-{workload.revision}"

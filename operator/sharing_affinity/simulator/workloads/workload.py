@@ -143,7 +143,9 @@ class Workload:
         """Warn of a field of the workload. If that is not in the files, its autoscaler gets the warning."""
         notes = self.surroundings.inventory.notes
         notes.add(self.document, path, problem, fails=fails)
-        for autoscaler in () if self.document.origin else self.autoscalers:
+        if self.document.origin:
+            return
+        for autoscaler in self.autoscalers:
             notes.add(autoscaler.document, TARGET, f"{self.kind} {self.name}: {path}: {problem}", fails=fails)
 
     def view(self, spec: JSON) -> Pod:
@@ -184,10 +186,11 @@ class Workload:
     def adopted(self, label: str = "") -> list[JSON]:
         """Take the pods without a controller that the selector matches, and that have this label."""
         orphans, taken = self.surroundings.orphans[self.namespace], []
-        for raw in orphans[:] if self._selector.requirements else ():
-            labels = raw["metadata"].get("labels")
-            if self._selects(labels) and (not label or label in labels):
-                taken.append(raw)
+        if self._selector.requirements:
+            for raw in orphans[:]:
+                labels = raw["metadata"].get("labels")
+                if self._selects(labels) and (not label or label in labels):
+                    taken.append(raw)
         if taken:
             gone = set(map(id, taken))
             orphans[:] = [raw for raw in orphans if id(raw) not in gone]
