@@ -1,4 +1,7 @@
-"""Compares the holders in memory with a list of claims, and finds pods that run apart from their claims."""
+"""Compares the allocations in memory with a list of claims from the API server.
+
+Also finds bound pods whose claim is allocated for another node.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ from sharing_affinity.engine.types import Notice
 STEP: Final = 200
 """Claims to look at in one step, which takes about 10 ms."""
 _GLANCES: Final = 1000
-"""The same for objects that are parsed already."""
+"""Objects to look at in one step if they are parsed already."""
 
 
 def _parse(claims: Iterable[Mapping[str, Any]]) -> dict[str, Claim]:
@@ -36,8 +39,9 @@ def _parse(claims: Iterable[Mapping[str, Any]]) -> dict[str, Claim]:
 def audit(
     state: ClusterState, claims: Iterable[Mapping[str, Any]], version: str = "", step: int = STEP
 ) -> Iterator[tuple[str, ...]]:
-    """Yield a line for each claim that holds other devices in memory than in the list, after each ``step``
-    claims.
+    """Compare the allocations in memory with listed claims. Yield a line for each claim that differs.
+
+    The lines come in batches, one for each ``step`` claims.
 
     Not compared are assumed claims, and claims that changed after ``version``, the resourceVersion of the
     list. So memory may change between two steps.
@@ -81,14 +85,14 @@ def _compare(
 
 
 def _changed_since(state: ClusterState, known: Claim | None, listed: Claim | None, version: str) -> bool:
-    """Whether the claim was changed, created or deleted after the list was made."""
+    """Check whether the claim was changed, created or deleted after the list was made."""
     if known is None:
         return listed is not None and state.versions.is_dead("ResourceClaim", listed.meta.uid)
     return older(listed.meta.resource_version if listed is not None else version, known.meta.resource_version)
 
 
 def _results(state: ClusterState, claim: Claim) -> tuple[tuple[str, ...], ...]:
-    """The devices that a claim has to hold."""
+    """Return the devices that a claim should hold according to its allocation, or to a write in flight."""
     results = claim.allocation.results if claim.allocation is not None else ()
     held = [(r.driver, r.pool, r.device, r.share_id) for r in results if not r.admin]
     if claim.record is not None and state.is_unsettled(claim):
@@ -106,7 +110,10 @@ def _held(state: ClusterState, uid: str) -> tuple[tuple[str, ...], ...]:
 
 
 def newly_misplaced(state: ClusterState, now: float) -> Iterator[Notice]:
-    """As `misplaced_steps`, for newly bound pods, once the watch of claims has had time to follow."""
+    """Yield a notice for each newly bound pod whose claim is allocated for another node.
+
+    A pod is checked only after a delay, so that the watch of claims can catch up.
+    """
     for key, since in list(state.elsewhere.items()):
         if now >= since + durations.BOUND_POD_REPAIR_DELAY:
             del state.elsewhere[key]

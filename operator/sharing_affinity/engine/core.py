@@ -128,12 +128,12 @@ class Engine:
 
     @property
     def extractions(self) -> ExtractionQueue:
-        """The extraction stage."""
+        """The queue of CEL evaluations that extract affinity keys from claims."""
         return self._state.extractions
 
     @property
     def workloads(self) -> Workloads:
-        """What the controllers of pods would do."""
+        """A reader that predicts what the controller of a pod would do."""
         return self._state.workloads()
 
     def observe(self, event: Event, now: float = 0.0) -> Changes:
@@ -145,7 +145,7 @@ class Engine:
         return self._note(self._state.observe(event, now))
 
     def take(self, kind: str, view: object, now: float = 0.0) -> Changes:
-        """As :meth:`observe`, for an object that the caller has parsed already."""
+        """Apply an added or changed object that the caller has parsed already. See :meth:`observe`."""
         return self._note(self._state.take(kind, view, now))
 
     def follow(self, version: KubernetesVersion, now: float = 0.0) -> Changes:
@@ -158,7 +158,7 @@ class Engine:
         return changes
 
     def extract(self, budget: int = 1) -> int:
-        """Do at most ``budget`` steps of the work that decisions and locks wait for.
+        """Do at most ``budget`` steps of the queued CEL evaluations and pool updates.
 
         A step evaluates one extractor or one selector, or looks at one pool. The CEL cost limit bounds its
         time. Call this before deciding, until it returns 0. Returns the minimum number of remaining steps.
@@ -176,8 +176,9 @@ class Engine:
     ) -> tuple[Decided, ...]:
         """Decide on pending pods in order, until none is due or ``more()`` is false.
 
-        Placements are assumed at once, so that the next decision takes them into account. The pod of a
-        namespace with a debt (:mod:`debts`) stays due until the next call, unless it is the first one.
+        Placements are assumed at once, so that the next decision takes them into account. If a namespace has
+        used more than its share of work (:mod:`debts`), its pod waits for the next call, unless it is the
+        first pod of this call.
         """
         if self._state.device_index.busy:
             self._note(Changes(self._state.device_index.nearly_done()))
@@ -201,7 +202,10 @@ class Engine:
         return tuple(decided)
 
     def run_until_settled(self, now: float, new_uuid: Callable[[], str]) -> Iterator[Decided]:
-        """Decide until nothing changes. Time stands still, so back-offs are skipped."""
+        """Decide on pending pods until nothing changes, and yield each decision.
+
+        Time does not advance, so back-offs are skipped.
+        """
         pending = self._state.pending
 
         def make_plans() -> None:
@@ -219,7 +223,10 @@ class Engine:
             yield from self._cycle.take(turn, now, new_uuid, self.decide)
 
     def _read_pending_pods(self) -> None:
-        """Evaluate their selectors and keys. The first pod that spreads then knows what the others need."""
+        """Evaluate the selectors and keys of all undecided pods, if a driver has `allocationPolicy: Spread`.
+
+        The first decision then knows which devices the other pods need.
+        """
         if not self._state.spreading:
             return
         for key in self.undecided():
@@ -227,24 +234,27 @@ class Engine:
                 final_answer(partial(self.claim_keys, key), self.extract)
 
     def waiting(self) -> Counter[Reason]:
-        """The number of pending pods by reason."""
+        """Count the pending pods by the reason why they wait."""
         return self._state.pending.reasons()
 
     def pending(self) -> int:
-        """How many pods wait, apart from those that another scheduler can place alone."""
+        """Count the pending pods, except for the pods that another scheduler can place alone."""
         others = sum(len(pods) for answer, pods, _ in self._state.pending.refused() if _is_foreign(answer))
         return len(self._state.pending) - others
 
     def undecided(self) -> tuple[PodKey, ...]:
-        """The pods without an answer since they were created or changed."""
+        """List the pending pods that have had no decision since they were created or changed."""
         return tuple(self._state.pending.unanswered())
 
     def unsettled(self) -> Mapping[str, tuple[str, str]]:
-        """Claims with a lost write, which may still allocate them: UID to namespace and name."""
+        """Return the claims whose allocation write has an unknown outcome, and may still be applied.
+
+        The result maps the claim's UID to its namespace and name.
+        """
         return self._state.unsettled()
 
     def old_records(self) -> Mapping[str, tuple[str, str]]:
-        """Other unallocated claims with a record that is no longer needed."""
+        """Return the unallocated claims whose record annotation is no longer needed, by UID."""
         state = self._state
         left = state.open_records.keys() - state.assumed.keys() - state.unsettled().keys()
         left -= {
@@ -253,7 +263,7 @@ class Engine:
         return {uid: state.open_records[uid] for uid in left}
 
     def next_at(self) -> float:
-        """When the next pod is due without any event."""
+        """Return the time at which the next pending pod is due, if no event comes first."""
         return self._state.pending.next_at()
 
     def renew(self) -> None:
@@ -261,7 +271,7 @@ class Engine:
         self._state.pending.renew()
 
     def pods(self) -> tuple[PodKey, ...]:
-        """Pods to decide on, in order: priority descending, creationTimestamp, namespace/name."""
+        """List the pending pods, sorted by descending priority, creationTimestamp, namespace and name."""
         return self._state.pending.in_order()
 
     def decide(self, pod: PodKey, now: float, new_uuid: Callable[[], str]) -> Decision:
@@ -272,7 +282,8 @@ class Engine:
         return self._cycle.decide(pod, now, new_uuid)
 
     def explain(self, pod: PodKey, now: float) -> Decision:
-        """As :meth:`decide`, but the diagnosis covers every node in detail, and there may be advice."""
+        """Return the decision for a pod as :meth:`decide` does, with details for every node and with
+        advice."""
         decision = self._cycle.decide(pod, now, any_share, detail=1 << 30)
         if found_no_node(decision):
             stalls, admission = self._rollouts.stalls, self._preemption.admission
@@ -288,31 +299,45 @@ class Engine:
         return decision
 
     def plan(self, now: float, more: Callable[[], bool] = lambda: True) -> None:
-        """Close devices for refused pods and judge their rollouts, until ``more()`` is false."""
+        """Plan preemptions for refused pods, and check whether their rollouts are stuck.
+
+        Stops when ``more()`` is false.
+        """
         for feature in self._state.features:
             feature.spare_time(now, more)
 
     def judge_rollouts(self, now: float, more: Callable[[], bool] = lambda: True) -> None:
-        """Do only the part of :meth:`plan` that refused pods wait for, until ``more()`` is false."""
+        """Check whether the rollouts of refused pods are stuck, until ``more()`` is false.
+
+        This is only the part of :meth:`plan` that refused pods wait for.
+        """
         self._rollouts.stalls.review(now, more, only_owed=True)
 
     def judge_rollouts_at(self) -> float:
-        """When :meth:`judge_rollouts` is due. It is never due while hundreds of pods wait for their turn."""
+        """Return the time at which :meth:`judge_rollouts` is due.
+
+        It is never due while hundreds of pods wait in the queue.
+        """
         return self._rollouts.stalls.owed_at()
 
     def _preempts(self) -> bool:
         return self._preemption in self._state.features
 
     def review_plans(self, now: float) -> Review:
-        """End the plans that have failed, and find the requests that the others need."""
+        """End the failed preemption plans, and return the API requests that the remaining plans need."""
         return self._preemption.review(now) if self._preempts() else Review()
 
     def expects_plans(self) -> bool:
-        """Whether :meth:`plan` and :meth:`review_plans` have to be called soon, also if nothing changes."""
+        """Check whether :meth:`plan` and :meth:`review_plans` have to be called soon, also if nothing
+        changes.
+        """
         return any(feature.is_busy() for feature in self._state.features)
 
     def resume_plans(self, now: float) -> None:
-        """Continue the stored plans, and no others. Call this as a new leader, before the first decision."""
+        """Continue the preemption plans that are stored in pods, and drop all other plans.
+
+        A new leader calls this before its first decision.
+        """
         self._state.workload_objects.wanted.clear()  # of questions in the middle of the first lists
         if not self._preempts() and any(pod.plan for pod in self._state.pods.values()):
             self._state.switch(self._preemption, on=True)  # only to remove these plans
@@ -322,42 +347,49 @@ class Engine:
         self._state.pending.take_over(now)
 
     def plans(self) -> tuple[Preempting, ...]:
-        """The pods for which devices are closed, by namespace and name."""
+        """List the current preemption plans, sorted by the namespace and name of the preemptor."""
         return tuple(self._preemption.described())
 
     def reservations(self, now: float) -> tuple[Reserved, ...]:
-        """The devices that are reserved, whole or in part, and for whom."""
+        """List the devices that are fully or partly reserved, with the owner of each reservation."""
         return reservations(self._state, now)
 
     def scale_up(
         self, now: float, resting: frozenset[str] = frozenset(), namespace: str = ""
     ) -> Generator[None, None, ScaleUp]:
-        """Plan the nodes that refused pods need, in short steps. Anything may happen between two steps.
+        """Plan the new nodes that refused pods need, in short steps. Events may come between two steps.
 
-        The pods with the ``resting`` UIDs are left out, and so are pods that equal them. With the
-        ``namespace`` of the placeholders, the plan also has what only the operator acts on.
+        ``resting`` has the UIDs of the pods in a back-off. These pods, and pods equal to them, are left out.
+        If ``namespace`` (that of the placeholder pods) is given, the plan also has the parts that only the
+        operator acts on.
         """
         helps = self._preemption.plans.helps if isinstance(self._preemption, Repacking) else None
         return self._node_planner.plan(now, resting, helps, namespace)
 
     def queue_revision(self) -> int:
-        """A number that changes with the set of pods that found no node. Then a new plan is urgent."""
+        """Return a counter that changes whenever the set of pods without a feasible node changes.
+
+        A change means that new nodes have to be planned soon.
+        """
         return self._state.pending.revision + self._preemption.admission.revision
 
     def scale_up_at_once(self, now: float) -> ScaleUp:
-        """As :meth:`scale_up`, in one step."""
+        """Plan the new nodes that refused pods need, without pauses. See :meth:`scale_up`."""
         return at_once(self.scale_up(now))
 
     def fleet(self, group: str, namespace: str, now: float = 0.0) -> Fleet | None:
-        """The nodes of a node group, and its placeholders in ``namespace``. None: there is no such group."""
+        """Return the nodes of a node group, and its placeholder pods in ``namespace``.
+
+        Returns None if the group does not exist.
+        """
         return fleet_of(self._handle, self._node_groups, group, namespace, now)
 
     def orphans(self, namespace: str) -> list[Pod]:
-        """The placeholders in ``namespace`` whose node group is not known."""
+        """List the placeholder pods in ``namespace`` whose node group is not known."""
         return self._node_groups.orphans(namespace)
 
     def claim_keys(self, pod: PodKey) -> tuple[RequestKeys, ...]:
-        """The affinity keys of a pending pod's claims. Call after :meth:`explain`."""
+        """Return the affinity keys of a pending pod's claims. Call after :meth:`explain`."""
         pod_claims = self._placer.reader.open(pod)
         return tuple(self._placer.reader.claim_keys(pod_claims)) if isinstance(pod_claims, PodClaims) else ()
 
@@ -366,12 +398,16 @@ class Engine:
         return self._cycle.assume(placement)
 
     def confirm(self, uid: str, resource_version: str = "", attempt: str = "") -> Changes:
-        """The allocation of a claim was stored with this resourceVersion. The claim stays assumed until the
-        watch shows the allocation. Idempotent."""
+        """Note that the API server has stored a claim's allocation with this resourceVersion.
+
+        The claim stays assumed until the watch shows the allocation. Idempotent.
+        """
         return self._note(self._state.confirm(uid, resource_version, attempt))
 
     def forget(self, uid: str, attempt: str = "") -> Changes:
-        """The allocation of a claim was certainly not stored. ``attempt`` is the id in the claim's record.
+        """Drop the assumed allocation of a claim, because its write has certainly failed.
+
+        ``attempt`` is the id in the claim's record.
 
         Idempotent. A confirmed allocation is not forgotten.
         """
@@ -381,154 +417,181 @@ class Engine:
         return self._note(self._state.release_assumption(uid, attempt))
 
     def reject(self, uid: str, attempt: str) -> Changes:
-        """As :meth:`forget`, because the API server refused the allocation. Other pods may go first, since
-        the next attempt may be refused as well."""
+        """Drop the assumed allocation of a claim, because the API server has refused the write.
+
+        Unlike :meth:`forget`, this lets other pods go first, since the next write may be refused as well.
+        """
         assumption = self._state.assumed.get(uid)
         if assumption is not None:
             self._state.pending.let_pass(assumption.pod)
         return self.forget(uid, attempt)
 
     def doubt(self, uid: str) -> Changes:
-        """The write of a claim got no answer. The claim holds its devices, and is not decided on, until the
-        watch shows the allocation or the write is forgotten."""
+        """Note that the write of a claim's allocation got no answer.
+
+        The claim keeps its devices and gets no new decision, until the watch shows the allocation or the
+        write is forgotten.
+        """
         return self._note(self._state.doubt(uid))
 
     def lost(self, uid: str) -> Record | None:
-        """The record of the claim's lost write, if this replica made it."""
+        """Return the record of a claim's allocation write that got no answer, if this replica sent the
+        write."""
         assumption = self._state.assumed.get(uid)
         return assumption.record if assumption is not None and assumption.doubtful else None
 
     def refuted(self, uid: str, lost: Record | None) -> Changes:
-        """The write that :meth:`lost` returned can no longer succeed. A later write of the claim is not
-        affected."""
+        """Drop the assumed allocation of a claim, because its unanswered write can no longer succeed.
+
+        ``lost`` is the result of :meth:`lost`. A later write of the claim is not affected.
+        """
         return self.forget(uid) if lost is not None and self.lost(uid) is lost else Changes()
 
     def awaits(self, write: ClaimWrite) -> bool:
-        """Whether the claim is assumed because of this write, and not of a later one."""
+        """Check whether the claim is assumed because of this write, and not of a later one."""
         assumption = self._state.assumed.get(write.uid)
         return assumption is not None and assumption.record is write.record
 
     def assumed(self) -> tuple[str, ...]:
-        """UIDs of the assumed claims."""
+        """Return the UIDs of the claims whose allocation is decided, but not yet shown by the watch."""
         return tuple(self._state.assumed)
 
     def misfit(self, pod: PodKey) -> Finding | None:
-        """Why a pod cannot run on the node that its claims select, even if kube-scheduler preempts there."""
+        """Return why a pod cannot run on the node that its claims select, even if kube-scheduler preempts
+        there.
+        """
         return self._placer.misfit(pod)
 
     def nodes_for(self, pod: PodKey) -> list[str]:
-        """The nodes that kube-scheduler could give a pod without claims, the best one first."""
+        """List the nodes that kube-scheduler could give to a pod without claims, the best node first."""
         return ranked_nodes(self._state, self._placer.reader, pod)
 
     def hidden_device(self, pod: PodKey, now: float) -> Finding | None:
-        """A device that a refused pod would get without its node selector and required node affinity."""
+        """Find a device that a refused pod would get without its node selector and required node affinity."""
         return final_answer(lambda: self._placer.attempt(pod, now, hidden_device), self.extract)
 
     def pinned_node(self, pod: PodKey) -> str:
-        """The node that the claims of a pod select, if all of them are allocated; otherwise empty."""
+        """Return the node that the claims of a pod select, if all of them are allocated; otherwise empty."""
         return self._state.pinned_if_whole(pod)
 
     def releases(self, now: float) -> tuple[Deallocation, ...]:
-        """The next steps to free unused allocations. Call this after changes, and regularly."""
+        """Return the next steps to deallocate unused claims. Call this after changes, and regularly."""
         others = self._releases.due(now, lambda pod: self.decide(pod, now, any_share))
         return (*self.urgent_releases(now), *others)
 
     def urgent_releases(self, now: float) -> tuple[Deallocation, ...]:
-        """Those of :meth:`releases` that a more important pod waits for. This is quick."""
+        """Return only the deallocations that a pod of higher priority waits for.
+
+        This is the quick part of :meth:`releases`.
+        """
         return tuple(self._giving_way.releases(now))
 
     def follow_ups(self, now: float) -> tuple[FollowUp, ...]:
-        """The steps that are due to bring placed pods to their nodes. A pod that got another one is told."""
+        """Return the requests that are due to get pods with allocated claims bound to their nodes.
+
+        Also queues an Event for each pod that was bound to another node than that of its claims.
+        """
         self._state.notices.extend(audit.newly_misplaced(self._state, now))
         return self._follow_ups.due(now)
 
     def expects_follow_ups(self) -> bool:
-        """Whether :meth:`follow_ups` has to be called soon, also if nothing changes."""
+        """Check whether :meth:`follow_ups` has to be called soon, also if nothing changes."""
         return self._follow_ups.expected
 
     def checked(self, check: FollowUp) -> None:
-        """The API server shows the pod of a `Step.CHECK` without node and nomination. Its claim may move."""
+        """End the cool-down of a deallocated claim, so that the claim may be allocated on another node.
+
+        Call this when the API server shows the pod of a `Step.CHECK` without a node and without a nomination.
+        """
         self._follow_ups.checked(check)
 
     def missing_costs(self, owner_uid: str) -> list[tuple[Pod, int]]:
-        """The deletion costs to write to the pods of a controller."""
+        """Return the pod deletion costs that still have to be written to the pods of a controller."""
         if not (costs := self._rollouts.costs.due(owner_uid)):
             self._state.workload_objects.lacking_costs.pop(owner_uid, None)  # until one of its pods changes
         return costs
 
     def stop_keeping(self) -> bool:
-        """Keep no device for successors any longer, for callers whose time stands still. False: none was."""
+        """End all reservations of devices for restarting workloads. Returns whether there were any.
+
+        This is for callers whose time does not advance.
+        """
         if was_keeping := self._rollouts.restarts.release_all():
             self.renew()
         return was_keeping
 
     def withdrawn(self) -> tuple[str, ...]:
-        """Assumed claims, by UID, whose devices were given back to kube-scheduler since the last call, or
-        give way to another pod. Their allocations must not be written any more."""
+        """Return the UIDs of the assumed claims whose allocation must no longer be written.
+
+        Since the last call, their devices were given back to kube-scheduler, or to a pod of higher priority.
+        """
         found = tuple(self._state.withdrawn)
         self._state.withdrawn.clear()
         return found
 
     def notices(self) -> tuple[Notice, ...]:
-        """Problems to report as Events, since the last call."""
+        """Return the problems to report as Events that were found since the last call."""
         found = tuple(self._state.notices)
         self._state.notices.clear()
         return found
 
     def lock_table(self, pools: Iterable[PoolId] | None = None) -> tuple[PoolLocks, ...]:
-        """The lock state of all affinity pools, or of some, sorted by driver and pool."""
+        """Return the lock state of all affinity pools, or of some, sorted by driver and pool."""
         return lock_table.lock_table(self._state, pools)
 
     def device_uses(self, pools: Iterable[PoolId]) -> tuple[capacity.DeviceUse, ...]:
-        """The devices of these affinity pools, with their capacity."""
+        """Return the devices of these affinity pools, with their capacity."""
         return tuple(capacity.device_uses(self._state, pools))
 
     def down_nodes(self) -> frozenset[str]:
-        """The names of the nodes that are not ready, unreachable or out of service."""
+        """Return the names of the nodes that are not ready, unreachable or out of service."""
         return frozenset(self._state.down_nodes)
 
     def stuck_holders(self, now: float, devices: Iterable[DeviceId]) -> tuple[tuple[DeviceId, Stuck], ...]:
-        """The holders of these devices that do not end."""
+        """List the claims on these devices whose pods are on a down node, or should have ended long ago."""
         return tuple(stuck_on(self._state, devices, now))
 
     def limit_uses(self, driver: str, now: float) -> list[capacity.LimitUse]:
-        """How much of its lock limit for a driver each namespace uses."""
+        """Return how much of its lock limit for a driver each namespace uses."""
         return capacity.limit_uses(self._state, driver, now)
 
     def waiting_pods(self) -> Iterator[Waiting]:
-        """The refused pods by driver and cause, in steps. Events may be observed between two steps."""
+        """Yield the refused pods by driver and cause, in steps. Events may be observed between two steps."""
         return waiting_pods(self._state)
 
     def drains(self, now: float, *, repacking: bool = False) -> Drains:
-        """The devices that drains would free, or repacking. For commands: this may take seconds."""
+        """Find the devices that could be freed by a drain, or by ``repacking``.
+
+        This is meant for commands, because it may take seconds.
+        """
         return DrainSearch(self._preemption.plans, now, repacking=repacking).run()
 
     def mixed_devices(self) -> tuple[MixedDevice, ...]:
-        """The devices whose confirmed holders have different keys."""
+        """Return the devices whose confirmed holders have different keys."""
         return mixed_keys.mixed_devices(self._state)
 
     def published(self) -> tuple[tuple[DeviceClass, ...], tuple[Pool, ...]]:
-        """All DeviceClasses and pools, for :class:`FencedClasses`."""
+        """Return all DeviceClasses and pools, for :class:`FencedClasses`."""
         return tuple(self._state.classes.values()), tuple(self._state.pools.values())
 
     def inventory(self) -> Inventory:
-        """The observed objects, for :mod:`adoption`."""
+        """Return the observed objects, for :mod:`adoption`."""
         return inventory(self._state)
 
     def affinity_pools(self) -> tuple[PoolId, ...]:
-        """All affinity pools, including deleted pools with held devices."""
+        """List all affinity pools, including deleted pools whose devices are still allocated."""
         return lock_table.affinity_pools(self._state)
 
     def slice_status(self, name: str) -> SliceStatus | None:
-        """The conditions of a SharingAffinitySlice, or ``None`` if it does not exist."""
+        """Return the conditions of a SharingAffinitySlice, or ``None`` if it does not exist."""
         return lock_table.slice_status(self._state, name)
 
     def driver_statuses(self, now: float) -> tuple[DriverStatus, ...]:
-        """What there is to say about each SharingAffinityDriver."""
+        """Return the status of each SharingAffinityDriver."""
         return lock_table.driver_statuses(self._state, now)
 
     def driver_pools(self, driver: str) -> tuple[Pool, ...]:
-        """The pools of a driver."""
+        """Return the pools of a driver."""
         return self._state.pool_cache.published_by(driver)
 
     def audit_steps(
@@ -547,12 +610,15 @@ class Engine:
         return self._state.rederive_steps(step)
 
     def is_decided(self, key: PodKey, uid: str) -> bool:
-        """Whether a new pod has been placed, refused or left to kube-scheduler. For the pod webhook."""
+        """Check whether a new pod has been placed, refused or left to kube-scheduler. For the pod webhook."""
         pod = self._state.pods.get(key)
         return pod is not None and pod.meta.uid == uid and not self._state.pending.lacks_answer(key)
 
     def pods_go_first(self, now: float) -> bool:
-        """Whether a pod is due whose namespace has less debt (:mod:`debts`) than the next evaluation's."""
+        """Check whether the next pending pod should go before the next CEL evaluation.
+
+        That is so if the pod's namespace has used less work (:mod:`debts`) than that of the evaluation.
+        """
         debt, state = self._evaluations.least_debt() - SHORT, self._state
         return 0 < debt < inf and state.pending.least_debt(now, state.debts.of_pods) < debt
 
@@ -570,10 +636,10 @@ class Engine:
         return final_answer(partial(idle_reasons, self._state, self._placer, now), self.extract)
 
     def pods_short_of_room(self, driver: str) -> list[PodKey]:
-        """List the pods with several devices of a driver for which too few nodes are free."""
+        """List the pods that need several devices of a driver, and for which too few nodes are free."""
         return sorted({key for pods in shortage(self._state, driver, 1)[2] for _, _, key in pods})
 
     def rebalancing(self, now: float, scope: Scope) -> Planner:
-        """Return a planner for the moves of running pods. The pending pods have their decisions already."""
+        """Return a planner for moves of running pods. Decide on the pending pods before calling this."""
         waiting = [group.pod for group in self.waiting_pods() if group.category is Category.SHORTAGE]
         return Planner(self._handle, now, scope, waiting)

@@ -17,24 +17,33 @@ MAX_POD_BACKOFF: Final = 10.0
 POD_BACKOFF_RESET: Final = 30.0
 """After this long without a failed attempt, the back-off begins at its initial value again."""
 BIND_WAIT_BACKOFF: Final = 0.002
-"""The initial back-off of a pod that waits for the binds of other pods. Each of those binds requeues it."""
+"""The initial back-off of a pod that waits for other pods to be bound. Each such bind requeues the pod."""
 MAX_IN_UNSCHEDULABLE: Final = 300.0
 """An unschedulable pod is tried again after this long, also without a queueing hint."""
 RESERVATION_RECHECK: Final = 1.0
 """Expired reservations are removed this often. A pod that an expiring reservation keeps off a device is
 tried again after this long, or after its back-off if that is longer."""
 BINDING_FAILURE_EXCLUSION: Final = 1.0
-"""After a failed binding condition, the pod first avoids the node this long. That is enough to move."""
+"""After a first failed binding condition, the pod avoids the node this long.
+
+That is enough to get another node.
+"""
 
 # A new leader
 TAKEOVER_STRICT_ORDER: Final = 0.5
-"""For this long, pods are tried strictly by priority and age. Then new pods get every second turn."""
+"""For this long, a new leader tries pods strictly by priority and age.
+
+Then new pods get every second turn.
+"""
 TAKEOVER_PRIORITY_ORDER: Final = 5.0
-"""For this long, no new pod of lower priority overtakes the pods that were already pending."""
+"""For this long after a takeover, no new pod overtakes an already pending pod of higher priority."""
 TAKEOVER_CEL_WAIT: Final = 1.0
-"""The longest time for which the queue waits for the CEL results of one such pod, or of allocated claims."""
+"""The longest time for which a new leader pauses its queue to wait for CEL results.
+
+The results are those of one pod that was already pending, or of the allocated claims.
+"""
 TAKEOVER_READ_WAIT: Final = 2.0
-"""The longest time for which the queue waits until the controllers of pending pods are read."""
+"""The longest time for which a new leader pauses its queue to read the controllers of pending pods."""
 TAKEOVER_AFTER_START: Final = 60.0
 """A process that leads within this time after its start may have missed the end of some pods."""
 
@@ -64,38 +73,46 @@ FAILURE_MEMORY: Final = 900.0
 
 # Reading controllers and templates, which are not watched
 WORKLOAD_READ_FRESH: Final = 5.0
-"""A read counts as current this long. An eviction, or the end of a pod, can demand a newer one."""
+"""A controller or template that was read counts as current this long.
+
+An eviction, or the end of a pod, can require a newer read.
+"""
 WORKLOAD_READ_RETRY: Final = 30.0
-"""A failed read may be repeated after this long."""
+"""A failed read of a controller or template may be repeated after this long."""
 WORKLOAD_READ_EXPIRY: Final = 120.0
-"""An object is forgotten this long after it was last read."""
+"""A controller or template is forgotten this long after it was last read."""
 JOB_OWNER_MEMORY: Final = 900.0
 """A namespace whose Jobs belong to other controllers is remembered this long."""
 
 # Devices that a restarting workload keeps
 RESTART_RESERVATION: Final = 30.0
-"""The devices stay reserved this long after the workload's last progress, plus its minReadySeconds."""
+"""The devices of a restarting workload stay reserved this long after its last progress, plus its
+minReadySeconds.
+"""
 RESTART_UNTRIED_EXTENSION: Final = 60.0
-"""They stay reserved up to this much longer while a new pod still waits for its claims."""
+"""A restarting workload's devices stay reserved up to this much longer while a new pod waits for its
+claims."""
 RESTART_POD_STARTUP: Final = 300.0
-"""A new pod that is bound but not ready counts as progress this long."""
+"""A new pod of a restarting workload counts as progress this long while it is bound but not ready."""
 MAX_RESTART_RESERVATION: Final = 900.0
-"""The reservation ends at the latest this long after an old pod has left the device."""
+"""A restarting workload's reservation ends at the latest this long after an old pod has left the device."""
 
 # Rollouts that cannot finish
 ROLLOUT_POLL: Final = 2.0
 """The pods of a workload with an unschedulable replica are checked for changes this often."""
 ROLLOUT_REJUDGE: Final = 20.0
-"""A rollout is judged this often while its pods stay the same, because its strategy may have changed.
-For this long after a change, a rollout without a verdict is judged at every second poll."""
+"""A rollout is checked this often while its pods stay the same, because its strategy may have changed.
+
+For this long after a change, a rollout without a verdict is checked at every second poll.
+"""
 NEW_POD_HELP_WAIT: Final = 15.0
 """Within this time after a pod's creation, preemption or a scale-up may still begin for it."""
 ROLLOUT_RESULT_PER_POD: Final = 0.1
-"""The result of a simulated rollout is reused this long for each of its pods, so large ones are rare."""
+"""A rollout's simulation is reused for this time multiplied by its pods, so large simulations are rare."""
 
 # Unbound pods that give their devices to a pod of higher priority
 GIVING_WAY_DEADLINE: Final = 30.0
-"""The devices stay reserved at most this long for the pod of higher priority."""
+"""Devices that are taken from unbound pods stay reserved at most this long for the pod of higher priority."""
 GIVING_WAY_RELEASE_RETRY: Final = 1.0
 """The request to clear a victim's allocation is repeated this often."""
 INITIAL_GIVING_WAY_BACKOFF: Final = 1.0
@@ -103,7 +120,10 @@ INITIAL_GIVING_WAY_BACKOFF: Final = 1.0
 
 # Preemption
 PLAN_STORE_DELAY: Final = 1.0
-"""A plan without evictions is stored in the pod's status after this long. Most end sooner."""
+"""A preemption plan without evictions is stored in the pod's status after this long.
+
+Most plans end sooner.
+"""
 PLAN_REQUEST_RETRY: Final = 2.0
 """An eviction, or a write of a plan, is repeated this often. So is the check of a plan that is paused or
 repacks."""
@@ -124,7 +144,10 @@ MOVE_TIMEOUT: Final = 600.0
 UNFINISHED_MOVE_DELAY: Final = 30.0
 """A move is reported when its next step has been due this long."""
 UNFINISHED_MOVE_REPEAT: Final = 600.0
-"""Its Event is written again after this long. The API server deletes Events after an hour."""
+"""The Event of an unfinished move is repeated after this long.
+
+The API server deletes Events after an hour.
+"""
 
 # Repacking
 REPACK_SURVEY_REUSE: Final = 2.0
@@ -144,4 +167,4 @@ NODE_SAMPLE_REFRESH: Final = 10.0
 SPARE_NODE_TURN: Final = 3600.0
 """Cluster Autoscaler has this long to remove a node with holders. With its defaults, it needs 15 minutes."""
 SPARE_NODE_READ: Final = 30.0
-"""The controllers of that node's holders are read again after this long."""
+"""The controllers of the pods on a node that Cluster Autoscaler may remove are read again after this long."""

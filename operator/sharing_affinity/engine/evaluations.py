@@ -1,4 +1,4 @@
-"""Does the work that questions wait for, and asks again.
+"""Runs the queued CEL evaluations, and repeats the calls that had to wait for their results.
 
 No decision evaluates an extractor or a selector. It queues the work, and raises `NotReady` or answers
 `Reason.EXTRACTION_PENDING`. A pod in the queue is then woken by a hint. All other callers use `until_ready`.
@@ -18,17 +18,17 @@ from sharing_affinity.engine.types import Changes
 
 T = TypeVar("T")
 Steps = Generator[None, None, T]
-"""Work in short steps, with its result."""
+"""A generator that does work in short steps, and returns the result at its end."""
 
 
 class Evaluations:
     def __init__(self, state: ClusterState) -> None:
         self._state = state
         self._turn = False
-        """Extractions and look-ups take turns, so that neither delays the other."""
+        """Key extractions and selector look-ups alternate, so that neither delays the other."""
 
     def run(self, budget: int = 1) -> int:
-        """See :meth:`Engine.extract`."""
+        """Do at most ``budget`` steps of queued work. Returns the minimum number of remaining steps."""
         state = self._state
         for _ in range(budget):
             if state.pool_cache.stale:
@@ -51,7 +51,10 @@ class Evaluations:
         return len(state.pool_cache.stale) + selectors + state.extractions.waiting
 
     def least_debt(self) -> float:
-        """The debt of the namespace whose evaluation is next (:mod:`debts`). Infinite if there is none."""
+        """Return the excess work (:mod:`debts`) of the namespace whose evaluation is next.
+
+        Returns infinity if no evaluation is queued.
+        """
         state = self._state
         if not (state.device_index.busy or state.extractions.busy):
             return state.scarcity.debt
@@ -66,7 +69,10 @@ class Evaluations:
 
 
 def until_ready(ask: Callable[[], T], work: Callable[[], object]) -> Steps[T]:
-    """Ask until `NotReady` is no longer raised. Each step between does some ``work``."""
+    """Call ``ask`` until it no longer raises `NotReady`, and return its result.
+
+    Calls ``work`` and yields between two attempts.
+    """
     while True:
         try:
             return ask()
@@ -84,7 +90,7 @@ def at_once(steps: Steps[T]) -> T:
 
 
 def coarser(steps: Steps[T], count: int) -> Steps[T]:
-    """Take ``count`` tiny steps as one."""
+    """Wrap a generator of tiny steps, so that it yields only once for each ``count`` steps."""
     while True:
         try:
             for _ in range(count):
@@ -95,7 +101,10 @@ def coarser(steps: Steps[T], count: int) -> Steps[T]:
 
 
 def final_answer(ask: Callable[[], T], evaluate: Callable[[int], int]) -> T:
-    """The answer once no work is left, for callers that can wait. ``evaluate`` is `Evaluations.run`."""
+    """Run all queued evaluations, and return the result of ``ask`` once it queues no further one.
+
+    This is for callers that can wait. ``evaluate`` is `Evaluations.run`.
+    """
 
     def checked() -> T:
         if not evaluate(0):
@@ -108,6 +117,9 @@ def final_answer(ask: Callable[[], T], evaluate: Callable[[int], int]) -> T:
 
 
 def catch_up(state: ClusterState, signatures: Sequence[Signature], asker: str) -> None:
-    """Apply supposed changes to the index. Waiting would not help: each question makes them again."""
+    """Update the device index at once, after simulated changes.
+
+    Waiting for the usual update would not help, because each simulation makes its changes again.
+    """
     index = state.device_index
     at_once(until_ready(lambda: index.require(signatures, asker), lambda: state.note(Changes(index.work()))))

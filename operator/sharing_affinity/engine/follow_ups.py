@@ -12,8 +12,8 @@ pod waits, if kube-scheduler does not preempt, or after some time without a nomi
 stands for then gets the reservation. A guard that outlasts several attempts is reported.
 
 In a cluster with PriorityClasses, and while kube-scheduler is behind, every pod outside a PodGroup gets a
-guard. So its allocation can give way (:mod:`giving_way`). That guard stays until kube-scheduler has
-failed to use the allocation.
+guard. So its devices can be given to a pod of higher priority (:mod:`giving_way`). That guard stays until
+kube-scheduler has failed to use the allocation.
 
 **Early move.** The cool-down of a claim ends when kube-scheduler has certainly seen it unallocated
 (`_may_move`), and the API server confirms that the pod has neither a node nor a nomination.
@@ -56,7 +56,7 @@ _Needed = Iterator[tuple[FollowUp, float]]
 
 
 class FollowUps:
-    """Derives the steps from the state, and remembers only when to repeat them."""
+    """Computes the requests that get allocated pods bound. Stores only when to repeat each request."""
 
     def __init__(self, state: ClusterState) -> None:
         self._state = state
@@ -87,7 +87,7 @@ class FollowUps:
         return tuple(found)
 
     def checked(self, check: FollowUp) -> None:
-        """See :meth:`Engine.checked`."""
+        """End the cool-down of a claim after its `Step.CHECK` has passed. See :meth:`Engine.checked`."""
         state = self._state
         claim = state.claims.get((check.namespace, check.claim))
         cleared = state.node_backoff.cleared.get(claim.meta.uid) if claim is not None else None
@@ -103,7 +103,11 @@ class FollowUps:
         state.pending.happened([hints.claim(*claim.key)])
 
     def _report_guard(self, claim: Claim) -> None:
-        """The claim gets an Event too, because its pod may be gone. ``doctor`` reads that one."""
+        """Queue Events about a guard that cannot be removed from a claim's `reservedFor`.
+
+        The claim gets an Event as well as its pods, because the pods may be gone. ``doctor`` reads the
+        claim's Event.
+        """
         state, reason = self._state, NoticeReason.ALLOCATION_REJECTED
         message = (
             f"the operator cannot remove {GUARD} from status.reservedFor of claim {claim.meta.name}, so the "
@@ -168,7 +172,7 @@ class FollowUps:
                 yield wake, durations.SCHEDULER_REFUSAL_DELAY
 
     def _may_move(self, pod: Pod, claim: Claim) -> bool:
-        """Whether a refusal for an unallocated claim proves that no bind to the old node can follow.
+        """Check whether a refusal for an unallocated claim proves that no bind to the old node can follow.
 
         The caller knows that kube-scheduler cleared the claim itself. So its cache is not from the time
         before the allocation. The refusal names no claim, so the pod must not have a second one.
@@ -183,10 +187,11 @@ class FollowUps:
 
 
 def needs_guard(state: ClusterState, pod: Pod, placed: Placed, now: float) -> bool:
-    """Whether kube-scheduler has to refuse the pod once without clearing the allocation, or has to write
-    the claim before it binds the pod.
+    """Check whether a pod's new allocation has to be reserved for a guard instead of the pod.
 
-    After a clear, this refusal makes sure that the next ones differ from those in its cache.
+    A guard is needed if kube-scheduler has to refuse the pod once without clearing the allocation, or has to
+    write the claim before it binds the pod. After a deallocation, that refusal makes sure that the next
+    refusals differ from those in kube-scheduler's cache.
     """
     if state.node_backoff.cleared:
         for write in placed.writes:
@@ -202,7 +207,10 @@ def needs_guard(state: ClusterState, pod: Pod, placed: Placed, now: float) -> bo
 
 
 def _keeps_guard(state: ClusterState, pod: Pod, claim: Claim) -> bool:
-    """The guard must stop neither a clear by kube-scheduler, nor a bind whose write of the claim fails."""
+    """Check whether the guard may stay in `reservedFor` of a pod's claim.
+
+    The guard must block neither a deallocation by kube-scheduler, nor a bind whose write of the claim fails.
+    """
     refusal = pod.refusal
     would_clear = refusal is not None and refusal.unavailable and not refusal.deallocated
     has_failed = refusal is not None and not refusal.no_node and pod.key in state.tried
@@ -214,7 +222,7 @@ def guarded(placed: Placed) -> Placed:
 
 
 def _cannot_use(pod: Pod) -> bool:
-    """Whether kube-scheduler has refused the pod with its allocation, and only the guard stopped a clear."""
+    """Check whether kube-scheduler has refused a pod's allocation, and only the guard kept it allocated."""
     refusal = pod.refusal
     if refusal is None or pod.group:
         return False

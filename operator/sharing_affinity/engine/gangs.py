@@ -32,24 +32,30 @@ from sharing_affinity.engine.types import Decision, NotServed, Placed, PodKey, R
 
 @dataclass(slots=True)
 class GangPlacement:
-    """The decisions on the members that depend on the gang. A ``refusal`` replaces all of them."""
+    """The decisions for the members of a gang. If ``refusal`` is set, it applies to all members instead."""
 
     members: dict[PodKey, Decision] = field(default_factory=dict)
     refusal: Unplaced | NotServed | None = None
 
 
 def depends_on_gang(alone: Decision) -> bool:
-    """Whether the gang decides on a pod with this answer. Other answers name a problem of the pod itself."""
+    """Check whether a pod's own decision still depends on the other members of its gang.
+
+    It does not if the decision names a problem of the pod itself.
+    """
     return isinstance(alone, Placed) or (alone.reason is Reason.NO_NODE and alone.finding is None)
 
 
 def _reserved_for_guard(placed: Placed) -> Placed:
-    """kube-scheduler would remove a reservation for the pod in each attempt, one request after the other."""
+    """Return the placement with its claims reserved for the guard instead of the pod.
+
+    kube-scheduler would remove a reservation for the pod in each attempt, one request after the other.
+    """
     return replace(placed, writes=tuple(replace(write, reserved_for=GUARD_ENTRY) for write in placed.writes))
 
 
 def is_of_gang(placed: Placed) -> bool:
-    """Whether a placement is part of the plan for a gang."""
+    """Check whether a placement is part of the plan for a gang."""
     return any(write.reserved_for == GUARD_ENTRY for write in placed.writes)
 
 
@@ -58,7 +64,10 @@ def _advice(refusal: Decision, finding: Finding) -> Finding:
 
 
 def _lock_limit(refusal: Unplaced | NotServed, group: str) -> Finding | None:
-    """If a member was refused for the lock limit, no further node or device would help the gang."""
+    """Return the finding for a gang whose member was refused for the lock limit, or else None.
+
+    No further node or device would help such a gang.
+    """
     if not isinstance(refusal, Unplaced):
         return None
     for reason in refusal.diagnosis.counts():
@@ -74,7 +83,7 @@ class Gangs:
         self._state, self._placer = state, placer
 
     def plan(self, pod: Pod, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> GangPlacement:
-        """Decide on the gang of a pod. Changes nothing but queues."""
+        """Decide on all members of a pod's gang. Changes nothing except the queues of evaluations."""
         state = self._state
         needed, members = state.groups.needed(pod), state.groups.members(pod)
         awaited = frozenset({hints.pod_group(*group_key(pod)), hints.members(*group_key(pod))})

@@ -126,13 +126,13 @@ class Handle:
             self._state.pending.put(self.pods[key])
 
     def pause_queue(self, until: float) -> None:
-        """Schedule no pod before a time."""
+        """Pause the scheduling queue, so that no pod is scheduled before ``until``."""
         self._state.pending.held_until = until
 
     def record_event(self, pod: Pod, reason: NoticeReason, message: str) -> None:
         self._state.notices.append(Notice(reason, "Pod", *pod.key, message, pod.meta.uid))
 
     def record_progress(self, workload: Ref, reason: NoticeReason, message: str) -> None:
-        """Record a Normal Event on a workload, if that has been read."""
+        """Record a Normal Event on a workload, if the workload object has been read."""
         if (view := self.workload_objects.views.get(workload)) is not None:
             self._state.notices.append(Notice(reason, *workload, message, view.meta.uid, is_warning=False))

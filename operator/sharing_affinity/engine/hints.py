@@ -51,12 +51,15 @@ ANYWHERE: Final = ""
 
 
 def claim(namespace: str, name: str) -> Hint:
-    """The claim was created, deleted, allocated or deallocated."""
+    """Return the hint that a claim was created, deleted, allocated or deallocated."""
     return ("claim", namespace, name)
 
 
 def storage_object(key: Hashable) -> Hint:
-    """A storage object of this name, or namespace and name, has changed. `ANYWHERE`: any may have."""
+    """Return the hint that a storage object has changed.
+
+    ``key`` is its name, or its namespace and name. `ANYWHERE` means that any storage object may have changed.
+    """
     return ("storage object", key)
 
 
@@ -65,37 +68,37 @@ def device_class(name: str) -> Hint:
 
 
 def pod_group(namespace: str, name: str) -> Hint:
-    """The PodGroup was created, changed or deleted."""
+    """Return the hint that a PodGroup was created, changed or deleted."""
     return ("pod group", namespace, name)
 
 
 def members(namespace: str, group: str) -> Hint:
-    """More or fewer pods of the group can be scheduled."""
+    """Return the hint that the number of schedulable pods in a PodGroup has changed."""
     return ("members", namespace, group)
 
 
 def unlocked(driver: str) -> Hint:
-    """A device of this driver lost its last holder."""
+    """Return the hint that a device of this driver has lost its last holder."""
     return ("unlocked", driver)
 
 
 def locked(driver: str, keys: KeyMap) -> Hint:
-    """A device became locked to these keys."""
+    """Return the hint that a device has become locked to these keys."""
     return ("locked", driver, keys)
 
 
 def shrunk(driver: str, keys: KeyMap) -> Hint:
-    """A device that stays locked to these keys lost a holder."""
+    """Return the hint that a device has lost a holder, but stays locked to these keys."""
     return ("shrunk", driver, keys)
 
 
 def left(device: tuple[str, str, str]) -> Hint:
-    """A device lost a holder, or a plan."""
+    """Return the hint that a device has lost a holder, or is no longer closed by a preemption plan."""
     return ("left", device)
 
 
 def room_on(node: str) -> Hint:
-    """A pod left the node, or requests less."""
+    """Return the hint that a pod has left this node, or requests fewer resources."""
     return ("room", node)
 
 
@@ -104,20 +107,20 @@ def room_left(node: str) -> Hints:
 
 
 def neighbours(namespace: str) -> Hint:
-    """A pod of this namespace got a node, left a node, or has other labels."""
+    """Return the hint that a pod of this namespace got a node, left a node, or has other labels."""
     return ("neighbours", namespace)
 
 
 def plan_ended(likeness: Hashable) -> Hint:
-    """The plan has ended that equal pods had together."""
+    """Return the hint that the preemption plan of a group of equal pods has ended."""
     return ("plan", likeness)
 
 
 def evaluated(extractor: Extractor, config: DeviceConfig) -> Hint:
-    """A queued extractor evaluation has been made."""
+    """Return the hint that a queued extractor evaluation has finished."""
     return ("evaluated", extractor, config)
 
 
 def indexed(signature: tuple[str, ...]) -> Hint:
-    """The index of devices for these selectors is up to date."""
+    """Return the hint that the device index is up to date for these selectors."""
     return ("indexed", signature)

@@ -1,7 +1,7 @@
 """Says why devices of a driver with `allocationPolicy: Spread` are idle while pods share others.
 
-Each pod that shares is placed again on trial. If one would get an idle device, the pods merely sit badly, and
-the driver's devices get no reason. So the answer comes from the code that decides.
+The placement of each sharing pod is simulated again. If a pod would get an idle device, the pods are only
+badly distributed, and the driver's devices get no reason. So the answer comes from the code that decides.
 """
 
 from __future__ import annotations
@@ -36,7 +36,10 @@ _WORKLOADS: Final = 100
 
 
 class Why(IntEnum):
-    """If pods leave a device idle for different reasons, the first counts."""
+    """The reasons why a device stays idle.
+
+    If pods have different reasons, the first in this list is reported.
+    """
 
     PENDING_POD = auto()
     OTHER_VALUES = auto()
@@ -54,7 +57,7 @@ class IdleReason(NamedTuple):
 
 
 def idle_reasons(state: ClusterState, placer: Placer, now: float) -> dict[DeviceId, IdleReason]:
-    """Return the idle devices that no sharing pod would take. Raises `NotReady`."""
+    """Return the reason for each idle device that no sharing pod would take. Raises `NotReady`."""
     found: dict[DeviceId, IdleReason] = {}
     if not state.options.scoring:
         return found
@@ -90,14 +93,17 @@ def _sharing(state: ClusterState, uses: Sequence[DeviceUse]) -> Iterator[Mover |
 
 
 def _without_volumes(pod: Pod) -> Pod:
-    """Callers may not know the volumes, and the pod would then fit nowhere."""
+    """Return the pod without its volumes. Callers may not know the volumes, and the pod would fit nowhere."""
     return replace(pod, volumes=(), storage=NO_STORAGE)
 
 
 def _reasons_of(
     state: ClusterState, placer: Placer, mover: Mover, idle: Sequence[DeviceUse], now: float
 ) -> dict[DeviceId, IdleReason] | None:
-    """None: the pod would take an idle device, or it cannot be placed with what is known."""
+    """Simulate the placement of a pod, and return why it takes none of the ``idle`` devices.
+
+    Returns None if the pod would take an idle device, or cannot be placed with the known objects.
+    """
     with suppress(Abort, NodeError, TooManySignatures), WhatIf(state) as world:
         relocation = Relocation(state, placer, world, now, state.soon(now))
         relocation.leave([mover])

@@ -55,13 +55,16 @@ Decide = Callable[[PodKey], Decision]
 
 
 def is_own(claim: Claim) -> bool:
-    """Whether the allocation was written by the operator."""
+    """Check whether the allocation was written by the operator."""
     allocation = claim.allocation
     return allocation is not None and claim.record is not None and allocation.fits(claim.record)
 
 
 class Deallocations:
-    """Finds the steps. Most idle claims only wait for their bind, and are examined once."""
+    """Finds the steps to deallocate unused claims.
+
+    Most allocated claims without a running pod only wait for the bind, and are examined once.
+    """
 
     def __init__(self, state: ClusterState, misfit: Callable[[PodKey], Finding | None]) -> None:
         """``misfit`` says why a pod cannot run on the node of its claims."""
@@ -71,7 +74,7 @@ class Deallocations:
         """The last reason to free each allocation, and when it was first found."""
 
     def due(self, now: float, decide: Decide) -> tuple[Deallocation, ...]:
-        """The steps that are due now, by namespace and name."""
+        """Return the deallocation steps that are due now, sorted by namespace and name."""
         state = self._state
         self._kept = {
             key: kept
@@ -98,7 +101,11 @@ class Deallocations:
         )
 
     def _may_be_binding(self, pod: Pod) -> bool:
-        """A refusal is proof only while its cause lasts: kube-scheduler tries a pod again without a trace."""
+        """Check whether kube-scheduler may be binding a pod right now.
+
+        A refusal rules that out only while its cause lasts, because kube-scheduler retries a pod without a
+        trace.
+        """
         state = self._state
         if state.may_be_binding(pod):
             return True
@@ -107,14 +114,17 @@ class Deallocations:
 
 
 class _Examined(NamedTuple):
-    """An allocation has no reason to be freed ``until`` this time, unless one of these objects changes."""
+    """A cached result: an allocation may stay ``until`` this time, unless an object in ``basis`` changes."""
 
     until: float
     basis: list[object]
 
 
 def _may_keep_until(state: ClusterState, claim: Claim) -> float:
-    """The end of the grace time, if `_basis` has all that counts before it."""
+    """Return the time until which an allocation needs no new examination: the end of its grace time.
+
+    Returns minus infinity if more than the objects of `_basis` can change the result.
+    """
     pods = state.waiting_pods(claim)
     if claim.allocation is None or not claim.reserved_for or any(p.group or p.claims[1:] for p in pods):
         return -inf
@@ -161,7 +171,7 @@ def _steps(state: ClusterState, keys: list[ClaimKey], now: float, decide: Decide
 
 
 def _shuffle_key(key: tuple[str, str], now: float) -> bytes:
-    """A sort key for an order that changes every second, because only some can be examined in one search."""
+    """Return a sort key that shuffles objects every second, because one search examines only some of them."""
     return blake2b(f"{key}{now:.0f}".encode(), digest_size=8).digest()
 
 
@@ -197,12 +207,15 @@ def _reason(
 
 
 def _was_tried(state: ClusterState, pod: Pod) -> bool:
-    """Whether the pod's last refusal is about its allocation. An earlier one may be written after it."""
+    """Check whether kube-scheduler's last refusal of a pod is about the pod's current allocation.
+
+    A refusal from before the allocation may be written after it.
+    """
     return pod.key in state.tried and pod.refusal is not None and not pod.refusal.unallocated
 
 
 def _was_refused(state: ClusterState, pod: Pod, since: float) -> bool:
-    """Whether kube-scheduler could not place the pod with this allocation.
+    """Check whether kube-scheduler could not place the pod with this allocation.
 
     If kube-scheduler refused the pod for its claims before, it tries again now, and a new refusal shows.
     Until then, the pod may be waiting to be bound, for minutes if kube-scheduler has much to do. A pod that
@@ -216,7 +229,7 @@ def _was_refused(state: ClusterState, pod: Pod, since: float) -> bool:
 
 
 def _why_unusable(state: ClusterState, claim: Claim, allocation: Allocation, pods: list[Pod]) -> str:
-    """Why no pod can use the allocation on its node."""
+    """Return why no pod can use an allocation, such as a deleted node. Empty if a pod can use it."""
     node_name = allocation.node
     if node_name is not None and node_name not in state.nodes:
         return f"node {node_name} is gone"
@@ -241,7 +254,7 @@ def _why_unusable(state: ClusterState, claim: Claim, allocation: Allocation, pod
 
 
 def _can_follow(state: ClusterState, pod: Pod) -> bool:
-    """Whether the pod's other claims may still be allocated on the node of the first."""
+    """Check whether a pod's unallocated claims may still be allocated on the node of its allocated claim."""
     if not state.open_claims(pod):
         return True
     answer = state.pending.answer(pod.key)
@@ -260,9 +273,12 @@ class _RefusedPods:
         self._gangs: dict[GroupKey, bool] = {}
 
     def could_have(self, claim: Claim, above: float = -inf) -> bool:
-        """Whether a refused pod ``above`` a priority could have devices of this claim, or room on its node.
+        """Check whether a refused pod could use the devices of this claim, or the room on its node.
 
-        Each pod counts for one claim."""
+        Only pods with a priority higher than ``above`` count. Each pod counts for one claim.
+
+        Each pod counts for one claim.
+        """
         state = self._state
         pod = next((p for p in state.waiting_pods(claim) if (g := state.groups.of(p)) and g.min_count), None)
         if pod is None:
@@ -301,7 +317,7 @@ class _RefusedPods:
 
 
 def _uses(decision: Decision, nodes: set[str | None], devices: set[DeviceId]) -> bool:
-    """Whether the pod was placed on one of the nodes or devices."""
+    """Check whether the pod was placed on one of the nodes or devices."""
     if not isinstance(decision, Placed):
         return False
     chosen = ((r.driver, r.pool, r.device) for write in decision.writes for r in write.record.results)

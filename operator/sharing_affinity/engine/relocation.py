@@ -1,7 +1,7 @@
-"""Plays pods off their devices, for drains and for repacking.
+"""Simulates moving pods off their devices, for drains and for repacking.
 
-Only a pod whose replacement would be alike is played (`Workloads.replacement`). It leaves with the claims
-that it owns, and is placed again.
+A move is simulated only for a pod whose replacement would be alike (`Workloads.replacement`). It leaves with
+the claims that it owns, and is placed again.
 
 A larger replacement might fit elsewhere, but not back in its old place if the move fails. Creating it as a
 dry run would show all that admission changes, but needs the right to create any pod.
@@ -31,7 +31,7 @@ Placing = Callable[[Attempt], Winner | None]
 
 
 class Mover(NamedTuple):
-    """A pod as its replacement would be, and the claims that end with it."""
+    """A pod to move, in the form that its replacement would have, and the claims that are deleted with it."""
 
     pod: Pod
     claims: tuple[Claim, ...]
@@ -44,7 +44,10 @@ class NewPlace(NamedTuple):
 
 
 class Lock(NamedTuple):
-    """The shared devices with one lock. For each of ``emptiable``, the others have enough capacity left."""
+    """The shared devices that are locked to the same values.
+
+    A device is in ``emptiable`` if the other devices have enough free capacity for its holders.
+    """
 
     devices: list[DeviceUse]
     emptiable: list[DeviceUse]
@@ -79,7 +82,7 @@ def loose_among(uses: Iterable[DeviceUse]) -> list[Lock]:
 
 
 def may_own(state: ClusterState, pod: Pod, claim: Claim) -> bool:
-    """Check that a pod's replacement is not known to use the same claim.
+    """Check whether a claim may belong to this pod alone, so that its replacement would get a new claim.
 
     A claim without an owner is the pod's own if a webhook has injected it into this pod alone. Only the
     controller shows that, so it has to be read before an eviction.
@@ -95,8 +98,10 @@ def may_own(state: ClusterState, pod: Pod, claim: Claim) -> bool:
 
 
 def evictable_pods(state: ClusterState, device: DeviceId) -> list[Pod]:
-    """The live pods of a device, as the queue would take them. None of them if one cannot be evicted, has no
-    controller, or would not release its claim."""
+    """List the live pods on a device in queue order, if evicting them would free the device.
+
+    The list is empty if a pod cannot be evicted, has no controller, or its claim would stay allocated.
+    """
     pods = {}
     for hold in state.ledger.occupancy(device).holds:
         claim = state.claims.get((hold.namespace, hold.claim))
@@ -112,7 +117,11 @@ def evictable_pods(state: ClusterState, device: DeviceId) -> list[Pod]:
 
 
 def mover_of(state: ClusterState, pod: Pod) -> Mover:
-    """The claim that kube-scheduler has made for extended resources stands for those of the conversion."""
+    """Return a pod together with the claims that would be deleted with it.
+
+    If kube-scheduler has made a claim for extended resources, that claim stands for the claims of the
+    conversion.
+    """
     if any(entry.by_scheduler for entry in pod.claims) and (node := state.nodes.get(pod.node_name)):
         claimed = {claim.meta.name for claim in for_resources(state, pod, node)}
         pod = replace(pod, requests={name: n for name, n in pod.requests.items() if name not in claimed})
@@ -120,7 +129,10 @@ def mover_of(state: ClusterState, pod: Pod) -> Mover:
 
 
 class Relocation:
-    """All changes are made in ``world``. ``soon`` is the time for all but reservations."""
+    """Simulates moves of pods. All changes are made in ``world``, which can undo them.
+
+    Reservations are evaluated at the time ``now``, and everything else at the time ``soon``.
+    """
 
     def __init__(self, state: ClusterState, placer: Placer, world: WhatIf, now: float, soon: float) -> None:
         self.state, self._placer, self._world, self._now, self._soon = state, placer, world, now, soon
@@ -128,9 +140,10 @@ class Relocation:
     def replace(
         self, mover: Mover, place: Placing, is_excluded: IsExcluded, priority: int | None = None
     ) -> NewPlace | None:
-        """Let a pod leave, and its replacement arrive where ``place`` says. None: it has no place.
+        """Simulate that a pod ends, and that its replacement starts where ``place`` chooses.
 
-        Raises `Abort` and `NotReady`. The steps are offered for plays in which other things come between.
+        Returns the new place, or None if the replacement fits nowhere. Raises `Abort` and `NotReady`. A
+        simulation that does other things in between can call `leave`, `attempt` and `arrive` itself.
         """
         self.leave([mover])
         attempt = self.attempt(mover, is_excluded, priority)
@@ -138,13 +151,14 @@ class Relocation:
         return self.arrive(mover, attempt, winner) if attempt and winner else None
 
     def leave(self, movers: Iterable[Mover]) -> set[DeviceId]:
-        """Returns the devices that the pods had."""
+        """Simulate that these pods end. Returns the devices that they had."""
         return {device for mover in movers for device in self._world.leave(*mover)}
 
     def attempt(self, mover: Mover, is_excluded: IsExcluded, priority: int | None = None) -> Attempt | None:
-        """Begin to place a pod that has left. None: the operator would not. Raises `NotReady`.
+        """Begin a scheduling attempt for the replacement of a pod that has left.
 
-        Against reservations, ``priority`` counts instead of the pod's own.
+        Returns None if the operator would not place the pod. Raises `NotReady`. Against reservations,
+        ``priority`` counts instead of the pod's own.
         """
         pod, reader = as_pending(mover.pod), self._placer.reader
         catch_up(self.state, list(reader.signatures(mover.claims)), pod.meta.namespace)

@@ -30,7 +30,7 @@ PodKey = tuple[str, str]
 
 
 class ScoringStrategy(StrEnum):
-    """How the free CPU and memory of a node count."""
+    """How the free CPU and memory of a node affect its score."""
 
     LEAST_STRANDED = "LeastStranded"
     """Fill the nodes that are in use, and leave CPU and memory for their free devices. Without packing, this
@@ -64,7 +64,7 @@ class Options:
     """A DeviceTaintRule of a beta version may fence a pool, too. Only for clusters with Kubernetes 1.36 whose
     schedulers support these rules."""
     fence_settle: float = 10.0
-    """Seconds from the taint of a device until the device is used."""
+    """Seconds from the moment when a device gets the fence taint until the operator allocates the device."""
     cool_down: float = 30.0
     """Maximum seconds of a scheduling cycle. For this long after a deallocation, a claim may only return to
     the same node; after losing its reservation, a claim keeps its allocation; and after a
@@ -101,7 +101,10 @@ class Options:
     closed_share: float = 0.25
     """The share of a driver's devices that the pods of one namespace may close."""
     store_plans: bool = True
-    """Keep plans in a condition of their pods. Off: they end with the leader, and none evicts."""
+    """Store preemption plans in a condition of their pods.
+
+    Off: plans end with the leader, and never evict.
+    """
     spread_devices: int = 3
     """Default spreading locks no further device for replicas that are on this many nodes, or that pending
     pods need. 0: only `clean_reserve` limits it."""
@@ -168,7 +171,7 @@ class Changes:
         return self.problems[0] if self.problems else None
 
     def __or__(self, other: Changes) -> Changes:
-        """Both effects."""
+        """Return the union of both changes."""
         if not (other.hints or other.pools or other.slices or other.problems):
             return self
         if not (self.hints or self.pools or self.slices or self.problems):
@@ -215,7 +218,10 @@ class Excluded:
 
 
 class Waste(NamedTuple):
-    """What a pod wastes on a node, in devices: see `ranking/waste.py`. ``free`` is what it leaves there."""
+    """The capacity that a placement wastes on a node, measured in devices: see `ranking/waste.py`.
+
+    ``free`` is the capacity that stays free on the node.
+    """
 
     stranded: float = 0
     rest: float = 0
@@ -225,7 +231,7 @@ class Waste(NamedTuple):
 
     @property
     def total(self) -> float:
-        """Rounded, so that nodes which hardly differ are equal."""
+        """The sum of all waste. It is rounded, so that nodes which hardly differ are equal."""
         return round(self.stranded + self.rest + self.whole + self.scarce, 3)
 
 
@@ -238,7 +244,7 @@ class NodeScore:
     new_locks: int
     waste: Waste | None = None
     cold: int = 0
-    """How many devices would change their setting, of a driver that keeps it."""
+    """How many devices would have to change their setting, for a driver with `keepsSetting`."""
 
     @property
     def total(self) -> int:
@@ -273,10 +279,12 @@ class Placed:
     victims: tuple[PodKey, ...] = ()
     """The pods that kube-scheduler will preempt on the node."""
     ranking: Ranking = Ranking()
-    """Only with `Options.ranked`."""
+    """The scores of all nodes. Filled only with `Options.ranked`."""
     warm: int = 0
     cold: int = 0
-    """Of a driver that keeps its setting: how many clean devices had the pod's setting, and how many not."""
+    """For a driver with `keepsSetting`: how many clean devices had the pod's setting (``warm``), and how many
+    had not (``cold``).
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -311,7 +319,7 @@ class Diagnosis:
     """A cordoned node or device that would serve the pod."""
 
     def counts(self) -> Counter[Finding]:
-        """Nodes by reason."""
+        """Count the unusable nodes by reason."""
         return Counter(verdict.reason for verdict in self.nodes) + Counter(dict(self.rest))
 
 
@@ -331,15 +339,18 @@ class Unplaced:
     claim: str = ""
     """The claim that has to be changed, if any."""
     hints: Hints = frozenset()
-    """What may change the answer, in addition to :meth:`ClusterState.lasting_hints`."""
+    """The events that may change this refusal, in addition to :meth:`ClusterState.lasting_hints`."""
     outlook: Finding | None = None
-    """What preemption of locks does for the pod."""
+    """A description of how lock preemption is helping the pod."""
     advice: Finding | None = None
     """Only from :meth:`Engine.explain`: the setting of the operator that would help."""
     stall: Finding | None = None
-    """Which rollout the pod waits for, often its own. The advice replaces all other advice."""
+    """The rollout that the pod waits for, often its own.
+
+    The advice of this finding replaces all other advice.
+    """
     corrections: tuple[Correction, ...] = ()
-    """What the pod's owner can change in its claims."""
+    """The changes of the pod's claims that its owner can make to get the pod placed."""
 
     @property
     def lasting(self) -> bool:
@@ -376,7 +387,7 @@ class Unplaced:
 
 
 def _whole_remedies(text: str) -> str:
-    """Leave out the last remedies if an Event would cut them. Half of one could do harm."""
+    """Drop the last remedies of a message that is too long for an Event. A cut remedy could do harm."""
     while len(text) > _REMEDIES and ", or " in text:
         text = text.rpartition(", or ")[0]
     return text
@@ -406,8 +417,9 @@ Decision = Placed | Unplaced | NotServed
 class Decided:
     """A decision about a pending pod. A placement is already assumed.
 
-    ``pods`` are all pods with this answer, with their UIDs. ``unhinted``: the pod was tried without a
-    hint."""
+    ``pods`` are all pods with this answer, with their UIDs. ``unhinted`` is true if the pod was retried
+    periodically, without a queueing hint.
+    """
 
     pod: PodKey
     decision: Decision
@@ -425,7 +437,8 @@ class Deallocation:
 
     The first step removes the reservation, the second the allocation. Neither is taken if one of ``pods``
     (UID to name) has been bound meanwhile. With ``node``, the node of the allocation, there is one step: a
-    guard is the only consumer, and the allocation gives way to another pod."""
+    guard is the only consumer, and the devices go to a pod of higher priority.
+    """
 
     namespace: str
     name: str
@@ -448,9 +461,10 @@ class Step(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class FollowUp:
-    """A step for a pod, or with `Step.UNGUARD` for a claim.
+    """A request that helps to get a pod bound. Its target is the pod, or with `Step.UNGUARD` a claim.
 
-    In a cool-down, ``claim`` is the pod's claim, which was deallocated at resourceVersion ``cleared``."""
+    In a cool-down, ``claim`` is the pod's claim, which was deallocated at resourceVersion ``cleared``.
+    """
 
     step: Step
     namespace: str
@@ -504,7 +518,8 @@ class Ending(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Review:
-    """The requests that are due, and what has happened since the last review."""
+    """The result of checking the preemption plans: the due requests, and what happened since the last
+    check."""
 
     orders: tuple[PlanOrder, ...] = ()
     closings: int = 0
@@ -520,8 +535,11 @@ class Review:
 
 @dataclass(frozen=True, slots=True)
 class Preempting:
-    """A pod's plan for people. ``holders`` are the claims of other pods on its devices, and ``victims`` those
-    pods to evict that are still there. kube-scheduler will preempt the ``preempted`` for their room."""
+    """A pod's preemption plan, as reports show it.
+
+    ``holders`` counts the claims of other pods on the plan's devices. ``victims`` are the pods to evict that
+    still exist. ``preempted`` are the pods that kube-scheduler will preempt for their room on the node.
+    """
 
     pod: PodKey
     node: str
@@ -557,11 +575,12 @@ class Holder:
 
 
 EXTRACTING: Final = "its keys are still being extracted"
-"""The reason of a lock that will be known in a moment."""
+"""The reason shown for a device whose lock is unknown until its queued CEL evaluations are done."""
 NODE_DOWN: Final = "its node is down"
-"""What views and commands say about a device with `DeviceLock.node_down`."""
+"""The text that SharingAffinityPools and commands show for a device with `DeviceLock.node_down`."""
 WITHDRAWN: Final = "it is in use, and its driver no longer publishes it; its claims keep it"
-"""The reason of a held device that its complete pool does not list, or whose pool has no slices."""
+"""The reason shown for an allocated device that its complete pool does not list, or whose pool has no
+slices."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -573,7 +592,10 @@ class MixedValue:
     users: tuple[str, ...]
     claims: frozenset[str]
     kept: frozenset[str] = frozenset()
-    """The named ones of these claims that have another value than their pods. Replacements inherit it."""
+    """The ``claims`` that pods reference by name, and that have another value than their pods.
+
+    Replacement pods inherit that value.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -591,7 +613,10 @@ class DeviceLock:
     node_down: bool = False
     """Whether all nodes that reach the device are down."""
     last_setting: KeyMap = ()
-    """Only for a clean device of a driver that keeps its setting."""
+    """The keys that the device was last locked to.
+
+    Set only for a clean device of a driver with `keepsSetting`.
+    """
     retention: float = 0.0
     mixed: tuple[MixedValue, ...] = ()
     preferred: KeyMap = ()
@@ -613,7 +638,7 @@ class PoolLocks:
     extractors: tuple[tuple[str, str], ...]
     devices: tuple[DeviceLock, ...]
     extractors_hash: str = ""
-    """Names the extractors of the last settings. Empty: the pool keeps none."""
+    """A hash of the extractors that produced the last settings. Empty if the pool keeps no settings."""
     label_keys: tuple[tuple[str, str], ...] = ()
     """The keys that are read from pod labels, each with its label."""
 
@@ -663,7 +688,7 @@ class DriverStatus:
     with_mixed_pods: tuple[str, ...] = ()
     """The devices whose pods differ in any key, also where that is no fault."""
     with_unknown_lock: tuple[str, ...] = ()
-    """The devices that take no pod, because their holders give no lock."""
+    """The devices that accept no new pod, because no lock can be derived from their holders."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,1 +1,1 @@
-"""Whose turn it is: pending pods, extractions, and the nodes that a pod has to avoid for a while."""
+"""The queues of pending pods and of key extractions, and the back-offs that keep a pod off a node."""

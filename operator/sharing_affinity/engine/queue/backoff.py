@@ -27,6 +27,6 @@ class Backoff(dict[Key, Pause]):
         return self[key].until
 
     def forget(self, before: float, unless: Container[Key] = ()) -> None:
-        """Forget the failures whose back-off has ended ``before`` a time."""
+        """Forget the keys whose back-off ended at or ``before`` a time, except for the keys in ``unless``."""
         for key in [key for key, pause in self.items() if pause.until <= before and key not in unless]:
             del self[key]

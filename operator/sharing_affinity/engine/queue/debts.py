@@ -19,17 +19,17 @@ ALLOWANCE: Final = 100_000
 ORDINARY: Final = 40_000
 """The most that the decision on an ordinary pod costs, also in a large cluster."""
 SHORT: Final = 12_000
-"""The least that a decision costs with its writes."""
+"""The minimum cost of a decision, including its writes."""
 REQUEST: Final = 5000
-"""To read a request or subrequest in a decision, and to rank nodes for it."""
+"""The cost of reading a request or subrequest in a decision, and of ranking nodes for it."""
 DEVICE: Final = 30
-"""To try a device in a search."""
+"""The cost of trying one device in a search."""
 EVALUATION: Final = 200
-"""To run any CEL expression."""
+"""The base cost of running any CEL expression."""
 TERM: Final = 1000
-"""To count an inter-pod affinity term of a pod, and to follow it through the pod's events."""
+"""The cost of counting an inter-pod affinity term of a pod, and of updating it on the pod's events."""
 LOOK_UP: Final = 10
-"""To find the result of a selector on a device in the cache."""
+"""The cost of finding the cached result of a selector on a device."""
 
 
 class Debts:
@@ -41,17 +41,20 @@ class Debts:
         return max(self._spent.get(namespace, 0) - ALLOWANCE, 0)
 
     def of_pods(self, namespace: str) -> int:
-        """The debt that changes the order of pods. Short steps leave none, however many they were."""
+        """Return the excess work of a namespace that counts for the order of pending pods.
+
+        Short steps leave no such excess, however many they were.
+        """
         return max(self._spent.get(namespace, 0) - ALLOWANCE - SHORT, 0)
 
     def begin_decision(self, pod: Pod, claims: Iterable[Claim]) -> None:
-        """``claims`` are those of the pod that are not allocated."""
+        """Start counting the cost of a decision on a pod. ``claims`` are the pod's unallocated claims."""
         requests = sum([len(request.first_available) or 1 for claim in claims for request in claim.requests])
         terms = len(pod.pod_affinity) + len(pod.pod_anti_affinity) + len(pod.preferences.pods)
         self._deciding, self._cost = pod.meta.namespace, REQUEST * requests + TERM * terms
 
     def add(self, namespace: str, cost: int) -> None:
-        """Add to the cost of the decision, unless this is only a look at the pod of another namespace."""
+        """Add to the cost of the current decision. Work on a pod of another namespace is not counted."""
         if namespace == self._deciding:
             self._cost += cost
 
@@ -59,7 +62,10 @@ class Debts:
         self.charge(self._deciding, max(self._cost, SHORT), is_free=self._cost <= ORDINARY)
 
     def charge(self, namespace: str, cost: int, *, is_free: bool = False) -> None:
-        """Count one step. A debt is never more than the last step, because others have waited no longer."""
+        """Charge a namespace for one step of work, and reduce the charges of all other namespaces by as much.
+
+        The excess of a namespace is never more than its last step, because the others have waited no longer.
+        """
         own = min(self._spent.pop(namespace, 0), ALLOWANCE) + (0 if is_free else cost)
         if self._spent:
             self._spent = {name: spent - cost for name, spent in self._spent.items() if spent > cost}

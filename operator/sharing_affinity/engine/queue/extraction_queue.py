@@ -33,7 +33,7 @@ Extractors = tuple[Extractor, ...]
 
 
 class Awaited(NamedTuple):
-    """A queued evaluation."""
+    """An evaluation of an extractor on a config that is queued, and has no result yet."""
 
     extractor: Extractor
     config: DeviceConfig
@@ -71,7 +71,7 @@ class ExtractionQueue:
         labels: Labels = NO_LABELS,
         asker: str = "",
     ) -> Extraction | Awaited:
-        """Return the keys, or queue the missing evaluations and return one of them.
+        """Return the affinity keys of these configs, or queue the missing evaluations and return one of them.
 
         ``asker`` is the namespace of a pending pod.
         """
@@ -86,7 +86,7 @@ class ExtractionQueue:
         labels: Labels = NO_LABELS,
         asker: str = "",
     ) -> Preferred | Awaited:
-        """As :meth:`outcome`, for preferred keys."""
+        """Return the preferred keys of these configs, or a queued evaluation, as :meth:`outcome` does."""
         known = _OnlyKnown(self.evaluator)
         outcome = extract_preferred(extractors, configs, known, labels)
         return self._await(known, asker) if known.unknown else outcome
@@ -106,7 +106,7 @@ class ExtractionQueue:
         return any(not asker for asker, _, _ in self._queue)
 
     def next_asker(self) -> str:
-        """The namespace of the next evaluation. There must be one."""
+        """Return the namespace whose evaluation is next. The queue must not be empty."""
         return self._queue.least(lambda lane: self.debts.of(lane[0]))[0]
 
     @property
@@ -127,5 +127,5 @@ class ExtractionQueue:
 
 
 def weight(config: DeviceConfig) -> int:
-    """The memory of a config in bytes."""
+    """Estimate the memory that a config takes, in bytes."""
     return sys.getsizeof(config.text) + 500

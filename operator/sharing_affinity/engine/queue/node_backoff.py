@@ -1,4 +1,4 @@
-"""The nodes of deallocated claims.
+"""Restricts the nodes that a claim and its pods can get after a deallocation.
 
 1. During a cool-down the claim can only be allocated on the same node. kube-scheduler may still be binding a
    pod there, and uses any allocation that it finds on the claim, without checking the node again.
@@ -6,7 +6,8 @@
    node for a while, longer each time. After a failed binding condition the first pause is short, because the
    next attempt on the same device may succeed.
 
-:mod:`follow_ups` ends a cool-down early. :mod:`revocable` extends that of a claim which gave way.
+:mod:`follow_ups` ends a cool-down early. :mod:`revocable` extends the cool-down of a claim that was
+deallocated for a pod of higher priority.
 """
 
 from __future__ import annotations
@@ -50,11 +51,14 @@ class NodeBackoff:
         self._exclusions: dict[tuple[PodKey, str], dict[str, Exclusion]] = {}
 
     def clear(self, claim_uid: str, node: str, pods: frozenset[str], now: float, version: str = "") -> None:
-        """A claim on this node was deallocated: begin its cool-down, which ends at once with these pods."""
+        """Begin the cool-down of a claim that was deallocated on this node.
+
+        It ends early if all ``pods`` end.
+        """
         self.cleared[claim_uid] = Cleared(node, now + self._options.cool_down, pods, version)
 
     def give_way(self, claim_uid: str, node: str, pods: frozenset[str], now: float, version: str) -> None:
-        """As :meth:`clear`, for a claim that was deallocated for a pod of higher priority."""
+        """Begin the cool-down of a claim that was deallocated for a pod of higher priority."""
         self.cleared[claim_uid] = Cleared(node, now + self._options.cool_down, pods, version, gave_way_at=now)
 
     def pod_ended(self, claim_uid: str, pod_uid: str) -> None:
@@ -77,13 +81,13 @@ class NodeBackoff:
         mine[node] = Exclusion(node, now + min(first * 2 ** min(times - 1, 16), 16 * usual), times)
 
     def allow(self, pod: Pod, node: str, now: float) -> None:
-        """End the exclusion of a node. The next one is still longer."""
+        """End the exclusion of a node for a pod. The next exclusion of that node still lasts longer."""
         mine = self.of(pod)
         if (exclusion := mine.get(node)) is not None:
             mine[node] = replace(exclusion, until=min(now, exclusion.until))
 
     def of(self, pod: Pod) -> dict[str, Exclusion]:
-        """The nodes that a pod avoids or avoided."""
+        """Return the current and past node exclusions of a pod, by node name."""
         return self._exclusions.get((pod.key, pod.meta.uid), {})
 
     def forget_pod(self, pod: Pod) -> None:

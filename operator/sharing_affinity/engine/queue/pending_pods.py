@@ -56,21 +56,22 @@ Place = tuple[int, str, PodKey]
 Rank = tuple[int, bool, Place]
 """The sort key of a woken group: negative priority, whether it is not advanced, and its first pod."""
 Debt = Callable[[str], int]
-"""Gives the debt of a namespace."""
+"""A function that returns the excess work of a namespace (:mod:`debts`)."""
 
 
 class Turn(NamedTuple):
-    """The pod to decide on. ``unhinted``: no event gave a hint."""
+    """The next pod to decide on. ``unhinted`` is true for a periodic retry, which no event has caused."""
 
     pod: PodKey
     unhinted: bool = False
 
 
 class Parking(NamedTuple):
-    """How long a pod is parked: until an event gives one of ``hints``, or until ``retry_at``.
+    """How long a refused pod waits: until an event gives one of ``hints``, or until ``retry_at``.
 
     Pods with equal ``likeness`` share the answer. Pods that are not ``patient`` wait for a certain event, and
-    are tried without a back-off."""
+    are tried without a back-off.
+    """
 
     likeness: Hashable
     hints: Hints
@@ -78,7 +79,7 @@ class Parking(NamedTuple):
     retry_at: float | None = None
     patient: bool = True
     first_back_off: float | None = None
-    """Replaces `durations.INITIAL_POD_BACKOFF`."""
+    """The first back-off of these pods, if it differs from `durations.INITIAL_POD_BACKOFF`."""
 
 
 class _Stage(Enum):
@@ -90,12 +91,12 @@ class _Stage(Enum):
 
 @dataclass(slots=True, eq=False)
 class _Group:
-    """Equal pods and the answer they share."""
+    """Pending pods with equal claims and constraints, and the refusal that they share."""
 
     parking: Parking
     members: dict[PodKey, Place] = field(default_factory=dict)
     order: list[Place] = field(default_factory=list)
-    """A heap. Entries of pods that have left the group are skipped."""
+    """A heap of the group's pods in queue order. Entries of pods that have left the group are skipped."""
     stage: _Stage = _Stage.PARKED
     attempts: int = 0
     refused_at: float = float("-inf")
@@ -111,7 +112,7 @@ class _Group:
     times_told: int = 0
     told_until: float = float("-inf")
     amounts_until: float = float("-inf")
-    """Until when the answer keeps its free amounts."""
+    """The time until which the group's message keeps the free amounts that it names."""
 
     def rank(self) -> Rank | None:
         while self.order and self.members.get(self.order[0][2]) != self.order[0]:
@@ -127,7 +128,7 @@ class _Group:
         return self.parking.answer is not None and self.parking.patient and not (self.advanced or self.yields)
 
     def has_news(self, now: float) -> bool:
-        """Whether all pods have to be told the answer: see rule 7."""
+        """Check whether the group's changed refusal has to be reported to all its pods now (rule 7)."""
         answer = self.parking.answer
         text = (answer.reason, answer.message) if answer is not None else ("", "")
         if text == self.told or now < self.told_until:
@@ -140,7 +141,10 @@ class _Group:
 
 
 class PendingPods:
-    """:meth:`next` returns the pod to try. :meth:`park`, :meth:`put` or :meth:`drop` ends its turn."""
+    """The scheduling queue.
+
+    :meth:`next` returns the pod to try. :meth:`park`, :meth:`put` or :meth:`drop` ends that attempt.
+    """
 
     def __init__(self) -> None:
         self._places: dict[PodKey, Place] = {}
@@ -152,7 +156,9 @@ class PendingPods:
         """A heap of the other new pods, while there is a backlog."""
         self._newcomers_turn, self.leading_since = False, float("-inf")
         self._evaluating: tuple[PodKey, float] | None = None
-        """The last pod of the backlog that had to wait for an evaluation, and until when others wait too."""
+        """The last pod of the backlog that had to wait for an evaluation, and until when the queue pauses for
+        it.
+        """
         self._groups: dict[Hashable, _Group] = {}
         self._group_of: dict[PodKey, _Group] = {}
         self._by_hint: dict[Hint, dict[_Group, None]] = {}
@@ -166,12 +172,15 @@ class PendingPods:
         self._backdated: dict[PodKey, str] = {}
         self.held_until = float("-inf")
         self.revision = 0
-        """Grows when a pod joins or leaves those that found no node."""
+        """A counter that grows when the set of pods without a feasible node changes."""
 
     # --- pods -----------------------------------------------------------------------------------------------
 
     def put(self, pod: Pod) -> None:
-        """Add a pod as new, or make it new again after a change."""
+        """Add a pod to the queue as not yet tried.
+
+        After a change of the pod, this discards its last refusal.
+        """
         self._leave_group(pod.key)
         place = (-pod.priority, self._backdated.get(pod.key, pod.meta.created), pod.key)
         if pod.key in self._new and self._places[pod.key] == place:
@@ -193,11 +202,11 @@ class PendingPods:
         self._leave_group(key)
 
     def take_over(self, now: float) -> None:
-        """The pods that are new now are the backlog of a new leader."""
+        """Mark all pods that were not tried yet as the backlog of a new leader."""
         self._backlog, self._newcomers, self.leading_since = set(self._new), [], now
 
     def renew(self) -> None:
-        """Make all pods new."""
+        """Discard all refusals, so that every pod is tried again."""
         for key in tuple(self._group_of):
             self._make_new(key)
 
@@ -234,7 +243,11 @@ class PendingPods:
     # --- turns ----------------------------------------------------------------------------------------------
 
     def next(self, now: float, debt: Debt = lambda _: 0, most: float = inf) -> Turn | None:
-        """Return the next pod to try. ``None``: none is due, or its namespace has more debt than ``most``."""
+        """Return the next pod to try.
+
+        Returns None if no pod is due, or if the excess work (``debt``) of its namespace is more than
+        ``most``.
+        """
         new, ready, least = self._candidates(now, debt)
         if (new is None and ready is None) or least > most:
             return None
@@ -261,11 +274,11 @@ class PendingPods:
         return Turn(new[2])
 
     def least_debt(self, now: float, debt: Debt) -> float:
-        """The debt of the namespace whose pod is next. Infinite if none is due."""
+        """Return the excess work of the namespace whose pod is next, or infinity if no pod is due."""
         return self._candidates(now, debt)[2]
 
     def _candidates(self, now: float, debt: Debt) -> tuple[Place | None, _Group | None, float]:
-        """The new pod and the woken group that may have the next turn, and the lesser of their debts."""
+        """Return the untried pod and the requeued group that may go next, and the lesser of their debts."""
         self._collect_due(now)
         new, ready = self._first_new(self._new_order), self._first_ready()
         if (new is None and ready is None) or now < self._held():
@@ -288,47 +301,51 @@ class PendingPods:
         )
 
     def next_at(self) -> float:
-        """When the next pod is due without any event."""
+        """Return the time at which the next pod is due, if no event comes first."""
         if self._new or self._ready:
             return self._held()
         return min(heap[0][0] if heap else float("inf") for heap in (self._woken, self._timers))
 
     @property
     def in_line(self) -> int:
-        """Roughly how many turns are due."""
+        """The approximate number of scheduling attempts that are due."""
         return len(self._new) + len(self._ready)
 
     def _held(self) -> float:
-        """Until when no pod has a turn."""
+        """Return the time until which the queue is paused."""
         if self._evaluating is None:
             return self.held_until
         key, until = self._evaluating
         return max(self.held_until, until) if _awaits_evaluation(self.answer(key)) else self.held_until
 
     def standing(self, likeness: Hashable) -> Parking | None:
-        """The answer of equal pods, if no event since then could change it."""
+        """Return the cached refusal of the pods with this ``likeness``, unless an event may have changed
+        it."""
         group = self._groups.get(likeness)
         return group.parking if group is not None and group.stage is _Stage.PARKED else None
 
     def answer(self, key: PodKey) -> Unplaced | NotServed | None:
-        """The answer that a parked pod got. None if an event since then could help."""
+        """Return the last refusal of a pod, or None if an event since then may help the pod."""
         group = self._group_of.get(key)
         return group.parking.answer if group is not None and group.stage is _Stage.PARKED else None
 
     def lacks_answer(self, key: PodKey) -> bool:
-        """Whether a pod is new, or has only waited for its claims or for an evaluation."""
+        """Check whether a pod was not tried yet, or has only waited for its claims or for an evaluation."""
         answer = self._group_of[key].parking.answer if key in self._group_of else None
         return (
             key in self._new or _awaits_evaluation(answer) or bool(answer and answer.reason is Reason.WAITING)
         )
 
     def awaits_turn_since(self, key: PodKey) -> float:
-        """Return the time of the last attempt of a woken pod. Infinite for other pods."""
+        """Return the time of the last attempt of a requeued pod, or infinity for any other pod."""
         group = self._group_of.get(key)
         return group.refused_at if group is not None and group.stage is not _Stage.PARKED else inf
 
     def steady(self, likeness: Hashable, answer: Unplaced | NotServed, now: float) -> Unplaced | NotServed:
-        """Give a new answer the free amounts of the last one, unless more has changed: see rule 7."""
+        """Return a new refusal with the free amounts of the previous refusal, if only these amounts differ.
+
+        This keeps the message of a pod from changing all the time (rule 7).
+        """
         group = self._groups.get(likeness)
         last = group.parking.answer if group is not None and now < group.amounts_until else None
         if (
@@ -342,8 +359,10 @@ class PendingPods:
         return answer
 
     def park(self, key: PodKey, parking: Parking, now: float) -> tuple[PodKey, ...]:
-        """Park a pod that was tried. Returns the pods to tell: this one, or all equal pods if the answer is
-        new."""
+        """Let a pod that was tried wait for its queueing hints.
+
+        Returns the pods to report the result to: this pod, or all equal pods if the result has changed.
+        """
         if key not in self._places:
             return ()
         self._new.pop(key, None)
@@ -364,9 +383,10 @@ class PendingPods:
         return tuple(group.members) if group.has_news(now) else (key,)
 
     def join(self, key: PodKey, likeness: Hashable) -> Unplaced | NotServed | None:
-        """End a pod's turn by adding it to a refused gang, which is tried again after its back-off.
+        """Add a pod to its refused gang without trying the pod. The gang is tried again after its back-off.
 
-        Returns the gang's last answer. None: there is no such gang, or this is its turn.
+        Returns the gang's last refusal. Returns None if there is no such gang, or if the gang is being tried
+        now.
         """
         group = self._groups.get(likeness)
         if group is None or group is self._group_of.get(key):
@@ -378,7 +398,7 @@ class PendingPods:
         return group.parking.answer
 
     def placed(self, key: PodKey) -> None:
-        """The pod has its devices, so its back-off starts again."""
+        """Reset the back-off of a pod that has got its devices."""
         if (group := self._group_of.get(key)) is not None:
             group.attempts = 0
 
@@ -389,7 +409,10 @@ class PendingPods:
             group.not_before += durations.MAX_POD_BACKOFF
 
     def advance(self, keys: Iterable[PodKey]) -> None:
-        """Wake the youngest refused one of these pods. Until its next answer, rule 11 holds for it."""
+        """Requeue the youngest refused pod of ``keys``, ahead of the other requeued pods of its priority.
+
+        The pod keeps this advantage until its next decision (rule 11).
+        """
         groups = ((key, self._group_of[key]) for key in keys if key in self._group_of)
         refused = [key for key, group in groups if group.may_advance]
         if refused:
@@ -398,7 +421,7 @@ class PendingPods:
             self._wake(group, unhinted=False)
 
     def reasons(self) -> Counter[Reason]:
-        """The number of pods by reason."""
+        """Count the refused pods by reason."""
         found: Counter[Reason] = Counter()
         for group in self._groups.values():
             if group.parking.answer is not None:
@@ -406,39 +429,42 @@ class PendingPods:
         return found
 
     def refused(self) -> Iterator[tuple[Unplaced | NotServed, Collection[PodKey], bool]]:
-        """Yield the last answer of each group, its pods, and whether no event since then could help."""
+        """Yield for each group of equal pods its last refusal, its pods, and whether the refusal still
+        holds."""
         for group in self._groups.values():
             if group.parking.answer is not None:
                 yield group.parking.answer, group.members.keys(), group.stage is _Stage.PARKED
 
     def undecided(self) -> Iterator[PodKey]:
-        """The pods that may get devices at their next turn: new ones, woken ones, and those that wait a
-        moment."""
+        """Iterate over the pods that may get devices at their next attempt.
+
+        These are the untried pods, the requeued pods, and the pods that only wait for a moment.
+        """
         groups = (g for g in self._groups.values() if g.stage is not _Stage.PARKED or not g.parking.patient)
         return chain(self._new, chain.from_iterable(group.members for group in groups))
 
     def unanswered(self) -> Iterator[PodKey]:
-        """The pods that are new, or wait for an evaluation."""
+        """Iterate over the pods that were not tried yet, or wait for a CEL evaluation."""
         evaluating = (keys for answer, keys, _ in self.refused() if _awaits_evaluation(answer))
         return chain(self._new, *evaluating)
 
     def undecided_since(self) -> str | None:
-        """The creationTimestamp of the oldest pod that is `unanswered`."""
+        """Return the creationTimestamp of the oldest pod that is `unanswered`."""
         return min((self._places[key][1] for key in self.unanswered()), default=None)
 
     def happened(self, hints: Iterable[Hint]) -> None:
-        """Wake the groups that wait for one of these hints."""
+        """Requeue the refused pods that wait for one of these queueing hints."""
         for hint in hints:
             for group in tuple(self._by_hint.get(hint, ())):
                 self._wake(group, unhinted=False)
 
     def waiting_for(self, hints: Iterable[Hint]) -> Iterator[Collection[PodKey]]:
-        """The groups of pods that one of these hints would wake."""
+        """Yield the groups of refused pods that one of these queueing hints would requeue."""
         for group in dict.fromkeys(group for hint in hints for group in self._by_hint.get(hint, ())):
             yield group.members.keys()
 
     def hurry(self) -> None:
-        """End all back-offs, for callers whose time stands still."""
+        """End the back-offs of all pods, for callers whose time does not advance."""
         self.held_until, self._evaluating = float("-inf"), None
         for _, _, group in self._woken:
             self._make_ready(group)
@@ -564,5 +590,8 @@ def _awaits_evaluation(answer: Unplaced | NotServed | None) -> bool:
 
 
 def _is_bloated(heap: Sized, present: Sized) -> bool:
-    """Whether most entries of a heap are outdated. Otherwise they go only when they reach its top."""
+    """Check whether most entries of a heap are outdated, so that the heap should be rebuilt.
+
+    Without a rebuild, outdated entries are removed only when they reach the top.
+    """
     return len(heap) > 2 * len(present)

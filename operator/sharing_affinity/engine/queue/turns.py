@@ -21,7 +21,7 @@ class _Lane(Generic[Item]):
 
 
 class Turns(Generic[Name, Item]):
-    """Items by lane, each with its weight in bytes."""
+    """A round-robin queue with one lane for each name. Each item has a weight in bytes."""
 
     def __init__(self, room: int) -> None:
         self._room = room
@@ -38,8 +38,10 @@ class Turns(Generic[Name, Item]):
         return iter(self._lanes)
 
     def put(self, name: Name, item: Item, weight: int) -> Item:
-        """Add an item to its lane, unless it is there. Returns the item to wait for: this one, or the last
-        one of a full lane."""
+        """Add an item to its lane, unless the item is queued already or the lane is full.
+
+        Returns the item to wait for: the given item, or the last item of a full lane.
+        """
         lane = self._lanes.setdefault(name, _Lane())
         if item in lane.items:
             return item
@@ -52,18 +54,18 @@ class Turns(Generic[Name, Item]):
         return item
 
     def least(self, debt: Callable[[Name], int]) -> Name:
-        """Give the turn to the first lane with the least debt, and return its name."""
+        """Move the first lane with the lowest ``debt`` to the front of the queue, and return its name."""
         if debt(name := next(iter(self._lanes))):
             name = min(self._lanes, key=debt)
             self._lanes.move_to_end(name, last=False)
         return name
 
     def first(self) -> Item:
-        """The next item."""
+        """Return the next item without removing it."""
         return next(iter(next(iter(self._lanes.values())).items))
 
     def done(self, *, turn_over: bool) -> None:
-        """Remove the first item. With ``turn_over``, the next lane has its turn."""
+        """Remove the first item. With ``turn_over``, continue with the next lane."""
         name, lane = next(iter(self._lanes.items()))
         _, weight = lane.items.popitem(last=False)
         lane.weight -= weight
@@ -74,11 +76,11 @@ class Turns(Generic[Name, Item]):
             self.rotate()
 
     def requeue(self) -> None:
-        """Move the first item to the end of its lane. The next lane has its turn."""
+        """Move the first item to the end of its lane, and continue with the next lane."""
         items = next(iter(self._lanes.values())).items
         items.move_to_end(next(iter(items)))
         self.rotate()
 
     def rotate(self) -> None:
-        """Give the next lane its turn."""
+        """Move the first lane to the end, so that the next lane is served."""
         self._lanes.move_to_end(next(iter(self._lanes)))

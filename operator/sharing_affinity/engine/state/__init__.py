@@ -1,1 +1,1 @@
-"""What the engine knows of the cluster. Events change it; decisions and reports read it."""
+"""The engine's cache of the cluster. Watch events change the cache, and decisions and reports read it."""

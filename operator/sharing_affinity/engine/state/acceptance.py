@@ -22,7 +22,10 @@ class Acceptance(NamedTuple):
 
 
 def accept(state: ClusterState, extractors: Collection[Extractor], *, declared: bool = False) -> Acceptance:
-    """Judge the extractors of a pool. ``declared``: they are those of a SharingAffinityDriver."""
+    """Check that the extractors of a pool compile and stay within the cost budget. Returns the condition.
+
+    ``declared`` is true if the extractors come from a SharingAffinityDriver.
+    """
     total, budget = 0, names.POOL_COST_BUDGET
     too_expensive: list[Extractor] = []
     for extractor in extractors:

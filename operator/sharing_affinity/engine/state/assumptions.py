@@ -27,7 +27,7 @@ class Assumption:
     """Whether the write got no answer: the allocation may have been stored, and may still be."""
 
     def is_stored_in(self, claim: Claim) -> bool:
-        """Whether the claim has this allocation with these keys."""
+        """Check whether the claim has this allocation with these keys."""
         stored = claim.record
         return stored is not None and (claim.allocation, stored.timestamp, stored.results) == (
             self.allocation,
@@ -37,7 +37,10 @@ class Assumption:
 
 
 class Assumptions:
-    """Says what a claim holds, or may still get. Only `ClaimTracker` changes it."""
+    """Stores the allocations that the watch does not show yet, and the writes with an unknown outcome.
+
+    Only `ClaimTracker` changes this object.
+    """
 
     def __init__(self, claims: Mapping[ClaimKey, Claim]) -> None:
         self._claims = claims
@@ -48,14 +51,14 @@ class Assumptions:
         """By claim, the last attempt whose write can no longer succeed."""
 
     def allocation_of(self, claim: Claim) -> Allocation | None:
-        """The allocation of a claim, observed or assumed."""
+        """Return the allocation of a claim, observed or assumed."""
         if claim.allocation is not None:
             return claim.allocation
         assumption = self.assumed.get(claim.meta.uid)
         return assumption.allocation if assumption is not None else None
 
     def unsettled(self) -> dict[str, ClaimKey]:
-        """The claims with a lost write (:meth:`is_unsettled`), by UID."""
+        """Return the claims whose allocation write has an unknown outcome (:meth:`is_unsettled`), by UID."""
         doubtful = {uid: a.key for uid, a in self.assumed.items() if a.doubtful}
         recorded = {
             uid: key for uid, key in self.open_records.items() if self.is_unsettled(self._claims[key])
@@ -63,7 +66,7 @@ class Assumptions:
         return doubtful | recorded
 
     def is_unsettled(self, claim: Claim) -> bool:
-        """Whether the claim may still get an allocation from a write with an unknown outcome."""
+        """Check whether the claim may still get an allocation from a write with an unknown outcome."""
         if claim.allocation is not None:
             return False
         assumption = self.assumed.get(claim.meta.uid)

@@ -153,8 +153,10 @@ class ClaimTracker:
         return self._pools.touch(self._holders.drop(claim.meta.uid))
 
     def _notice_breach(self, claim: Claim, allocation: Allocation) -> None:
-        """Report a device of an affinity pool that another allocator gave to a claim. The claim holds the
-        device like any other."""
+        """Report a device of an affinity pool that another allocator gave to a claim.
+
+        The claim still counts as a normal holder of the device.
+        """
         own = claim.record is not None and allocation.fits(claim.record)
         if own or claim.meta.uid in self._assumptions.assumed:
             return
@@ -171,7 +173,10 @@ class ClaimTracker:
                 return
 
     def users_changed(self, claims: Iterable[Claim]) -> Changes:
-        """Follow a change in the pods of these claims. Their labels can give a lock, or mix a device."""
+        """Update the locks of these claims after their pods have changed.
+
+        A pod's labels can supply a key of the lock, or give a device holders with different values.
+        """
         holders, changes = self._holders, Changes()
         for uid in {claim.meta.uid for claim in claims}:
             relocked = self._pools.touch(holders.derive(uid)) if uid in holders.pod_labels else ()
@@ -180,7 +185,7 @@ class ClaimTracker:
         return changes
 
     def settle_extractions(self) -> Changes:
-        """Update the holders whose keys have been extracted since."""
+        """Update the locks of the claims that have waited for the extraction of their keys."""
         touched = self._pools.touch(self._holders.derive_unextracted())
         return Changes(self._pools.freed(touched), self._pools.affinity_pools(d[:2] for d in touched))
 
@@ -235,7 +240,7 @@ class ClaimTracker:
         return Changes()
 
     def doubt(self, uid: str) -> Changes:
-        """See :meth:`Engine.doubt`."""
+        """Mark the assumed allocation of a claim as written without an answer. See :meth:`Engine.doubt`."""
         assumption = self._assumptions.assumed.get(uid)
         if assumption is None:
             return Changes()
@@ -243,7 +248,7 @@ class ClaimTracker:
         return Changes(frozenset({hints.claim(*assumption.key)}))
 
     def release_assumption(self, uid: str, attempt: str = "") -> Changes:
-        """The assumed allocation was not stored, and the write of ``attempt`` can no longer succeed."""
+        """Drop an assumed allocation that was not stored. The write of ``attempt`` can no longer succeed."""
         assumption = self._assumptions.assumed.pop(uid, None)
         if assumption is None:
             return Changes()
@@ -267,7 +272,7 @@ def _strategy(claim: Claim) -> tuple[bool, str | None]:
 
 
 def _is_past_its_write(claim: Claim, before: Claim | None) -> bool:
-    """Whether the write that the record of a claim announces can no longer succeed.
+    """Check whether the allocation write that a claim's record announces can no longer be applied.
 
     The write was sent for the resourceVersion that adding the record created. So any later version is proof:
     one with an allocation, or a second one with the same record.

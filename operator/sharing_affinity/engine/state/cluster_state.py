@@ -76,7 +76,10 @@ from sharing_affinity.nodes.population import Population
 
 
 class ClusterState:
-    """Observed objects and derived state. Events and assumptions change it, and `WhatIf` for a moment."""
+    """The observed objects of the cluster, and the state that is derived from them.
+
+    Events and assumed allocations change the state. `WhatIf` changes it temporarily.
+    """
 
     def __init__(
         self, options: Options, extractions: ExtractionQueue | None = None, selectors: Selectors | None = None
@@ -202,7 +205,8 @@ class ClusterState:
         self.features: list[Feature] = []
         """The features that are on, as weak proxies."""
         self.awaited_classes: dict[str, Finding] = {}
-        """The DeviceClasses whose devices are yet to come, with the answer for their pods."""
+        """The DeviceClasses whose devices are not published yet, each with the finding to report to its
+        pods."""
         self.population = Population(self.nodes, self.usage, census, self.storage.inventory, self.extended)
         self.unreported: tuple[set[PoolId], set[str], list[BadObject]] = set(), set(), []
         """The pools, slices and problems of the changes that :meth:`Engine.settle` has not returned yet."""
@@ -239,15 +243,19 @@ class ClusterState:
         return self._pods.scheduler_seen
 
     def guards_all(self, now: float) -> bool:
-        """Whether allocations have to be able to give way, which costs kube-scheduler a write for each."""
+        """Check whether all new allocations need a guard, so that a pod of higher priority can take them.
+
+        Each guard costs kube-scheduler a write.
+        """
         return bool(self.surroundings.priority_classes) or self._pods.is_scheduler_behind(now)
 
     def soon(self, now: float) -> float:
-        """When the devices that are settling now can be used, and cool-downs are over."""
+        """Return the time by which all current cool-downs are over, and all newly fenced devices can be
+        used."""
         return now + max(self.options.cool_down, self.options.fence_settle)
 
     def claims_of(self, pod: Pod) -> list[Claim]:
-        """The claims of a pod that exist, each once."""
+        """Return the claims of a pod that exist, each once."""
         keys = dict.fromkeys((pod.meta.namespace, entry.claim) for entry in pod.claims)
         return [self.claims[key] for key in keys if key in self.claims]
 
@@ -269,7 +277,7 @@ class ClusterState:
         return {claim.meta.name: held for claim in claims if (held := self.allocation_of(claim)) is not None}
 
     def note(self, changes: Changes) -> Changes:
-        """Wake the pods that a change may help, and keep the change for :meth:`Engine.settle`."""
+        """Requeue the pods that a change may help, and keep the change for :meth:`Engine.settle`."""
         self.pending.happened(changes.hints)
         pools, slices, problems = self.unreported
         pools |= changes.pools
@@ -320,7 +328,7 @@ class ClusterState:
         return self.routes[kind].apply(view, now)
 
     def follow(self, version: KubernetesVersion, now: float) -> Changes:
-        """Derive again what depends on the version of Kubernetes."""
+        """Switch to another version of Kubernetes, and recompute the state that depends on the version."""
         self.options = replace(self.options, kubernetes_version=version)
         self.surroundings.census.version = version
         changes = self._pools.apply_version(version, now)
@@ -386,7 +394,10 @@ class ClusterState:
         return changes | self._follow_owners(now) if self._owners.outdated else changes
 
     def _owners_read(self, asked_at: float) -> None:
-        """Wake the refused pods: no plan was made for those whose workload was not known."""
+        """Update pods after their controllers were read, and requeue the refused pods.
+
+        No preemption was planned for a pod while its workload was unknown.
+        """
         now = max(self._pods_seen, asked_at) if asked_at < inf else self._pods_seen
         self.note(self._follow_owners(now) | Changes(frozenset({hints.NODES})))
         if namespaces := self.workload_objects.job_owners.discovered:
@@ -396,7 +407,10 @@ class ClusterState:
             namespaces.clear()
 
     def _follow_owners(self, now: float) -> Changes:
-        """Give pods the topmost controller that has become known. Their siblings may now join them."""
+        """Set `Pod.top` of the pods whose topmost controller has become known.
+
+        Other pods of the same workload may now join these pods on their devices.
+        """
         changes, keys, self._owners.outdated = Changes(), self._owners.outdated, {}
         for before in filter(None, map(self.pods.get, keys)):
             self._pods.replace_view(pod := self._owners.with_top(before, now))
@@ -472,7 +486,10 @@ class ClusterState:
         return self._follow_labels(self._pools.remove_driver(name, now))
 
     def _follow_labels(self, changes: Changes) -> Changes:
-        """Pods that shared a refusal may differ in a label that has become a key."""
+        """Requeue all pods if other pod labels have become affinity keys.
+
+        Pods that shared a refusal may differ in such a label.
+        """
         if self.wishes.follow_labels(self.pool_cache.key_labels):
             self.pending.renew()
         return changes

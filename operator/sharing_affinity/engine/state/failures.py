@@ -20,7 +20,7 @@ from sharing_affinity.engine.types import PodKey
 _IN_A_ROW: Final = 2
 _UNREAD: Final = 256
 _RECORDS: Final = 4096
-"""Limits of the memory. The oldest entries go first."""
+"""Maximum numbers of unread pods and of failure records. The oldest entries are dropped first."""
 
 
 class EndedPod(NamedTuple):
@@ -56,12 +56,17 @@ class Failures:
             del self._records[next(iter(self._records))]
 
     def may_have_ended(self, pod: Pod, devices: Sequence[DeviceId]) -> None:
-        """Note a pod that has vanished or lost its devices, although nobody has deleted it."""
+        """Queue a pod for a read of its final phase, if it vanished or lost its devices without being
+        deleted.
+        """
         if devices and pod.ends_by_itself and pod.node_name and not (pod.meta.deleting or pod.finished):
             self._unread[pod.meta.uid] = EndedPod(pod.key, pod.meta.uid, devices)
             if len(self._unread) > _UNREAD:
                 del self._unread[next(iter(self._unread))]
 
     def next_to_read(self) -> EndedPod | None:
-        """Hand out the pod that has ended first. The caller reads it, and calls `note`."""
+        """Remove and return the oldest ended pod whose final phase is unknown.
+
+        The caller reads the pod from the API server, and calls `note`.
+        """
         return self._unread.pop(next(iter(self._unread))) if self._unread else None

@@ -25,10 +25,14 @@ class GeneratedClaims:
         self._incomplete: dict[PodKey, Pod] = {}
         """The pods whose status lacks the name of a claim, as they were observed."""
         self._unnamed: dict[tuple[str, str], dict[str, str]] = {}
-        """By namespace and UID of such a pod or an unseen one: its claims, with the pod's name for each."""
+        """The generated claims that no pod status names yet, by the namespace and UID of their pod.
+
+        Each claim's name maps to the name of its entry in the pod.
+        """
 
     def completed(self, pod: Pod) -> Pod:
-        """Return an observed pod with the names of the claims that exist for it."""
+        """Return a pod with the names of its generated claims filled in, where its status still lacks
+        them."""
         if pod.node_name or not any(map(_lacks_name, pod.claims)):
             self._incomplete.pop(pod.key, None)
             self._unnamed.pop((pod.meta.namespace, pod.meta.uid), None)
@@ -77,6 +81,9 @@ def _lacks_name(entry: PodClaim) -> bool:
 
 
 def _named(entry: PodClaim, claims: Mapping[str, str]) -> PodClaim:
-    """Of several claims for one entry, kube-controller-manager may choose any."""
+    """Fill in the name of the generated claim for a pod's entry, if exactly one such claim exists.
+
+    Of several claims for one entry, kube-controller-manager may choose any.
+    """
     names = [name for name, made_for in claims.items() if made_for == entry.name]
     return replace(entry, claim=names[0]) if len(names) == 1 and _lacks_name(entry) else entry

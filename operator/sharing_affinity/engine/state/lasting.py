@@ -28,7 +28,7 @@ _SAMPLE: Final = 256
 
 
 class _Ends:
-    """Says which pods and holders may end. It looks at each rollout once."""
+    """Predicts which pods and claims may end without intervention. Examines each rollout only once."""
 
     def __init__(self, state: ClusterState) -> None:
         self._state, self._goes_on = state, dict[Ref, bool]()
@@ -43,7 +43,7 @@ class _Ends:
         return self._goes_on[workload]
 
     def _only_waits(self, workload: Ref) -> bool:
-        """Check that some pods were refused, and that all others run and are available."""
+        """Check that some pods of a workload were refused, and that all its other pods are available."""
         objects = self._state.workload_objects
         others = [pod for pod in objects.pods_of(workload) if pod.meta.deleting or not pod.ready]
         are_refused = all(pod.told and not (pod.node_name or pod.meta.deleting) for pod in others)
@@ -60,12 +60,12 @@ def are_held_for_good(state: ClusterState, devices: Iterable[DeviceId]) -> bool:
 
 
 def outlast(state: ClusterState, pods: Iterable[Pod]) -> bool:
-    """Check whether one of these pods does not end by itself."""
+    """Check whether any of these pods keeps running until it is deleted or evicted."""
     return not all(map(_Ends(state).of_pod, pods))
 
 
 def is_lasting(state: ClusterState, diagnosis: Diagnosis, awaited: Hints) -> bool:
-    """Check that pods are in the way, and that no node gets room by itself."""
+    """Check whether waiting cannot help a refused pod, because the pods that block it keep running."""
     are_pods_in_the_way, ends = False, _Ends(state)
     for verdict in diagnosis.nodes:
         if (cause := verdict.reason.cause) in _CROWDED:
@@ -93,7 +93,10 @@ def is_lasting(state: ClusterState, diagnosis: Diagnosis, awaited: Hints) -> boo
 
 
 def _may_open_elsewhere(state: ClusterState, ends: _Ends, diagnosis: Diagnosis, awaited: Hints) -> bool:
-    """Check whether an ending pod on a node without a verdict leaves what the refused pod waits for."""
+    """Check whether an ending pod may free a device that the refused pod waits for.
+
+    Only the nodes that the diagnosis does not cover in detail are examined.
+    """
     judged = {verdict.node for verdict in diagnosis.nodes}
     keys = (key for node, keys in state.ending_on.items() if node not in judged for key in keys)
     pods = (pod for key in keys if (pod := state.pods[key]).claims)

@@ -46,7 +46,7 @@ class NodeTracker:
         return Changes(frozenset({hints.NODES}), pools)
 
     def cut_off(self, pool_id: PoolId) -> set[str]:
-        """Find the names of a pool's devices that only nodes reach which are down."""
+        """Return the names of a pool's devices that can be reached only from nodes that are down."""
         if not self.down or (pool := self._pool_cache.pools.get(pool_id)) is None:
             return set()
         found: set[str] = set()

@@ -1,4 +1,4 @@
-"""The PodGroups of the cluster, and how far their members have come."""
+"""Tracks the PodGroups of the cluster, and which of their pods are schedulable or placed."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class Members:
     ready: set[PodKey] = field(default_factory=set)
     """Live pods without scheduling gates, whose claims exist."""
     placed: set[PodKey] = field(default_factory=set)
-    """Those of them that have a node, or an allocation for each claim."""
+    """The ``ready`` pods that have a node, or an allocation for each claim."""
     refused: bool = False
     """Whether the last plan found no room for the gang."""
 
@@ -51,7 +51,10 @@ class PodGroups:
         return Changes(frozenset({hints.pod_group(*key)}))
 
     def note(self, pod: Pod, *, ready: bool, placed: bool) -> Hints:
-        """Count a member, or stop counting it. Returns the hints for the others."""
+        """Record whether a member of a PodGroup is schedulable and placed.
+
+        Returns the queueing hints for the other members.
+        """
         key = group_key(pod)
         members = self._members.setdefault(key, Members())
         changed = ready != (pod.key in members.ready)
@@ -78,13 +81,13 @@ class PodGroups:
         return self._members.get(group_key(pod)) or Members()
 
     def needed(self, pod: Pod) -> int:
-        """The minCount of a pod's gang while too few members are placed. Otherwise 0."""
+        """Return the minCount of a pod's gang while too few members are placed. Otherwise 0."""
         group = self.of(pod)
         if group is None or pod.node_name or len(self.members(pod).placed) >= group.min_count:
             return 0
         return group.min_count
 
     def is_stuck(self, pod: Pod) -> bool:
-        """Whether the pod's gang lacks members or room."""
+        """Check whether the pod's gang lacks members or room."""
         needed = self.needed(pod)
         return bool(needed) and (self.members(pod).refused or len(self.members(pod).ready) < needed)

@@ -42,7 +42,7 @@ class PodTracker:
         self.node_backoff = NodeBackoff(options)
         self.pods_of_claim: dict[ClaimKey, set[PodKey]] = {}
         self._with_node: dict[ClaimKey, set[PodKey]] = {}
-        """Those of `pods_of_claim` that are bound to a node or nominated for one, and have not finished."""
+        """For each claim, its unfinished pods that are bound to a node or nominated for one."""
         self.extended: dict[str, str] = {}
         """Extended resources that DeviceClasses map to devices, with the class."""
         self.idle: dict[ClaimKey, float] = {}
@@ -58,13 +58,16 @@ class PodTracker:
         self._queued: dict[PodKey, float] = {}
         """Pods that wait only for their first turn in kube-scheduler, and since when. The oldest is first."""
         self.bare: dict[PodKey, float] = {}
-        """Pods with a node and an unallocated claim, and since when."""
+        """Bound pods that have an unallocated claim, and since when."""
         self.elsewhere: dict[PodKey, float] = {}
-        """Pods with a node that one of their allocations does not name, and since when."""
+        """Bound pods with an allocation that does not name their node, and since when."""
         self.asleep: dict[PodKey, None] = {}
-        """Pods that may preempt, and that kube-scheduler does not try again for their allocation."""
+        """Pods that may preempt, but that kube-scheduler does not retry when their claims are allocated."""
         self.marked: dict[PodKey, None] = {}
-        """Pods with a mark for waking. `pods` has them without the mark."""
+        """Pods with the temporary label or nomination that triggers a retry.
+
+        `pods` stores them without it.
+        """
         self.terminating: dict[PodKey, None] = {}
         self.ending_on: dict[str, set[PodKey]] = {}
         """The unfinished pods of each node that end by themselves (`Pod.ends`), or have begun to end."""
@@ -122,14 +125,17 @@ class PodTracker:
         return changes | Changes(frozenset(given))
 
     def replace_view(self, pod: Pod) -> None:
-        """Store a view that differs only in the pod's workload."""
+        """Replace a cached pod with a copy that differs only in its workload."""
         self.pods[pod.key] = pod
         self.pin(pod)
         if pod.key in self.pending:
             self.pending.put(pod)
 
     def _is_in_scheduler_queue(self, pod: Pod) -> bool:
-        """Pods with claims or a group may wait for other objects."""
+        """Check whether an unbound pod waits for nothing but kube-scheduler.
+
+        Pods with claims or a PodGroup do not count, because they may wait for other objects.
+        """
         held_back = pod.claims or pod.group or pod.gates or pod.meta.deleting or pod.finished
         return not held_back and pod.scheduler in self._scheduler_names
 
@@ -170,8 +176,10 @@ class PodTracker:
         return Changes(given | (_left(pod, freed) if freed else frozenset()))
 
     def _follow_tie(self, pod: Pod, before: _Tie, now: float, *, gone: bool = False) -> Hints:
-        """A pod got a node, another nomination, or has ended. Returns the hints for pods that share its
-        claims."""
+        """Update the state after a pod was bound, got another nomination, or ended.
+
+        Returns the queueing hints for the pods that share its claims.
+        """
         ended = gone or _tie(pod).ended
         if ended or pod.node_name:
             self.tried.pop(pod.key, None)
@@ -219,7 +227,8 @@ class PodTracker:
                     self.tried.setdefault(pod.key, True)  # its node may have been lost since
 
     def may_be_binding(self, pod: Pod) -> bool:
-        """Whether kube-scheduler may have chosen the node of a waiting pod's allocation (:mod:`revocable`).
+        """Check whether kube-scheduler may have chosen the node of a waiting pod's allocation
+        (:mod:`revocable`).
 
         Only a refusal rules that out. It has to be about the allocation, and about the node as it is now: the
         pod may have been tried again before its node was lost.
@@ -232,7 +241,7 @@ class PodTracker:
         return (node := self._nodes.get(name)) is not None and static_reason(pod, node) is None
 
     def _waits(self, pod: Pod) -> bool:
-        """Whether the operator may have to allocate a claim for the pod, or to say why it does not."""
+        """Check whether the operator may have to allocate a claim for the pod, or to say why it does not."""
         if pod.finished or pod.meta.deleting or pod.gates:
             return False
         if pod.node_name:
@@ -246,7 +255,10 @@ class PodTracker:
             self.pending.drop(pod.key)
 
     def refresh_extended(self, classes: Mapping[str, DeviceClass]) -> None:
-        """Each DeviceClass has an implicit resource name, and possibly one of its own (KEP-5004)."""
+        """Recompute which extended resources map to DeviceClasses, and update the queue.
+
+        Each DeviceClass has an implicit resource name, and possibly an explicit one (KEP-5004).
+        """
         before = set(self.extended)
         self.extended.clear()
         self.extended |= {implicit_name(name): name for name in classes}
@@ -278,7 +290,7 @@ class PodTracker:
             self._put_or_drop(pod)
 
     def lasting_hints(self, key: PodKey) -> Hints:
-        """The hints that every parked pod waits for, whatever the answer was.
+        """Return the queueing hints that a refused pod always waits for, whatever the reason of the refusal.
 
         Pools and device classes do not matter to a pod whose claims are allocated.
         """
@@ -327,11 +339,11 @@ class PodTracker:
             self.idle[claim.key] = min(now, self.idle.get(claim.key, now))
 
     def note_cleared(self, claim: Claim, before: Claim, now: float) -> None:
-        """A claim lost its allocation, and pods that share it still wait for a node.
+        """Handle the deallocation of a claim whose pods still wait for a node.
 
         Begin a cool-down if kube-scheduler may be binding one of them to the node of the allocation. Exclude
-        the node for the pods from which the allocation was taken. If the last pod that ran has ended, it was
-        taken from none.
+        the node for the pods from which the allocation was taken. If the last pod that ran has ended, the
+        node is excluded for no pod.
         """
         name = before.allocation.node if before.allocation is not None else None
         waiting = {pod.meta.uid: pod for pod in self.waiting_pods(claim)}
@@ -350,7 +362,10 @@ class PodTracker:
                 self.node_backoff.exclude(pod, name, now, briefly=briefly)
 
     def note_given_way(self, claim: Claim, node: str, now: float) -> None:
-        """A claim lost its allocation to a pod of higher priority. Nothing speaks against the node."""
+        """Begin the cool-down of a claim that was deallocated for a pod of higher priority.
+
+        The node is not excluded for the claim's pods.
+        """
         pods = self.waiting_pods(claim)
         for pod in pods:
             self.tried.pop(pod.key, None)
@@ -358,17 +373,19 @@ class PodTracker:
         self.node_backoff.give_way(claim.meta.uid, node, uids, now, claim.meta.resource_version)
 
     def live_pods(self, claim: Claim) -> list[Pod]:
-        """The pods that reference a claim and have not ended."""
+        """Return the pods that reference a claim and have not ended."""
         pods = (self.pods[key] for key in self.pods_of_claim.get(claim.key, ()))
         return [pod for pod in pods if _lives(pod, claim)]
 
     def waiting_pods(self, claim: Claim) -> list[Pod]:
-        """The pods that reference a claim and have no node."""
+        """Return the pods that reference a claim and have no node."""
         return [pod for pod in self.live_pods(claim) if not pod.node_name]
 
     def tied_to(self, claim: Claim, pod: PodKey) -> str:
-        """The node that another pod with the claim is on, nominated for, or evicting on. No other node will
-        do."""
+        """Return the node that a shared claim must use because of its other pods, or an empty string.
+
+        This is the node where another pod of the claim is bound, is nominated, or has pods evicted for it.
+        """
         others = (self.pods[key] for key in self._with_node.get(claim.key, ()) if key != pod)
         node = next((p.node_name or p.nominated_node for p in others if _lives(p, claim)), "")
         if node or not self._expected:
@@ -377,15 +394,19 @@ class PodTracker:
         return self._expected[min(evicting)] if evicting else ""
 
     def repin(self, claim: ClaimKey) -> Hints:
-        """Count the pods of a claim on other nodes, or on none. Returns the hints for the room that they
-        leave."""
+        """Update the nodes on which the pods of a claim count, after the claim has changed.
+
+        Returns the queueing hints for the room that the pods leave.
+        """
         pods = [self.pods[key] for key in self.pods_of_claim.get(claim, ())]
         left = [_left(pod, node) for pod in pods if (node := self.pin(pod))]
         return frozenset().union(*left, *(self._note_member(pod) for pod in pods if pod.group))
 
     def pin(self, pod: Pod) -> str:
-        """Count a pod on its node, or on the only node that it can get. Returns the node that has more room
-        now."""
+        """Count a pod's resources on its node, or on the only node that it can get.
+
+        Returns the node that has more room as a result, or an empty string.
+        """
         self.wishes.pop(pod.key, None)
         placed = not pod.node_name and not pod.finished and self._is_coming(pod)
         if placed and _needs_wake_up(pod):
@@ -399,8 +420,10 @@ class PodTracker:
         return self.usage.assign(pod, node)
 
     def expect(self, key: PodKey, node: str) -> Hints:
-        """Count a pod on a node as if it were nominated, or stop that. Returns the hints for its room, and
-        for its claims."""
+        """Count a preemptor's resources on a node as if it were nominated. An empty ``node`` ends that.
+
+        Returns the queueing hints for the room that the pod leaves, and for its claims.
+        """
         if node:
             self._expected[key] = node
         else:
@@ -411,8 +434,10 @@ class PodTracker:
         return untied | _left(pod, freed) if (freed := self.pin(pod)) else untied
 
     def _is_coming(self, pod: Pod) -> bool:
-        """Whether a claim was allocated for this pod. Pods that only share the claim may never get to the
-        node."""
+        """Check whether a claim was allocated for this pod.
+
+        Pods that only share the claim may never get to the node.
+        """
         for claim in (self._claims[key] for key in self._claim_keys(pod) if key in self._claims):
             assumption = self._assumptions.assumed.get(claim.meta.uid)
             if pod.meta.uid in claim.reserved_for or (assumption is not None and assumption.pod == pod.key):
@@ -423,7 +448,7 @@ class PodTracker:
         return False
 
     def pinned_node(self, pod: Pod) -> str:
-        """The node that the allocated claims of a pod select, or empty."""
+        """Return the node that the allocated claims of a pod select, or empty."""
         for key in self._claim_keys(pod):
             claim = self._claims.get(key)
             allocation = self._assumptions.allocation_of(claim) if claim is not None else None
@@ -432,12 +457,13 @@ class PodTracker:
         return ""
 
     def pinned_if_whole(self, key: PodKey) -> str:
-        """As :meth:`pinned_node`, if all claims of the pod are allocated."""
+        """Return the node that a pod's claims select if all of them are allocated, or else an empty
+        string."""
         pod = self.pods.get(key)
         return self.pinned_node(pod) if pod is not None and self.is_served(pod) else ""
 
     def is_served(self, pod: Pod) -> bool:
-        """Whether all claims of a pod are allocated."""
+        """Check whether all claims of a pod are allocated."""
         for entry in pod.claims:
             claim = self._claims.get((pod.meta.namespace, entry.claim))
             if not entry.not_needed and (claim is None or self._assumptions.allocation_of(claim) is None):
@@ -446,7 +472,7 @@ class PodTracker:
 
 
 def _lives(pod: Pod, claim: Claim) -> bool:
-    """Whether a pod that references the claim has not ended, and may use the claim."""
+    """Check whether a pod that references the claim has not ended, and may use the claim."""
     return not pod.finished and not pod.meta.deleting and claim.owner_pod in ("", pod.meta.uid)
 
 
@@ -467,7 +493,7 @@ _request_of: Final = attrgetter(*(f.name for f in fields(Pod) if f.compare and f
 
 
 def _same_request(before: Pod, after: Pod) -> bool:
-    """Whether nothing changed that a decision depends on. Conditions and annotations do not count."""
+    """Check whether two versions of a pod get the same decision. Conditions and annotations are ignored."""
     return before.meta.deleting == after.meta.deleting and _request_of(before) == _request_of(after)
 
 
@@ -486,10 +512,10 @@ def _tie(pod: Pod | None) -> _Tie:
 
 
 def _left(pod: Pod, node: str) -> Hints:
-    """The hints when a pod no longer counts on a node."""
+    """Return the queueing hints for a pod that no longer counts on a node."""
     return hints.room_left(node) | _moved(pod)
 
 
 def _moved(pod: Pod) -> Hints:
-    """The hints for pods with inter-pod affinity or topology spread."""
+    """Return the hints that a pod's move gives to pods with inter-pod affinity or topology spread."""
     return frozenset({hints.neighbours(pod.meta.namespace), hints.neighbours(hints.ANYWHERE)})

@@ -10,8 +10,9 @@ is proof while its cause lasts, because a pod is in one scheduling cycle at a ti
 One cool-down has to pass as well, because kube-scheduler may see changes late.
 
 For that time, the operator keeps the allocation (:mod:`releases`), and a guard keeps kube-scheduler from
-clearing it for one of several pods (:mod:`follow_ups`). A claim that had to give way can only return to its
-node. If it changes its node without a refusal, it is not revocable there (`needs_guard`).
+clearing it for one of several pods (:mod:`follow_ups`). A claim that was deallocated for a pod of higher
+priority can only return to its node. If it changes its node without a refusal, it is not revocable there
+(`needs_guard`).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""How the events of a kind of objects reach their tracker."""
+"""Connects the watch events of each kind of object to the code that handles them."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from sharing_affinity.engine.types import Changes
 
 
 class Route(NamedTuple):
-    """``apply`` gets the view from ``parse``, and ``remove`` gets namespace and name. Both get the time."""
+    """The functions that handle the watch events of one kind of object.
+
+    ``apply`` gets the result of ``parse``, and ``remove`` gets namespace and name. Both get the current time.
+    """
 
     parse: Callable[[Any], Any]
     apply: Callable[[Any, float], Changes]

@@ -27,7 +27,10 @@ class StorageTracker:
         self.volumes, self.claims, self.unseen = inventory.volumes, inventory.claims, inventory.unseen
 
     def routes(self) -> dict[str, Route]:
-        """Call this once: some routes have views of their own."""
+        """Return the event handlers for each kind of storage object.
+
+        Call this only once, because some handlers keep their own cache of objects.
+        """
         inventory = self.inventory
         return {
             "PersistentVolume": _route(storage.parse_volume, self.volumes, self._volume),
@@ -43,7 +46,7 @@ class StorageTracker:
         }
 
     def awaited(self, pod: Pod, problem: Finding) -> hints.Hints:
-        """The hints that can end the `PodVolumes.problem` of a pod."""
+        """Return the queueing hints for the events that can solve a pod's volume ``problem``."""
         if problem.cause is Cause.NO_VOLUME_LEFT:
             return frozenset({hints.VOLUMES})
         keys = claim_keys(pod)
@@ -102,7 +105,10 @@ def _route(
     *,
     namespaced: bool = False,
 ) -> Route:
-    """Keep ``views`` up to date. ``changed`` gets the old and the new view, and says if this may help."""
+    """Return event handlers that keep the cache ``views`` up to date.
+
+    ``changed`` gets the old and the new object, and returns whether the change may help a refused pod.
+    """
 
     def apply(view: Any, _now: float) -> Changes:
         key = (view.meta.namespace, view.meta.name) if namespaced else view.meta.name

@@ -1,4 +1,4 @@
-"""Finds the pods and holders that do not end. Plans, reservations and commands all use this rule.
+"""Finds the pods that fail to end, and their claims. Plans, reservations and commands all use this rule.
 
 A pod is *stuck* if its node is down, or if it should have ended `Options.reopen_after` seconds ago. A holder
 is stuck if one of its pods is, or if its claim has outlasted its last pod by that time.
@@ -34,7 +34,7 @@ from sharing_affinity.engine.state.cluster_state import ClusterState
 
 
 class Stuck(NamedTuple):
-    """A claim that is not released. ``pod`` is None if it is gone.
+    """A claim that stays allocated because its pod fails to end. ``pod`` is None if the pod is gone.
 
     ``due`` is when the pod or claim should have ended. A pod on a down node may have no such time yet.
     """
@@ -64,7 +64,10 @@ def _is_overdue(state: ClusterState, due: float | None, now: float) -> bool:
 
 
 def stuck_users(state: ClusterState, claim: Claim, now: float) -> list[Stuck]:
-    """List what keeps a claim from being released. Empty: the claim is not stuck."""
+    """List the stuck pods that keep a claim from being deallocated. Empty if the claim is not stuck.
+
+    An overdue claim whose pod is gone has one entry without a pod.
+    """
     users = [pod for pod in state.users_of(claim.key) if claim.owner_pod in ("", pod.meta.uid)]
     if not users:
         # The garbage collector deletes the claim of a pod that is gone, and a finalizer then keeps it.

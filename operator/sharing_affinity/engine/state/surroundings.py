@@ -1,4 +1,4 @@
-"""What a pod has to do with other pods: namespaces, Services, budgets, priorities, and headcounts."""
+"""Tracks the objects that relate pods to each other: namespaces, Services, budgets and PriorityClasses."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ class Selecting(Generic[T]):
         self._index: SelectionIndex[tuple[str, str]] = SelectionIndex()
 
     def of(self, pod: Pod) -> list[T]:
-        """The objects that select a pod, by name. For kube-scheduler, an empty selector selects none."""
+        """Return the objects that select a pod, by name.
+
+        For kube-scheduler, an empty selector selects none.
+        """
         near = (self._objects[key][1] for key in sorted(self._index.near(pod)))
         return [found for found in near if found.selector.matches(pod.labels)]
 
@@ -62,7 +65,7 @@ class Budgets(Selecting[DisruptionBudget]):
         """The budgets that select all pods, by namespace and name."""
 
     def guarding(self, pod: Pod) -> list[DisruptionBudget]:
-        """The budgets that the Eviction API applies to a pod."""
+        """Return the budgets that the Eviction API applies to a pod."""
         return [*self.of(pod), *self._whole.get(pod.meta.namespace, {}).values()]
 
     def apply(self, view: DisruptionBudget, now: float) -> Changes:
@@ -78,14 +81,20 @@ class Budgets(Selecting[DisruptionBudget]):
 
 
 class SurroundingsTracker:
-    """Applies the events of these kinds, and keeps the census in step with pods and nodes."""
+    """Applies the events of namespaces, Services, PodDisruptionBudgets and PriorityClasses.
+
+    Also keeps the pod counts in `census` in step with pods and nodes.
+    """
 
     def __init__(self, nodes: NodeTracker, usage: Usage) -> None:
         self._namespaces: dict[str, Mapping[str, str]] = {}
         self.services: Selecting[Service] = Selecting()
         self.budgets = Budgets()
         self.priority_classes: set[str] = set()
-        """Without those that every cluster has. Only these may have names with the prefix ``system-``."""
+        """The names of the PriorityClasses, without the built-in ones.
+
+        Only those may start with ``system-``.
+        """
         self.shunned = nodes.shunned
         self.census = Census(usage, nodes.nodes, self._namespaces)
         usage.followers.append(weakly(self.census.pod_counted))

@@ -18,7 +18,7 @@ class Versions:
         self._dead: OrderedDict[tuple[str, str], None] = OrderedDict()
 
     def is_late(self, kind: str, meta: ObjectMeta) -> bool:
-        """Whether an object is older than the known one, or deleted. If not, its version is stored."""
+        """Check whether an object is older than the known one, or deleted. If not, its version is stored."""
         if meta.uid and (kind, meta.uid) in self._dead:
             return True
         seen = self._seen[kind]
@@ -44,10 +44,10 @@ class Versions:
         self._seen[kind].pop((namespace, name), None)
 
     def is_dead(self, kind: str, uid: str) -> bool:
-        """Whether the object with this UID was deleted."""
+        """Check whether the object with this UID was deleted."""
         return (kind, uid) in self._dead
 
 
 def older(version: str, known: str) -> bool:
-    """Whether a resourceVersion is older. False if one of them is not a number."""
+    """Check whether the resourceVersion ``version`` is older than ``known``. False if either is no number."""
     return version.isdigit() and known.isdigit() and int(version) < int(known)

@@ -1,7 +1,7 @@
-"""Supposes changes of the cluster, and takes them back.
+"""Simulates changes of the cluster, and undoes them.
 
-The changes are made in the real state, so a question sees them as a decision would, and nothing is copied.
-They wake no pod. No event may be observed before they are taken back.
+The changes are made in the real state, so a simulation sees the same as a decision would, and nothing is
+copied. The changes requeue no pod. No event may be observed before they are undone.
 """
 
 from __future__ import annotations
@@ -20,12 +20,15 @@ from sharing_affinity.engine.types import Placed
 
 
 def any_share() -> str:
-    """Return a share ID for a decision that is never written. With an empty one, it holds whole devices."""
+    """Return a dummy share ID for a simulated allocation. An empty ID would take the whole device."""
     return "share"
 
 
 class WhatIf:
-    """An undo log. The end of its ``with`` block undoes the changes, the newest first."""
+    """Makes simulated changes to the cluster state.
+
+    The end of its ``with`` block undoes them, newest first.
+    """
 
     __slots__ = ("_state", "_undo")
 
@@ -44,13 +47,16 @@ class WhatIf:
             self._undo.pop()()
 
     def keep(self, outer: WhatIf | None = None) -> None:
-        """Let the changes so far last as long as those of ``outer``, or for good."""
+        """Keep the changes made so far until ``outer`` is undone.
+
+        Without ``outer``, keep them permanently.
+        """
         undo, self._undo = self._undo, []
         if outer is not None:
             outer._undo += undo
 
     def count(self, pod: Pod, node: str) -> str:
-        """Count a pod on a node, or on none. Returns the node on which it counted before."""
+        """Simulate that a pod uses the resources of ``node``, or of no node. Returns its previous node."""
         usage = self._state.usage
         if (before := usage.placements().get(pod.key, "")) != node:
             counted = usage.load(before).pods.get(pod.key, pod)  # ``pod`` may be an older view
@@ -59,7 +65,7 @@ class WhatIf:
         return before
 
     def hold(self, uid: str, holds: Iterable[tuple[DeviceId, Hold]]) -> frozenset[DeviceId]:
-        """Let a claim hold these devices, and no others. Returns the devices whose holders changed."""
+        """Simulate that a claim holds exactly these devices. Returns the devices whose holders changed."""
         self._undo.append(partial(self._place, uid, self._state.ledger.holds_of(uid)))
         return self._place(uid, holds)
 
@@ -68,38 +74,41 @@ class WhatIf:
         return self._state.touch(self._state.ledger.place(uid, holds))
 
     def leave(self, pod: Pod, claims: Iterable[Claim]) -> set[DeviceId]:
-        """Take a pod off its node, and these claims off their devices. Returns the devices."""
+        """Simulate that a pod leaves its node, and these claims their devices. Returns the devices."""
         self.count(pod, "")
         return {device for claim in claims for device in self.hold(claim.meta.uid, ())}
 
     def arrive(
         self, pod: Pod, node: str, claims: Iterable[Claim], holds: Collection[tuple[DeviceId, Hold]]
     ) -> None:
-        """Put a pod on a node, and give each of the claims its part of ``holds``."""
+        """Simulate that a pod runs on a node, and that each of its claims gets its part of ``holds``."""
         self.count(pod, node)
         for claim in claims:
             self.hold(claim.meta.uid, [held for held in holds if held[1].uid == claim.meta.uid])
 
     def keep_room(self, places: Iterable[Place]) -> None:
-        """Count the pods of reserved places on their nodes, as pods that nothing preempts."""
+        """Simulate the room that is reserved on nodes, as pods that cannot be preempted."""
         for pod, node, _ in places:
             meta = ObjectMeta(pod.meta.namespace, f"{pod.meta.name}/kept/{node}", "", "")
             self.count(replace(pod, meta=meta, node_name=node, priority=1 << 31, claims=()), node)
 
     def keep_shares(self, shares: Iterable[tuple[DeviceId, Hold]]) -> None:
-        """Count reserved shares as held, for a search. The index does not learn of it."""
+        """Count reserved shares of devices as allocated during a search. The device index is not updated."""
         self._undo.append(partial(self._state.ledger.drop, KEPT))
         self._state.ledger.place(KEPT, shares)
 
     def limit(self, namespace: str, limits: Mapping[str, int]) -> None:
-        """Give a namespace other lock limits, for drivers that have some."""
+        """Simulate other lock limits for a namespace. Drivers without lock limits are skipped."""
         known = self._state.lock_limits
         for driver in limits.keys() & known.keys():
             self._undo.append(partial(known.__setitem__, driver, before := known[driver]))
             known[driver] = replace(before, namespaces={**before.namespaces, namespace: limits[driver]})
 
     def invent(self, claim: Claim, uid: str) -> Claim:
-        """Copy a claim under a new UID. No event deletes the copy, so its extractor failures end here."""
+        """Copy a claim under a new UID, for a simulation.
+
+        No event deletes the copy, so the undo forgets its extractor failures.
+        """
         self._undo.append(partial(self._state.extractor_health.forget, uid))
         return replace(claim, meta=replace(claim.meta, uid=uid))
 
@@ -108,7 +117,7 @@ class WhatIf:
         self._state.assume_placed(placed)
 
     def add(self, kind: str, view: Pod | Claim, now: float) -> None:
-        """Add an object whose name is not in use."""
+        """Simulate the creation of a pod or claim. Its name must not be in use."""
         route = self._state.routes[kind]
         self._undo.append(partial(route.remove, view.meta.key, now))
         route.apply(view, now)

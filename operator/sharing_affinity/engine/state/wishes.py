@@ -1,4 +1,4 @@
-"""What the pending pods ask for, in a form that is quick to count: equal pods have the same object."""
+"""Summarizes the device requests of pending pods. Equal pods share one object, so counting them is quick."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ from sharing_affinity.engine.types import PodKey
 
 @dataclass(frozen=True, eq=False)
 class Reach:
-    """Equal requests of pods that may use the same nodes, with one of these pods."""
+    """A device request that is equal for pods which may use the same nodes, with one such pod as an
+    example."""
 
     spec: RequestSpec
     pod: Pod
@@ -29,13 +30,16 @@ class Setting:
 
 @dataclass(frozen=True, eq=False)
 class Wish:
-    """The requests of a pod."""
+    """The device requests of a pending pod, each with the inputs of its affinity keys."""
 
     requests: tuple[tuple[Reach, Setting], ...]
 
 
 class Wishes(dict[PodKey, Wish]):
-    """A wish is made when it is first asked for. The owner removes it when the pod or a claim changes."""
+    """A cache of each pending pod's device requests, filled on first use.
+
+    The caller removes an entry when the pod or one of its claims changes.
+    """
 
     def __init__(self, find: Callable[[PodKey], tuple[Pod, Sequence[Claim]]]) -> None:
         """``find`` gives a pod and its unallocated claims."""
@@ -47,7 +51,10 @@ class Wishes(dict[PodKey, Wish]):
         self._wishes: WeakValueDictionary[Hashable, Wish] = WeakValueDictionary()
 
     def follow_labels(self, key_labels: Sequence[str]) -> bool:
-        """Tell pods apart by these labels from now on. Returns whether that is a change."""
+        """Set the pod labels that are affinity keys, and clear the cache if they differ from before.
+
+        Returns whether they differ.
+        """
         if changed := key_labels != self._key_labels:
             self._key_labels = key_labels
             self.clear()

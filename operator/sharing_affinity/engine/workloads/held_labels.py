@@ -23,7 +23,7 @@ class HeldLabel(NamedTuple):
     value: str
 
     def differs(self, labels: Mapping[str, str]) -> bool:
-        """Whether a pod with these labels would get another value."""
+        """Check whether a pod with these labels would get another value."""
         return self.extractor.value(labels) != self.value
 
 

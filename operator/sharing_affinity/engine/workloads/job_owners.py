@@ -26,7 +26,10 @@ class JobOwner(NamedTuple):
 
 
 def job_of(pod: Pod) -> Ref | None:
-    """Name the Job of a pod. A custom kind with that name has set `Pod.top`."""
+    """Return the Job that controls a pod, or None.
+
+    A custom kind named Job has set `Pod.top`, and is skipped.
+    """
     return controller_of(pod) if pod.controller.startswith("Job/") and not pod.top else None
 
 
@@ -36,10 +39,10 @@ class JobOwners:
         self.namespaces: dict[str, float] = {}
         """The namespaces in which a Job with such a controller was seen, each with the last time."""
         self.discovered: set[str] = set()
-        """The new ones among them. The caller regroups their waiting pods."""
+        """The entries of `namespaces` that are new. The caller requeues the pending Job pods in them."""
 
     def of(self, pod: Pod, now: float) -> JobOwner:
-        """Find the controller of a pod's Job, and want that Job if it is not known."""
+        """Find the controller of a pod's Job. Requests a read of the Job if it is not known."""
         if (job := job_of(pod)) is None:
             return JobOwner()
         if (view := self._made(pod, job)) is not None:
@@ -51,13 +54,19 @@ class JobOwners:
         return JobOwner(None if is_awaited else _owner(view), is_awaited)
 
     def likeness(self, pod: Pod) -> Ref | None:
-        """Set the pods of such a controller apart, and those of a Job that may have one."""
+        """Return the key that keeps the pods of different Job owners from sharing a cached refusal.
+
+        This is the Job's controller, or the Job itself while its controller is unknown.
+        """
         if pod.meta.namespace not in self.namespaces or (job := job_of(pod)) is None:
             return None
         return job if (view := self._made(pod, job)) is None else _owner(view)
 
     def found(self, views: Iterable[object], now: float) -> bool:
-        """Follow objects that were read. Returns whether a Job with such a controller is among them."""
+        """Note the namespaces of Jobs that belong to another project's controller, among these read objects.
+
+        Returns whether there is such a Job.
+        """
         seen = {owner.namespace for view in views if (owner := _owner(view))}
         oldest = now - durations.JOB_OWNER_MEMORY
         kept = {name: time for name, time in self.namespaces.items() if time >= oldest}
@@ -66,7 +75,7 @@ class JobOwners:
         return bool(seen)
 
     def _made(self, pod: Pod, job: Ref) -> Controller | None:
-        """Find the very Job that has made a pod. Its controller may create another with the same name."""
+        """Return the cached Job that created a pod. A recreated Job with the same name does not count."""
         view = self._views.get(job)
         if isinstance(view, Controller) and view.revision and view.revision in pod.labels.items():
             return view

@@ -1,8 +1,8 @@
 """The controllers and ResourceClaimTemplates that are known, and the pods with claims of each workload.
 
-A cluster has many of these objects, and few matter. So they are not watched. A question notes what it lacks
-in `wanted`, the caller reads that and calls `note`, and the question is asked again. Objects of files are
-observed like all others.
+A cluster has many of these objects, and few matter. So they are not watched. A query adds the objects that it
+lacks to `wanted`. The caller reads them, calls `note`, and repeats the query. Objects of files are observed
+like all others.
 """
 
 from __future__ import annotations
@@ -49,7 +49,10 @@ Revision = tuple[str, str | None]
 
 
 class Answers(NamedTuple):
-    """What the API server has answered. ``failed`` has the HTTP status, or 0 without an answer."""
+    """The results of reading objects from the API server.
+
+    ``failed`` has the HTTP status, or 0 without an answer.
+    """
 
     found: Mapping[Ref, dict[str, Any]]
     failed: Mapping[Ref, int]
@@ -60,7 +63,11 @@ def parse(raw: Mapping[str, Any]) -> View:
 
 
 class WorkloadObjects:
-    """``traced`` is called with the time of a read that may show which pods are siblings, or victims."""
+    """Caches the controllers and templates that were read, and indexes pods by workload.
+
+    ``traced`` is called with the time of each read that may show which pods are of one workload, or can be
+    victims.
+    """
 
     def __init__(self, pods: Mapping[PodKey, Pod], traced: Callable[[float], None] = lambda _: None) -> None:
         self._pods, self._traced = pods, traced
@@ -74,9 +81,14 @@ class WorkloadObjects:
         self.open_moves = OpenMoves()
         self.job_owners = JobOwners(self.views, partial(WorkloadObjects._job, weakref.proxy(self)))
         self.on_demand = False
-        """Whether the caller reads what is wanted. Otherwise, what it has not shown does not exist."""
+        """Whether the caller reads the `wanted` objects.
+
+        Otherwise, an object that was not observed does not exist.
+        """
         self.wanted: dict[Ref, float] = {}
-        """What questions have lacked, each with the earliest time of a read that would do."""
+        """The objects that queries have lacked, each with the earliest time from which a read is fresh
+        enough.
+        """
         self._reads: dict[Ref, tuple[float, bool]] = {}
         """When each object was asked for, and whether it was not found."""
         self.of_holders: set[Ref] = set()
@@ -89,7 +101,7 @@ class WorkloadObjects:
         """The pods that need the template of an extended resource."""
 
     def follow(self, before: Pod | None, pod: Pod | None) -> None:
-        """A pod has changed."""
+        """Update the indexes of workloads after a pod was added, changed or deleted."""
         self.open_moves.follow(before, pod)
         if pod is not None and lacks_cost(pod):
             self.lacking_costs[pod.owner_uid] = None
@@ -120,7 +132,7 @@ class WorkloadObjects:
                 self._owned.setdefault(pod.owner_uid, {})[pod.key] = None
 
     def has_revisions(self, workload: Ref) -> bool:
-        """Whether its pods are of more than one revision."""
+        """Check whether a workload has pods of more than one revision."""
         return len(self._revisions.get(workload, ())) > 1
 
     def _stop_rolling(self, workload: Ref) -> None:
@@ -129,7 +141,8 @@ class WorkloadObjects:
             del self.rolling[workload.namespace]
 
     def controller(self, ref: Ref, since: float) -> tuple[Controller | None, bool]:
-        """A controller as far as it is known, and whether a read ``since`` a time has to be awaited."""
+        """Return a cached controller, and whether to wait for a read because none was made ``since`` a
+        time."""
         view = self.views.get(ref)
         return view if isinstance(view, Controller) else None, self.on_demand and self.ask(ref, since)
 
@@ -142,25 +155,28 @@ class WorkloadObjects:
         return None if comparable and view.meta.uid != pod.owner_uid else view
 
     def knows_maker(self, holder: Pod, now: float) -> bool:
-        """Check that a pod's controller was read. Otherwise want it, and also before that read expires."""
+        """Check whether a pod's controller is cached. Requests a read if it is missing, or expires soon."""
         is_known, ref = self.maker_of(holder) is not None, controller_of(holder)
         if ref is not None and self.ask(ref, now - durations.WORKLOAD_READ_EXPIRY / 2) and not is_known:
             self.of_holders.add(ref)
         return is_known
 
     def _job(self, ref: Ref, since: float) -> tuple[Controller | None, bool]:
-        """As `controller`, but a standby reads it too. After a failover, a deleted Job would be gone."""
+        """Return a cached Job as `controller` does, but let a standby replica read the Job too.
+
+        After a failover, a deleted Job could no longer be read.
+        """
         view, is_awaited = self.controller(ref, since)
         if is_awaited:
             self.owners.wanted[ref] = None
         return view, is_awaited
 
     def pods_of(self, workload: Ref) -> list[Pod]:
-        """The pods of all revisions that have not finished."""
+        """List the unfinished pods of a workload, of all revisions."""
         return [pod for key in self._members.get(workload, ()) if not (pod := self._pods[key]).finished]
 
     def current(self, pod: Pod) -> Pod:
-        """The engine's view of a pod, which has its topmost controller."""
+        """Return the cached version of a pod, in which `Pod.top` names the topmost controller."""
         return self._pods.get(pod.key, pod)
 
     def owned_by(self, owner_uid: str) -> list[Pod]:
@@ -170,7 +186,10 @@ class WorkloadObjects:
         return next((self._pods[key] for key in self._owned.get(owner_uid, ())), None)
 
     def ask(self, ref: Ref, since: float) -> bool:
-        """Want an object unless it was read since a time. Returns whether a read has to be awaited."""
+        """Request a read of an object, unless it was read ``since`` a time.
+
+        Returns whether to wait for the read.
+        """
         read = self._reads.get(ref)
         if ref.kind == BY_UID:
             if read or not self.on_demand:
@@ -186,17 +205,22 @@ class WorkloadObjects:
         return ref.kind in (*KINDS, BY_UID) and not (self.on_demand or ref in self.views)
 
     def awaits_owners(self, pod: Pod) -> bool:
-        """Whether a read may still change which pods are of this pod's workload."""
+        """Check whether a read may still change which pods are of this pod's workload."""
         return self.on_demand and self.owners.is_awaited(pod)
 
     def most_wanted(self, count: int) -> list[Ref]:
-        """An eviction needs the newest answers, so its objects come first."""
+        """Return at most ``count`` objects to read next.
+
+        Objects that need the freshest read come first, because an eviction waits for them.
+        """
         first = heapq.nlargest(count, self.wanted, key=self.wanted.__getitem__)
         owners = (ref for ref in reversed(self.owners.wanted) if ref not in self.wanted)
         return [*first, *islice(owners, count - len(first))]
 
     def note(self, answers: Answers, asked_at: float) -> None:
-        """Take the answers to requests that were sent after ``asked_at``."""
+        """Store the API server's answers to reads that were sent after ``asked_at``, and drop expired
+        objects.
+        """
         self.revision += 1
         oldest = asked_at - durations.WORKLOAD_READ_EXPIRY
         for ref in [ref for ref, (at, _) in self._reads.items() if at < oldest]:
@@ -223,7 +247,10 @@ class WorkloadObjects:
 
 
 def needs_template(pod: Pod) -> bool:
-    """Check that a converted pod lacks its node or its claim. A copy of a running pod has only the node."""
+    """Check whether a pod with converted extended resources still needs their ResourceClaimTemplate.
+
+    It does while it lacks its node or its claim. A copy of a running pod has only the node.
+    """
     for entry in pod.claims:
         if not (pod.node_name and entry.claim) and shape_of(entry.template):
             return not pod.finished
@@ -231,7 +258,7 @@ def needs_template(pod: Pod) -> bool:
 
 
 def service_of(pod: Pod) -> Ref | None:
-    """Name the workload of a pod, if that keeps its pods running."""
+    """Return the workload of a pod, if the workload keeps its pods running, as a Deployment does."""
     if pod.controller.startswith(_SERVICES):
         return workload_of(pod)
     is_kept_running = pod.controller and not (pod.ends_by_itself or pod.controller.startswith(_NO_WORKLOADS))
@@ -239,7 +266,7 @@ def service_of(pod: Pod) -> Ref | None:
 
 
 def family_of(pod: Pod) -> Ref | None:
-    """As `service_of`, but the StatefulSets of one controller count as one workload."""
+    """Return the long-running workload of a pod. The StatefulSets of one controller count as one workload."""
     return top_of(pod) if pod.top and not pod.ends_by_itself else service_of(pod)
 
 
@@ -252,7 +279,10 @@ def _member_of(pod: Pod) -> Ref | None:
 
 
 def lacks_cost(pod: Pod) -> bool:
-    """Only ReplicaSets and ReplicationControllers read the cost."""
+    """Check whether a bound pod asks for a deletion cost, and has none yet.
+
+    Only ReplicaSets and ReplicationControllers read the cost.
+    """
     asks = pod.replica.by_device and pod.replica.cost is None and pod.owner.startswith("Replica")
     return asks and bool(pod.node_name) and not (pod.meta.deleting or pod.finished)
 

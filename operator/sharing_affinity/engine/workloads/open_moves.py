@@ -1,4 +1,4 @@
-"""The moves that pods store, and where they send a pending replacement.
+"""Tracks the unfinished moves that are stored in pods, and the destination of each pending replacement.
 
 An old pod is either released (`api/stored/moves.py`) or evicted (`api/stored/evictions.py`). Nothing is
 reserved for its replacement, because tenants can store moves too.
@@ -26,7 +26,10 @@ _EVICTIONS: Final = 256
 
 @dataclass(slots=True)
 class Eviction:
-    """``replacement`` is the UID of the first pod that the controller has created since."""
+    """A pod that was evicted for a move.
+
+    ``replacement`` is the UID of the first pod that its controller has created since.
+    """
 
     old: Pod
     planned: PlannedEviction
@@ -36,12 +39,12 @@ class Eviction:
 class OpenMoves:
     def __init__(self) -> None:
         self.released: dict[Ref, dict[PodKey, Pod]] = {}
-        """By Deployment."""
+        """The pods that were released from their ReplicaSet for a move, by Deployment."""
         self.evictions: dict[str, Eviction] = {}
-        """By the UID of the controller."""
+        """The evictions whose replacement is not bound yet, by the UID of the controller."""
 
     def follow(self, before: Pod | None, pod: Pod | None) -> None:
-        """Follow a pod that has changed."""
+        """Update the open moves after a pod was added, changed or deleted."""
         if before is not None and before.move is not None:
             deployment = deployment_of_released(before)
             del self.released[deployment][before.key]
@@ -63,12 +66,15 @@ class OpenMoves:
             del self.evictions[next(iter(self.evictions))]
 
     def released_beside(self, pod: Pod) -> Collection[Pod]:
-        """List the released pods of a pod's Deployment."""
+        """List the pods of this pod's Deployment that were released from their ReplicaSet for a move."""
         workload = workload_of(pod) if self.released else None
         return self.released.get(workload, {}).values() if workload else ()
 
     def destination_of(self, pod: Pod, usage: Usage) -> Destination | None:
-        """Find the destination of a released pod that has no replacement there yet, for a pending sibling."""
+        """Return the destination of the move in which a pending pod may replace a released pod.
+
+        Returns None if there is no such move, or if a replacement is at the destination already.
+        """
         for old in self.released_beside(pod):
             move = old.move
             if move is None or move.destination is None or move.replica_set_uid != pod.owner_uid:

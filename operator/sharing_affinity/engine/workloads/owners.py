@@ -39,7 +39,7 @@ class Owners:
         self._pods, self._views = pods, views
         self._chains: dict[tuple[str, str], _Chain] = {}
         self._open: dict[Ref, list[_Chain]] = {}
-        """The chains that may go on, by their last object."""
+        """The chains of owners that may have further links, by their last known object."""
         self.wanted: dict[Ref, None] = {}
         """The objects that have to be read."""
         self._failed: set[Ref] = set()
@@ -62,7 +62,10 @@ class Owners:
         return replace(pod, top=chain.top) if chain.top and chain.top != pod.top else pod
 
     def follow(self, before: Pod | None, pod: Pod | None) -> None:
-        """Follow a pod that has changed. It may leave its chain, or be the next link of another."""
+        """Update the chains of owners after a pod has changed.
+
+        The pod may leave its chain, or own other pods.
+        """
         if before is None:
             if pod is not None and self._open:
                 self.found([Ref("Pod", *pod.key)], self._views.get)
@@ -74,7 +77,7 @@ class Owners:
                     self._close(self._chains.pop(key))
 
     def is_awaited(self, pod: Pod) -> bool:
-        """Whether a read may still show that a pod and others of its namespace are of one workload."""
+        """Check whether a read may still show that a pod and others of its namespace are of one workload."""
         if not self.wanted or not pod.owner.startswith("Replica") or TEMPLATE_HASH in pod.labels:
             return False
         return any(
@@ -82,7 +85,7 @@ class Owners:
         )
 
     def found(self, refs: Iterable[Ref], view_of: Callable[[Ref], object]) -> None:
-        """Extend the chains that end at these objects."""
+        """Extend the chains of owners that end at these objects, which have just been read."""
         for ref in refs:
             self.wanted.pop(ref, None)
             self._failed.discard(ref)
@@ -90,7 +93,10 @@ class Owners:
                 self._extend(chain, view_of)
 
     def failed(self, statuses: Mapping[Ref, int], now: float) -> None:
-        """Stop waiting for objects that were not read."""
+        """Stop waiting for owners whose read has failed.
+
+        Schedules a retry unless the status is 403 or 404.
+        """
         for ref in statuses.keys() & self.wanted.keys():
             del self.wanted[ref]
             if statuses[ref] not in _FINAL and ref.kind in _FOLLOWED:

@@ -1,4 +1,4 @@
-"""Says which workload a pod belongs to, whether that is whole and steady, and what would replace the pod.
+"""Finds a pod's workload, checks that it is available and not changing, and predicts the pod's replacement.
 
 Replicas are counted from the pods, by the rules of their controller. Its status may be older than they are.
 """
@@ -36,7 +36,10 @@ _GROUP_LABEL: Final = "leaderworkerset.sigs.k8s.io/name"
 
 
 class Stay(StrEnum):
-    """Why a pod stays on its devices. Other tenants read these texts, so they name nothing."""
+    """The reasons why a pod cannot be moved off its devices.
+
+    Other tenants read the texts, so they name no object.
+    """
 
     OPTED_OUT = "an annotation such as do-not-move forbids it"
     ENDS = "it ends by itself, as the pod of a Job does"
@@ -65,12 +68,12 @@ class Lineage(NamedTuple):
 
     @classmethod
     def by_uid(cls, uid: str) -> Lineage:
-        """Stands for a controller whose name is not known."""
+        """Return a placeholder for a controller of which only the UID is known."""
         return cls(ref := Ref(BY_UID, "", uid), ref)
 
 
 class Replicas(NamedTuple):
-    """The pods of a workload, with those that are ending, and the number that it wants."""
+    """The pods of a workload, including terminating pods, and its desired number of replicas."""
 
     workload: Ref
     pods: list[Pod]
@@ -97,13 +100,17 @@ def lineage_of(pod: Pod) -> Lineage | None:
 
 
 def references(pod: Pod) -> Iterator[Ref]:
-    """The objects that the questions about a pod need."""
+    """Yield the controllers and ResourceClaimTemplates that must be read to predict a pod's replacement."""
     yield from lineage_of(pod) or ()
     yield from (Ref(TEMPLATE, pod.meta.namespace, one.template) for one in pod.claims if one.template)
 
 
 class Workloads:
-    """Answers from what is known. ``awaited`` has the objects of its answers that were not read ``since``."""
+    """Predicts what the controllers of pods would do, from cached objects.
+
+    ``awaited`` collects the objects that a prediction has used, but that were not read ``since`` the given
+    time.
+    """
 
     def __init__(
         self,
@@ -142,7 +149,10 @@ class Workloads:
         return lineage.workload if controller is None else controller.parent or lineage.controller
 
     def replicas(self, lineage: Lineage, had: int) -> Replicas:
-        """A workload that cannot be read is taken to want its pods, and at least as many as it ``had``."""
+        """Return the pods of a workload, and its desired number of replicas.
+
+        If the workload cannot be read, the desired number is that of its live pods, and at least ``had``.
+        """
         pods, ref = self.objects.pods_of(lineage.workload), self._top(lineage)
         if (top := self._controller(ref)) is not None:
             return Replicas(lineage.workload, pods, top.replicas, top.min_ready)
@@ -150,7 +160,10 @@ class Workloads:
         return Replicas(lineage.workload, pods, live if self.objects.is_deleted(ref) else max(live, had))
 
     def unrest(self, pod: Pod, now: float, moved: Container[str] = ()) -> Stay | None:
-        """Why a pod's workload is not whole and steady. The pods with the UIDs in ``moved`` may be ending."""
+        """Return why a pod's workload is not fully available and stable, or None if it is.
+
+        The pods with the UIDs in ``moved`` may be terminating.
+        """
         lineage, controller = lineage_of(pod), self._maker(pod)
         if lineage is None or controller is None or (top := self._controller(self._top(lineage))) is None:
             return Stay.UNKNOWN
@@ -165,7 +178,7 @@ class Workloads:
         return Stay.ENDING if current and len(replicas.live) == replicas.wanted else Stay.CHANGING
 
     def rollout(self, pod: Pod) -> Replicas | None:
-        """The pods of a Deployment that is rolling, with the number that it keeps available."""
+        """Return the pods of a pod's Deployment during a rollout, and the number that must stay available."""
         if (workload := workload_of(pod)) is None or workload.kind not in VERSIONS:
             return None
         pods = self.objects.pods_of(workload)
@@ -176,7 +189,7 @@ class Workloads:
         return None if top.min_available is None else Replicas(workload, pods, top.min_available)
 
     def is_old(self, pod: Pod) -> bool:
-        """Whether a pod's ReplicaSet is known to have another template than its Deployment."""
+        """Check whether a pod's ReplicaSet is known to have another template than its Deployment."""
         own, top = self._controller(controller_of(pod)), self._controller(workload_of(pod))
         return own is not None and top is not None and own.digest != top.digest
 
@@ -187,7 +200,7 @@ class Workloads:
         return converting(self._classes.values())
 
     def _maker(self, pod: Pod) -> Controller | None:
-        """The controller that would replace a pod."""
+        """Return the controller that would replace a pod."""
         controller = self._controller(controller_of(pod))
         return self.objects.maker_of(pod) if controller is not None and controller.replicas else None
 
@@ -196,7 +209,9 @@ class Workloads:
         return {one.label for one in _label_extractors(self._pools.values())}
 
     def relabelled(self, pod: Pod, later: int = 0) -> Pod:
-        """Give a pod the labels that keys would read from `Controller.next_pod`, if its controller is known.
+        """Return a pod with the labels for affinity keys that its controller's next pod would have.
+
+        The pod is unchanged if its controller is not known.
 
         A label that only the pod has may come from a webhook, or from a person. Nothing shows which.
         """
@@ -208,7 +223,10 @@ class Workloads:
         return replace(pod, labels=others | {name: stated[name] for name in self._key_labels & stated.keys()})
 
     def successor(self, pod: Pod, held: Claim | None = None) -> Pod:
-        """The pod that would be made now (:mod:`successors`). Without a controller, it is made as before."""
+        """Predict the pod that would be created now to replace a pod (:mod:`successors`).
+
+        Without a known controller, the new pod has the spec of the old one.
+        """
         classes, held = self._classes_for(pod), held or self._by_scheduler(pod)
         pod = successors.as_admitted(pod)
         if (controller := self._maker(pod)) is not None:
@@ -231,13 +249,19 @@ class Workloads:
         return next(map(self._claims.get, keys), None)
 
     def templates(self, namespace: str, name: str) -> list[Claim]:
-        """The claim of a stored template, and then that of the template that the operator would write."""
+        """Return the claims that a ResourceClaimTemplate would generate.
+
+        The first comes from the stored template, the second from the template that the operator would write.
+        """
         stored = self._view(Ref(TEMPLATE, namespace, name))
         written = parse_templates(filter(None, [template_named(namespace, name, self.converting)]))
         return [stored, *written] if isinstance(stored, Claim) else written
 
     def replacement(self, pod: Pod) -> Pod | Stay:
-        """The successor of a pod, if it would be alike and get equal claims."""
+        """Return the pod that would replace a pod, if it would be alike and get equal claims.
+
+        Otherwise, return the reason why the pod cannot be moved.
+        """
         if pod.group or _GROUP_LABEL in pod.labels:
             return Stay.GROUP
         if pod.move is not None:
@@ -274,7 +298,10 @@ class Workloads:
         return replace(pod, tolerations=controller.template.tolerations)  # others may be added by hand
 
     def _differ_in_a_key(self, pod: Pod, successor: Pod) -> bool:
-        """Compare the labels that the pod's own pools read, also for preferred keys."""
+        """Check whether a pod and its replacement differ in a label that the pod's pools read as a key.
+
+        Preferred keys count too.
+        """
         claims = filter(None, (self._claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims))
         results = (one for claim in claims if claim.allocation for one in claim.allocation.results)
         pools = filter(None, (self._pools.get((one.driver, one.pool)) for one in results if not one.admin))
@@ -289,7 +316,8 @@ class Workloads:
         return bool(made) and all(_asks(one) == _asks(claim) and not one.meta.deleting for one in made)
 
     def changed_labels(self, pod: Pod) -> list[HeldLabel]:
-        """The keys of a pod's claims to which its labels would give other values."""
+        """List the keys from pod labels whose value in a pod's claims differs from the pod's current
+        label."""
         return [held for held in self._held_labels(pod) if held.differs(pod.labels)]
 
     def _held_labels(self, pod: Pod) -> list[HeldLabel]:
@@ -297,13 +325,19 @@ class Workloads:
         return [held for claim in claims for held in held_labels(claim, self._pools, pod.labels)]
 
     def _stand_for(self, held: Claim, entries: Iterable[PodClaim]) -> bool:
-        """Whether the templates of a conversion ask for the same devices as kube-scheduler's claim."""
+        """Check whether the templates for extended resources request the same devices as the claim ``held``.
+
+        ``held`` is the claim that kube-scheduler has made for these resources.
+        """
         made = [self.templates(held.meta.namespace, entry.template)[0] for entry in entries]
         is_plain = not any(one.configs or one.constraints or one.only_joins for one in made)
         return is_plain and self._devices(made) == self._devices([held])
 
     def _devices(self, claims: Iterable[Claim]) -> list[str]:
-        """Describe each request without names, because a copy of a class can have the label."""
+        """Describe the requests of claims for a comparison, with each DeviceClass by content instead of name.
+
+        A copy of a class can have the label instead of the original.
+        """
         found = []
         for _, spec in (way for claim in claims for one in claim.requests for way in one.alternatives()):
             of = self._classes.get(spec.device_class)

@@ -1,4 +1,4 @@
-"""The order in which the controller of a Deployment removes old pods, as far as chance has no part in it.
+"""The deterministic part of the order in which the controller of a Deployment removes old pods.
 
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/controller_utils.go
 """
@@ -9,7 +9,10 @@ from sharing_affinity.api import Pod
 
 
 def removal_key(pod: Pod, replica_set_age: str, cost: int) -> tuple[bool, str, str, int, int]:
-    """Return a sort key. Pods that do not serve go first. Then the oldest ReplicaSet is emptied."""
+    """Return the sort key for the order in which a Deployment removes its old pods.
+
+    Pods that are unbound or not ready go first. Then the oldest ReplicaSet is emptied.
+    """
     return is_serving(pod), replica_set_age, pod.controller, health(pod), cost
 
 
@@ -18,5 +21,5 @@ def is_serving(pod: Pod) -> bool:
 
 
 def health(pod: Pod) -> int:
-    """Rank a pod by how far it has started."""
+    """Rank a pod from 0 (unbound) to 4 (running and ready)."""
     return {"Pending": 1, "Unknown": 2}.get(pod.phase, 3 + pod.ready) if pod.node_name else 0

@@ -1,8 +1,8 @@
-"""The pod that a controller would make now, in place of one that runs.
+"""Predicts the pod that a controller would create now to replace a running pod: its *successor*.
 
 A new pod is its template plus what admission adds, such as sidecars and tolerations. Only the running pod
-shows these additions. So the successor is that pod, with all that the template asks for beyond it. Our own
-policy for extended resources is played.
+shows these additions. So the successor is that pod, with all that the template asks for beyond it. The
+operator's admission policy for extended resources is simulated.
 
 A claim that a webhook has made for the pod is made again. Its entry is `generated`, but has no template.
 """
@@ -26,7 +26,8 @@ _RULES: Final = ("host_ports", "pod_affinity", "pod_anti_affinity", "spread", "v
 
 
 def is_as_made(pod: Pod, controller: Controller) -> bool:
-    """Whether a pod certainly differs from the present template only by admission."""
+    """Check whether a pod certainly equals its controller's current template, apart from admission
+    changes."""
     return (
         pod.replica.unchanged
         and controller.revision is not None
@@ -35,7 +36,10 @@ def is_as_made(pod: Pod, controller: Controller) -> bool:
 
 
 def from_template(pod: Pod, controller: Controller, classes: Converting, injected: Collection[str]) -> Pod:
-    """Identity, node and status stay those of ``pod``. So the result equals it if nothing would change."""
+    """Return a pod as its controller's current template would create it.
+
+    Identity, node and status stay those of ``pod``. So the result equals ``pod`` if nothing would change.
+    """
     template, as_made = controller.template, is_as_made(pod, controller)
     claims = tuple(_claims(pod, template, classes, injected, as_made=as_made))
     shapes = filter(None, (shape_of(entry.template) for entry in claims))
@@ -49,7 +53,7 @@ def from_template(pod: Pod, controller: Controller, classes: Converting, injecte
 
 
 def with_own(pod: Pod, claims: Collection[str]) -> Pod:
-    """Mark the entries of these claims as made for each pod."""
+    """Return a pod in which these claims are marked as generated, so that a replacement gets new ones."""
     entries = (replace(entry, generated=True) if entry.claim in claims else entry for entry in pod.claims)
     return replace(pod, claims=tuple(entries)) if claims else pod
 
@@ -72,9 +76,10 @@ def _claims(
 
 
 def _requests(pod: Pod, template: Pod, *, as_made: bool) -> Amounts:
-    """Containers are compared one by one, because an injected sidecar can hide a resize in the sum.
+    """Return the resource requests that a pod's replacement would have.
 
-    What a container has beyond its template comes again only if admission has added it.
+    Containers are compared one by one, because an injected sidecar can hide a resize in the sum. A request
+    above the template is kept only if admission has added it.
     """
     total, running = dict(pod.requests), {one.name: one.requests for one in pod.replica.containers}
     for container in (one for one in template.replica.containers if one.name in running):
@@ -106,21 +111,22 @@ def _with_rules_of(template: Pod, pod: Pod) -> Pod:
 
 
 def as_pending(pod: Pod) -> Pod:
-    """The pod as it was before it got a node."""
+    """Return the pod as it was before it got a node."""
     meta = replace(pod.meta, deleting=False)
     return replace(pod, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending")
 
 
 def as_admitted(pod: Pod) -> Pod:
-    """The pod without the claim that kube-scheduler has made for its extended resources."""
+    """Return the pod without the claim that kube-scheduler has made for its extended resources."""
     claims = tuple(entry for entry in pod.claims if not entry.by_scheduler)
     return pod if claims == pod.claims else replace(pod, claims=claims)
 
 
 def converted(pod: Pod, classes: Converting, held: Claim | None) -> Pod:
-    """Replace extended resources with claims. ``held`` is the claim that kube-scheduler has made for them.
+    """Return a pod whose extended resources are replaced with claims, as the admission policy would do.
 
-    The new entries name it, as the one that the successor gives up.
+    ``held`` is the claim that kube-scheduler has made for these resources. The new entries name that claim,
+    because the replacement gives it up.
     """
     specs = [request.exactly for request in held.requests if request.exactly] if held else []
     for name, device_class in classes.items():

@@ -1,10 +1,9 @@
-"""Fences that do not hold: somebody else allocates devices of a driver although its DeviceTaintRule taints
-them.
+"""Detects a scheduler that allocates a driver's devices although the operator's DeviceTaintRule taints them.
 
-That the API server serves DeviceTaintRules does not prove that schedulers heed them. One of an older version
-does not, in the middle of an upgrade for example, and then two allocators share the devices. Its allocations
-are the proof, until their pods are gone or the rule is younger than they are. All of this follows from the
-objects, so that a restart finds the same.
+An API server that serves DeviceTaintRules does not prove that schedulers obey them. An older scheduler
+ignores them, for example during an upgrade, and then two allocators share the devices. That scheduler's
+allocations are the proof, until their pods are gone or the rule is newer than the allocations. The result
+follows from the objects alone, so it is the same after a restart.
 """
 
 from __future__ import annotations
@@ -18,8 +17,7 @@ from sharing_affinity.engine.state.devices.pool_cache import PoolCache
 
 
 class Breaches:
-    """Keeps ``PoolCache.breaches``. Each method returns the drivers for which the answer is another one
-    now."""
+    """Keeps ``PoolCache.breaches`` up to date: the drivers whose fence a scheduler has ignored."""
 
     def __init__(self, pools: PoolCache, settle: float) -> None:
         """``settle``: seconds after which all schedulers must have seen a rule."""
@@ -27,17 +25,20 @@ class Breaches:
         self._found: dict[str, dict[str, str]] = {}
 
     def look_at(self, claim: Claim) -> tuple[str, ...]:
-        """A claim has changed."""
+        """Check a changed claim for a breach of a fence. Returns the drivers whose breach has changed."""
         if not self._pools.drivers:
             return ()
         return tuple(d for d in self._pools.drivers if self._put(d, claim.meta.uid, self._breach(d, claim)))
 
     def forget(self, uid: str) -> tuple[str, ...]:
-        """A claim is gone."""
+        """Forget the breaches of a deleted claim. Returns the drivers whose breach has changed."""
         return tuple(driver for driver in tuple(self._found) if self._put(driver, uid, ""))
 
     def look_again(self, driver: str, claims: Iterable[Claim]) -> None:
-        """The driver's object or rule has changed: its pools are judged again anyway."""
+        """Check all claims for breaches again, after a driver's SharingAffinityDriver or rule has changed.
+
+        Returns nothing, because the caller validates the driver's pools again anyway.
+        """
         self._found.pop(driver, None)
         self._pools.breaches.pop(driver, None)
         if driver in self._pools.drivers:
@@ -58,7 +59,7 @@ class Breaches:
         return self._pools.breaches.get(driver, "") != before
 
     def _breach(self, driver: str, claim: Claim) -> str:
-        """What a claim proves against the fence of a driver, or nothing."""
+        """Describe how a claim's allocation has ignored the fence of a driver. Empty if it has not."""
         allocation, fenced_at = claim.allocation, self._pools.fenced_at(driver)
         if allocation is None or fenced_at is None or all(r.driver != driver for r in allocation.results):
             return ""

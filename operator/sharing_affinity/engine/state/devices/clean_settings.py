@@ -1,4 +1,4 @@
-"""The pools with clean devices that match one signature, by the last settings of these devices."""
+"""Indexes the pools with clean devices that match a set of selectors, by the last settings of the devices."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ class CleanDevice(NamedTuple):
 
 @dataclass(slots=True)
 class CleanSettings:
-    """``lists`` is by driver and setting. The empty setting has all pools, the least retention first."""
+    """The pools with clean devices, by driver and by the last setting of these devices.
+
+    The entry for the empty setting has all pools, the lowest retention first.
+    """
 
     lists: dict[tuple[str, KeyMap], list[tuple[float, PoolId]]] = field(default_factory=dict)
 
@@ -30,7 +33,8 @@ class CleanSettings:
         return bool(self.lists)
 
     def warm(self, driver: str, keys: KeyMap) -> Iterator[PoolId]:
-        """The pools with this last setting, the most retention first."""
+        """Iterate over the pools with a clean device whose last setting is ``keys``, highest retention
+        first."""
         return map(itemgetter(1), self.lists.get((driver, keys), ()))
 
     def coldest(self, driver: str) -> Iterator[PoolId]:
@@ -44,7 +48,10 @@ class CleanSettings:
 
 
 def _entries(devices: Sequence[CleanDevice]) -> set[tuple[KeyMap, float]]:
-    """``devices`` are sorted by retention. A tainted one would stay the coldest for ever."""
+    """Return the index entries for the clean ``devices`` of a pool, which are sorted by retention.
+
+    Tainted devices are skipped for the lowest retention, because they would keep that rank for ever.
+    """
     ranks = {last.keys: -last.retention for last, _, _ in devices}
     if devices:
         ranks[()] = next((one for one in devices if not one.taints), devices[-1]).last.retention

@@ -37,13 +37,19 @@ Signature = tuple[str, ...]
 AT_ONCE: Final = 512
 """Maximum number of devices to look at within a decision."""
 _ENTRIES: Final = 512
-"""Maximum number of signatures. Each change of a pool is noted in all of them."""
+"""Maximum number of selector sets (signatures) in the index.
+
+Each change of a pool is noted in all of them.
+"""
 _LEAST_ENTRIES: Final = 32
-"""Signatures that a pod may have in a cluster of any size."""
+"""The number of selector sets (signatures) that a pod may have in a cluster of any size."""
 _FEW: Final = 8
-"""The pods that need more than one of so many parts of the index are looked up one after another."""
+"""Pods that need more than 1/`_FEW` of the index are looked up one after another."""
 _LARGE_PODS, _NO_POD = "/", "*"
-"""The lanes of these pods, and of other questions. No namespace has such a name."""
+"""The names of the queue lanes for such large pods, and for look-ups without a pod.
+
+No namespace can have these names.
+"""
 _POOL: Final = 100
 """Bytes of each pool in a signature. A pool that matches takes :data:`_MATCH` more."""
 _MATCH: Final = 1000
@@ -62,7 +68,7 @@ class NotReady(Exception):  # noqa: N818 - an answer, not an error
 
 
 class TooManySignatures(Exception):  # noqa: N818 - as above
-    """A pod needs more signatures than the index can hold."""
+    """A pod has more different sets of selectors than the device index can hold."""
 
 
 def signature(device_class: DeviceClass, spec: RequestSpec) -> Signature:
@@ -71,7 +77,7 @@ def signature(device_class: DeviceClass, spec: RequestSpec) -> Signature:
 
 @dataclass(slots=True)
 class Matches:
-    """The devices that match a signature. Pools that are not listed have none.
+    """The devices that match one set of selectors. Pools that are not listed have no matching device.
 
     ``sets`` are the usable affinity pools by extractor set, and ``elsewhere`` those that do not belong to one
     node. ``candidates`` caches the input of the device search by pool.
@@ -92,7 +98,7 @@ class Matches:
     """The number of ``candidates`` in all pools."""
 
     def could_use(self, pool: Pool) -> bool:
-        """Whether a pool has a matching device, or may have one in the slices that are missing."""
+        """Check whether a pool has a matching device, or may have one in the slices that are missing."""
         if pool.id in self.verdicts:
             return True
         return pool.state is PoolState.INCOMPLETE and any(
@@ -101,7 +107,10 @@ class Matches:
 
 
 class DeviceIndex:
-    """Matching devices by signature. The owner reports changes of ``pools`` and ``ledger``."""
+    """The matching devices for each set of selectors (signature).
+
+    The caller has to report changes of ``pools`` and ``ledger``.
+    """
 
     def __init__(
         self,
@@ -124,7 +133,7 @@ class DeviceIndex:
         self.offers = OfferCache()
 
     def pool_changed(self, pool: PoolId) -> None:
-        """The devices, the state or the extractors of a pool may have changed."""
+        """Note that the devices, the state or the extractors of a pool may have changed."""
         most = len(self._pools) + AT_ONCE
         outdated = []
         for key, entry in self._entries.items():
@@ -136,18 +145,18 @@ class DeviceIndex:
             del self._entries[key]
 
     def pool_touched(self, pool: PoolId) -> None:
-        """The holders of a pool's devices may have changed."""
+        """Note that the holders of a pool's devices may have changed."""
         for entry in self._entries.values():
             entry.touched[pool] = None
 
     # --- for decisions ---
 
     def may_match(self, device_class: DeviceClass, driver: str) -> bool:
-        """Whether a DeviceClass may match devices that a driver has not published yet."""
+        """Check whether a DeviceClass may match devices that a driver has not published yet."""
         return not any(self._selectors.rules_out(text, driver) for text in device_class.selectors)
 
     def require(self, wanted: Iterable[Signature], asker: str = "") -> None:
-        """Check that these signatures are up to date, and queue those that are not.
+        """Check that the index is up to date for these sets of selectors, and queue the outdated sets.
 
         Raises :class:`NotReady` or :class:`TooManySignatures`. ``asker`` is the namespace of the pod.
         """
@@ -164,12 +173,15 @@ class DeviceIndex:
             raise NotReady(indexed(awaited[-1]))
 
     def follow(self, wanted: Iterable[Signature]) -> None:
-        """Apply small changes now, so that the next decision finds them done."""
+        """Apply small changes to the index entries of these selectors now, ahead of the next decision."""
         for key in wanted:
             self._is_current(key)
 
     def follow_holders(self, wanted: Iterable[Signature]) -> None:
-        """Apply all changes of holders now. Waiting would not help with those that a trial makes again."""
+        """Apply all changes of holders to the index entries of these selectors now.
+
+        Waiting would not help, because each simulation makes its changes again.
+        """
         for entry in filter(None, map(self._entries.get, wanted)):
             if entry.changed:
                 continue
@@ -177,22 +189,24 @@ class DeviceIndex:
                 self._locate(entry, pool_id)
 
     def matches(self, device_class: DeviceClass, spec: RequestSpec) -> Matches:
-        """The devices that match a request. Raises :class:`NotReady`."""
+        """Return the devices that match a request. Raises :class:`NotReady`."""
         key = signature(device_class, spec)
         if not self._is_current(key):
             raise NotReady(indexed(self._queue.put(_NO_POD, key, _size(key))))
         return self._entries[key]
 
     def known(self, device_class: DeviceClass, spec: RequestSpec) -> Matches | None:
-        """As :meth:`matches`, without asking for any work."""
+        """Return the devices that match a request, or None if the index is outdated. Queues no work."""
         key = signature(device_class, spec)
         return self._entries[key] if self._is_current(key) else None
 
     def candidates(
         self, node_pool: NodePool, device_class: DeviceClass, spec: RequestSpec
     ) -> tuple[Candidate, ...]:
-        """The devices of a pool that a request on this node matches, or whose selectors fail. Raises
-        :class:`NotReady`."""
+        """Return the devices of a pool that a request on this node matches, or whose selectors fail.
+
+        Raises :class:`NotReady`.
+        """
         entry = self.matches(device_class, spec)
         pool = node_pool.pool
         verdicts = entry.verdicts.get(pool.id)
@@ -213,7 +227,7 @@ class DeviceIndex:
         return entry.candidates[pool.id][1]
 
     def _is_current(self, key: Signature, asker: str = _NO_POD) -> bool:
-        """Whether a signature is up to date. Applies small changes first."""
+        """Check whether the index is up to date for a set of selectors. Applies small changes first."""
         entry = self._entries.get(key)
         if entry is None:
             return False
@@ -244,12 +258,14 @@ class DeviceIndex:
 
     @property
     def waiting(self) -> int:
-        """The number of queued signatures."""
+        """The number of selector sets that wait for an update of the index."""
         return len(self._queue)
 
     def work(self) -> Hints:
-        """Do one step for the next signature: one evaluation, or one pool. Returns the hint for a signature
-        that is complete now."""
+        """Do one step of the queued index updates: evaluate one selector, or look at one pool.
+
+        Returns the queueing hint for a set of selectors that is now up to date.
+        """
         if not self._queue:
             return frozenset()
         asker, key = self.next_asker(), self._queue.first()
@@ -269,11 +285,11 @@ class DeviceIndex:
         return frozenset()
 
     def next_asker(self) -> str:
-        """The namespace of the next step. There must be one."""
+        """Return the namespace whose index update is next. The queue must not be empty."""
         return self._queue.least(self._debts.of)
 
     def nearly_done(self) -> Hints:
-        """The hints for signatures that a decision can use already, though :meth:`work` has steps left.
+        """Return the hints for the selector sets that are usable already, though :meth:`work` has steps left.
 
         Without them, a new pod would use such a signature before the older pods that wait for it.
         """
@@ -281,7 +297,7 @@ class DeviceIndex:
         return frozenset(indexed(key) for key in advanced if self._is_current(key))
 
     def _steps(self, key: Signature) -> Iterator[int]:
-        """Bring a signature up to date step by step. Yields the cost of each step.
+        """Update the index for a set of selectors step by step. Yields the cost of each step.
 
         Pools may change between two steps.
         """
@@ -306,7 +322,7 @@ class DeviceIndex:
             yield LOOK_UP * (1 + len(key) * len(pool.listed if pool else ()))
 
     def _make_room(self) -> None:
-        """Drop the least recently used signatures, except those in progress."""
+        """Drop the least recently used index entries, except for the entries that are being updated."""
         pools = len(self._pools)
         excess = sum(_weight(key, entry, pools) for key, entry in self._entries.items()) - self._room
         for key in [key for key in self._entries if key not in self._working]:
@@ -318,7 +334,7 @@ class DeviceIndex:
     # --- which devices match ---
 
     def _unknown(self, key: Signature, driver: str, device: PoolDevice) -> str | None:
-        """The first selector that still has to be evaluated on a device."""
+        """Return the first selector that still has to be evaluated on a device."""
         for expression in key:
             verdict = self._selectors.known(expression, driver, device.device)
             if verdict is None:
@@ -385,5 +401,5 @@ def _size(key: Signature) -> int:
 
 
 def _weight(key: Signature, entry: Matches, pools: int) -> int:
-    """The memory of a signature in bytes."""
+    """Estimate the memory that an index entry takes, in bytes."""
     return _size(key) + _POOL * pools + _MATCH * len(entry.verdicts) + _CANDIDATE * entry.devices

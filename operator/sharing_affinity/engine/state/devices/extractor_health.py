@@ -19,7 +19,7 @@ _SETS: Final = 4096
 
 
 class ExtractorHealth:
-    """Failures by extractor set."""
+    """Records which extractors fail on claims, for each set of extractors."""
 
     def __init__(self) -> None:
         self._by_claim: dict[str, dict[tuple[ExtractorSet, str], tuple[Failure, ...]]] = {}
@@ -54,21 +54,21 @@ class ExtractorHealth:
             self._count(extractors, before, after)
 
     def forget(self, uid: str) -> None:
-        """Forget a deleted claim."""
+        """Forget the extractor failures of a deleted claim."""
         for (extractors, _), failures in self._by_claim.pop(uid, {}).items():
             self._count(extractors, failures, ())
 
     def failures(self, pool: Pool) -> tuple[Failure, ...] | None:
-        """The failures of the pool's extractors, or ``None`` if no claim has used them."""
+        """Return the failures of the pool's extractors, or ``None`` if no claim has used them."""
         total = self._totals.get((pool.driver, pool.extractors))
         return tuple(sorted(total)) if total is not None else None
 
     def preferred_failures(self, pool: Pool) -> tuple[Failure, ...]:
-        """The failures of the extractors of the pool's preferred keys."""
+        """Return the failures of the extractors of the pool's preferred keys."""
         return tuple(self._totals.get((pool.driver, pool.preferred), ())) if pool.preferred else ()
 
     def changed(self) -> frozenset[ExtractorSet]:
-        """The extractor sets whose failures changed since the last call."""
+        """Return the extractor sets whose failures changed since the last call."""
         changed = frozenset(self._changed)
         self._changed.clear()
         return changed

@@ -1,8 +1,8 @@
-"""How full each node's own devices are, by driver, whatever request they match.
+"""Tracks how full the local devices of each node are, by driver and regardless of selectors.
 
 A node is *whole* for a driver while none of these devices has a holder. So an agent with a NIC on every node
-does not hide which GPU nodes are free. Owners report changes, and a node is counted again when a decision
-next asks. All sums are integers, so they do not depend on the order of events.
+does not hide which GPU nodes are free. Callers report changes, and a changed node is counted again at the
+next decision. All sums are integers, so they do not depend on the order of events.
 """
 
 from __future__ import annotations
@@ -20,7 +20,9 @@ from sharing_affinity.engine.state.devices.pool_cache import PoolCache
 from sharing_affinity.nodes.usage import PodKey, add, keep_sorted
 
 _STEPS: Final = 4
-"""Steps of an amount for each doubling. Nodes and devices of one model differ a little in their amounts."""
+"""Amounts are rounded to this many steps per doubling, because nodes and devices of one model differ a
+little.
+"""
 _MODEL: Final = ("model", "productName")
 """The attributes in which drivers name a model. Most others differ between nodes that are alike."""
 
@@ -49,7 +51,7 @@ class Devices(NamedTuple):
 
 
 class Fill:
-    """Call `refresh` before reading."""
+    """The device usage of each node, by driver. Call `refresh` before reading it."""
 
     def __init__(self, nodes: Mapping[str, Node], pool_cache: PoolCache, ledger: Ledger) -> None:
         self._nodes, self._pool_cache, self._ledger = nodes, pool_cache, ledger
@@ -60,7 +62,8 @@ class Fill:
         self.of: dict[str, Sequence[Devices]] = {}
         self.whole: dict[NodeType, list[str]] = {}
         self._in_use: dict[str, list[tuple[int, str]]] = {}
-        """By driver, the other nodes that have a clean device, sorted by the number of these."""
+        """By driver, the partly used nodes that have a clean device, sorted by their number of clean
+        devices."""
         self.sums: dict[tuple[str, str], int] = {}
         """By driver, the sums of ``used``, ``cpu`` and ``memory``."""
 
@@ -97,7 +100,10 @@ class Fill:
                 self._count(name, after, 1)
 
     def some_in_use(self, driver: str, clean: int, start: int, most: int) -> list[str]:
-        """Nodes in use with so many clean devices. The first few lie evenly between full and empty."""
+        """Sample at most ``most`` partly used nodes that have at least ``clean`` clean devices.
+
+        The first few are spread evenly between full and empty nodes.
+        """
         nodes = self._in_use.get(driver, [])
         first = bisect_left(nodes, (clean, ""))
         count = len(nodes) - first
@@ -107,18 +113,22 @@ class Fill:
         return [nodes[first + (start + step * turn) % count][1] for turn in range(min(count, most))]
 
     def emptiest(self, drivers: Collection[str]) -> list[str]:
-        """List the nodes with a clean device of these drivers: whole ones, then by their clean devices."""
+        """List the nodes with a clean device of these drivers.
+
+        Unused nodes come first, then the nodes with the most clean devices.
+        """
         whole = [name for one in sorted(self.whole) if one.driver in drivers for name in self.whole[one]]
         return whole + [name for one in sorted(drivers) for _, name in reversed(self._in_use.get(one, ()))]
 
     def whole_shares(self, driver: str) -> dict[NodeType, float]:
-        """For each type that has a whole node, the share of its nodes that are whole."""
+        """Return the fraction of nodes on which no device is in use, for each node type that has such
+        nodes."""
         return {
             one: len(names) / self._types[one] for one, names in self.whole.items() if one.driver == driver
         }
 
     def sizes(self, driver: str) -> list[int]:
-        """The number of devices of each type of node."""
+        """Return the number of devices of each type of node."""
         return [one.devices for one in self._types if one.driver == driver]
 
     def _measure(self, node: Node) -> list[Devices]:
@@ -129,7 +139,10 @@ class Fill:
         return [self._devices(node, by_driver[driver], len(by_driver) == 1) for driver in sorted(by_driver)]
 
     def _devices(self, node: Node, pools: Sequence[Pool], alone: bool) -> Devices:
-        """Measure the pools of one driver. ``alone``: all pods with claims are taken to be its holders."""
+        """Sum up the usage of one driver's devices on a node.
+
+        With ``alone``, the node has no other driver, so all pods with claims count as users of these devices.
+        """
         driver, occupancy_of = pools[0].driver, self._ledger.occupancy
         holds: list[Hold] = []
         number = clean = limited = used = cpu = memory = 0

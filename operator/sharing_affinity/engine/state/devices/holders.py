@@ -45,7 +45,7 @@ from sharing_affinity.engine.types import EXTRACTING, PoolId
 
 
 class _Holding(NamedTuple):
-    """A claim with its allocation. ``None``: the devices are those of the record."""
+    """A claim with its allocation. If ``allocation`` is None, the claim holds the devices of its record."""
 
     claim: Claim
     allocation: Allocation | None
@@ -74,24 +74,28 @@ class Holders:
         self.unextracted: dict[str, None] = {}
         """The UIDs of the holders whose keys are still being extracted."""
         self.pod_labels: dict[str, Labels] = {}
-        """The labels of the pod, for each holder that takes a value from it.
+        """The pod's labels, for each claim that takes the value of a key from a pod label.
 
         A claim is deallocated a moment after its pod has gone, and keeps its value until then.
         """
 
     def hold(self, claim: Claim, allocation: Allocation | None, record: Record | None) -> frozenset[DeviceId]:
-        """The claim holds the devices of this allocation. None: it may still get those of its record."""
+        """Register a claim as a holder of the devices in ``allocation``. Returns the changed devices.
+
+        Without an allocation, the claim holds the devices of its ``record``, because that write may still
+        succeed.
+        """
         uid = claim.meta.uid
         self._holding[uid] = _Holding(claim, allocation, record)
         self.selections.holds(claim)
         return self.derive(uid)
 
     def follow(self, claim: Claim) -> None:
-        """The claim shows the allocation and the keys that it holds already."""
+        """Store the new version of a claim whose observed allocation and keys equal the assumed ones."""
         self._holding[claim.meta.uid] = _Holding(claim, claim.allocation, claim.record)
 
     def drop(self, uid: str) -> frozenset[DeviceId]:
-        """The claim holds no device."""
+        """Remove a claim from all its devices. Returns the changed devices."""
         if self._holding.pop(uid, None) is not None:
             self.selections.dropped(uid)
         self.unextracted.pop(uid, None)
@@ -99,7 +103,7 @@ class Holders:
         return self.ledger.drop(uid)
 
     def derive(self, uid: str) -> frozenset[DeviceId]:
-        """Derive a holder's keys again."""
+        """Compute the affinity keys of an allocated claim again. Returns the changed devices."""
         holding = self._holding.get(uid)
         if holding is None:
             return self.ledger.drop(uid)
@@ -134,7 +138,7 @@ class Holders:
         return self.ledger.place(uid, holds)
 
     def derive_unextracted(self) -> frozenset[DeviceId]:
-        """Derive the holders whose keys were not extracted yet."""
+        """Compute the keys of the claims that have waited for CEL results. Returns the changed devices."""
         return frozenset(device for uid in tuple(self.unextracted) for device in self.derive(uid))
 
     def _labels(self, claim: Claim, allocation: Allocation, record: Record | None, pool: Pool) -> Labels:
@@ -176,7 +180,7 @@ class Holders:
         inputs: KeyInputs,
         recorded: KeyMap | None,
     ) -> tuple[KeyMap | None, str]:
-        """The keys of an allocation result, or ``None`` and why they are unknown."""
+        """Return the keys of an allocation result, or ``None`` and why they are unknown."""
         if not pool.extractors and not pool.declared:
             return None, "its pool has no extractors"
         if allocation.unsupported:
@@ -200,12 +204,12 @@ class Holders:
 
 
 def recorded_devices(claim: Claim, record: Record) -> Iterator[tuple[str, str, str, str]]:
-    """Driver, pool, device and share ID of all that a claim holds by its record."""
+    """Iterate over driver, pool, device and share ID of each device in a claim's record."""
     return ((r.driver, r.pool, r.device, r.share_id) for r in _holding_results(claim, record))
 
 
 def _holding_results(claim: Claim, record: Record | None) -> Iterator[RecordedResult]:
-    """The results of a record without those for admin access."""
+    """Return the results of a record without those for admin access."""
     if record is None:
         return
     asked = _asked(claim)
@@ -220,7 +224,7 @@ def _asked(claim: Claim) -> dict[str, RequestSpec]:
 
 
 def _demand(spec: RequestSpec, pool: Pool | None, name: str) -> Mapping[str, Quantity]:
-    """The capacity that a request consumes on a device."""
+    """Return the capacity that a request consumes on a device."""
     device = next((d.device for d in pool.listed if d.name == name), None) if pool is not None else None
     if pool is None or device is None:
         return spec.capacity

@@ -1,4 +1,6 @@
-"""The last setting of each device whose driver keeps it. It is a hint: it ranks devices, and refuses none.
+"""Remembers the last setting of each device whose driver has `keepsSetting`.
+
+The last setting only ranks devices, and never excludes a device.
 
 The *retention* of a device estimates how likely its setting is to be asked for again, as in a cache that
 evicts the least frequently used entry, with aging. Each holder that ends adds a point. The driver's *floor*
@@ -27,14 +29,20 @@ from sharing_affinity.api.sharing.last_settings import (
 )
 
 _LEAD: Final = 4
-"""The most points above the floor. A setting that nobody wants any more outlasts this many new ones."""
+"""The maximum retention above the driver's floor.
+
+A setting that is no longer used outlasts this many new ones.
+"""
 _DIGITS: Final = 6
 _TICK: Final = 10.0**-_DIGITS
-"""The floor rises by this with each holder that ends."""
+"""The driver's floor of retention rises by this amount with each holder that ends."""
 
 
 class Use(IntEnum):
-    """How far the pod of a claim has come. Of several pods, the greatest value counts."""
+    """Whether the pod of a claim was bound, and whether it started.
+
+    Of several pods, the greatest value counts.
+    """
 
     UNBOUND = 0
     """No driver has seen the claim, so its devices keep their setting."""
@@ -49,7 +57,10 @@ class PoolSettings:
 
 
 class LastSettings:
-    """A locked device still has the entry from before its holders, until one of them ends."""
+    """The last setting of each device, by pool.
+
+    A locked device keeps the entry from before its current holders, until one of them ends.
+    """
 
     def __init__(self, pools: Mapping[PoolId, Pool], ledger: Ledger) -> None:
         self._pools, self._ledger = pools, ledger
@@ -57,15 +68,20 @@ class LastSettings:
         """The pools that keep their setting, or did when they were last complete."""
         self._floors: dict[str, float] = {}
         self.uses: dict[str, Use] = {}
-        """By the UID of a claim. The pod is usually deleted before its claim, so this is remembered."""
+        """Whether the pod of each claim has run, by claim UID.
+
+        It is stored because the pod is usually deleted first.
+        """
 
     def of(self, device: DeviceId) -> LastSetting:
         known = self.by_pool.get(device[:2])
         return UNUSED if known is None else known.devices.get(device[2], UNUSED)
 
     def pool_changed(self, pool_id: PoolId) -> None:
-        """End the entries of devices that are gone, or have other extractors. An incomplete pool shows
-        neither."""
+        """Forget the last settings of a pool's devices that are gone, or whose extractors have changed.
+
+        An incomplete pool proves neither, so it keeps its entries.
+        """
         pool = self._pools.get(pool_id)
         if pool is None or not pool.affinity or (pool.complete and not pool.keeps_setting):
             self.by_pool.pop(pool_id, None)
@@ -78,7 +94,10 @@ class LastSettings:
                     del known.devices[name]
 
     def holder_ending(self, uid: str) -> None:
-        """Note the settings of a claim that is about to lose its devices. An unknown pod has run."""
+        """Record the last settings of the devices that a claim is about to lose.
+
+        If the claim's pod is unknown, it counts as having run.
+        """
         use = self.uses.pop(uid, Use.BOUND)
         if use is Use.UNBOUND:
             return
@@ -97,7 +116,10 @@ class LastSettings:
                 known.devices[device[2]] = LastSetting(round(retention, _DIGITS), keys, setting_of(lock))
 
     def restore(self, stored: StoredSettings) -> bool:
-        """Take the entries that are missing. Returns whether the pool can have any."""
+        """Add the stored last settings of a pool that are missing in memory.
+
+        Returns False if the pool keeps no settings, or has other extractors now.
+        """
         pool = self._pools.get(stored.pool)
         if pool is None or not pool.affinity or (pool.complete and not pool.keeps_setting):
             return False

@@ -29,22 +29,28 @@ class Reads(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class Model:
-    """Nodes with the same values. ``name`` is the model in their `NodeType`."""
+    """A group of nodes whose devices look the same to selectors.
+
+    ``name`` is the model in their `NodeType`.
+    """
 
     key: Hashable
     name: str
     attributes: frozenset[str]
     nodes: dict[str, tuple[list[Device], int]] = field(default_factory=dict)
-    """For each node, one device for each of the values, and the number of all its devices."""
+    """For each node, one example of each distinct kind of device, and the number of all its devices."""
     names: list[str] = field(default_factory=list)
-    """The nodes in order."""
+    """The sorted names of the nodes."""
     devices: int = 0
 
     def examples(self) -> list[Device]:
         return self.nodes[self.names[0]][0]
 
     def witnesses(self, count: int) -> list[str]:
-        """Up to ``count`` nodes from all over the list, in uneven steps, because zones repeat in it."""
+        """Sample up to ``count`` nodes of this model.
+
+        The steps are uneven, because zones repeat in the list.
+        """
         size = len(self.names)
         if size <= count:
             return self.names
@@ -52,7 +58,7 @@ class Model:
 
 
 class Models:
-    """Call `refresh` before reading."""
+    """Groups the nodes of a driver by the device properties in ``reads``. Call `refresh` before reading."""
 
     def __init__(self, reads: Reads, nodes: Mapping[str, Node], pool_cache: PoolCache) -> None:
         self._reads, self._nodes, self._pool_cache = reads, nodes, pool_cache
@@ -87,7 +93,10 @@ class Models:
             model.devices += len(devices)
 
     def read_by(self, selectors: Iterable[str]) -> Reads:
-        """What these selectors may read. An attribute counts if its name is a word in one of them."""
+        """Return the device attributes and capacities that these selectors may read.
+
+        An attribute counts if its name is a word in a selector.
+        """
         words = {word for text in selectors for word in _WORD.findall(text)}
         names = {name for model in self.all.values() for name in model.attributes}
         named = frozenset(name for name in names if name.rpartition("/")[2] in words)

@@ -1,4 +1,4 @@
-"""The nodes with matching devices for one signature, by lock and free capacity.
+"""Indexes the nodes whose devices match one set of selectors, by lock and free capacity.
 
 Each pool contributes one :class:`Place`: its node, and the free capacity of its matching devices. The sums
 over all pools change only when a place is added or removed. So they are exact, whatever the order of events.
@@ -35,7 +35,7 @@ Wanted = Mapping[str, Quantity]
 
 
 def has_room(room: Room, wanted: Wanted) -> bool:
-    """Whether a request may fit. Only a no is certain."""
+    """Check whether a request may fit into this free capacity. Only False is certain."""
     for name, (free, serves_default) in room.items():
         amount = wanted.get(name)
         if amount is None:
@@ -47,12 +47,12 @@ def has_room(room: Room, wanted: Wanted) -> bool:
 
 
 def _may_name(wanted: Wanted, name: str) -> bool:
-    """Whether a request may mean this capacity in another spelling."""
+    """Check whether a request may name this capacity with or without a domain prefix."""
     return bool(wanted) and name.rpartition("/")[2] in [other.rpartition("/")[2] for other in wanted]
 
 
 class NodeRooms:
-    """Nodes in order of their names, and of each free capacity of their pools."""
+    """A set of nodes with the free capacity of their pools, sorted by name and by each free capacity."""
 
     __slots__ = ("_by_free", "_count", "_names", "_rooms")
 
@@ -85,9 +85,10 @@ class NodeRooms:
             keep_sorted(self._by_free, capacity, (serves_default, free, name), step)
 
     def tightest(self, wanted: Wanted) -> tuple[int, Iterator[str]] | None:
-        """The nodes that have enough of the scarcest capacity, those with the least first, and their number.
+        """Return how many nodes have enough of the scarcest wanted capacity, and these nodes, fullest first.
 
-        A node comes once for each pool. ``None``: the pools have no capacity in common."""
+        A node comes once for each pool. ``None``: the pools have no capacity in common.
+        """
         found = None
         for capacity, rooms in self._by_free.items():
             if len(rooms) < self._count:
@@ -185,7 +186,7 @@ class Openings:
 
 @dataclass(slots=True)
 class NodeIndex:
-    """The places of all affinity pools with a matching device, and their sums.
+    """A summary (`Place`) of each affinity pool with a matching device, and the sums over these pools.
 
     ``openings`` covers pools that belong to one node, ``tallies`` all pools. ``nodes`` are all nodes with a
     matching device, and ``stocks`` are those devices. ``alike`` groups the pools by the size of their
@@ -204,7 +205,7 @@ class NodeIndex:
     clean_settings: CleanSettings = field(default_factory=CleanSettings)
 
     def put(self, pool: tuple[str, str], place: Place | None) -> None:
-        """Replace the place of a pool; ``None`` removes it."""
+        """Replace the summary of a pool in the index. ``None`` removes the pool."""
         before = self.places.get(pool)
         if before is not None and before.stock is not None:
             self.stocks[before.node].remove(before.stock)
@@ -241,16 +242,17 @@ class NodeIndex:
         return sum(self.places[stock.pool.id].clean_devices for stock in self.stocks.get(node, ()))
 
     def could_serve(self, wanted: Wanted, pools: Iterable[tuple[str, str]]) -> bool:
-        """Whether a request may fit on a free device of these pools."""
+        """Check whether a request may fit on a free device of these pools."""
         return any(has_room(self.places[pool].total, wanted) for pool in pools if pool in self.places)
 
 
 def place_of(
     pool: Pool, matching: Collection[str], ledger: Ledger, last: Mapping[str, LastSetting] | None = None
 ) -> Place:
-    """Compute the place of a pool. ``matching`` are the names of the matching devices.
+    """Summarize the locks and free capacity of a pool's devices whose names are in ``matching``.
 
-    ``last`` has the last settings of its devices, if it keeps them."""
+    ``last`` has the last settings of its devices, if it keeps them.
+    """
     settings: list[CleanDevice] = []
     keys: dict[KeyMap, Room] = {}
     locked: Counter[KeyMap] = Counter()
@@ -323,7 +325,7 @@ def place_of(
 
 
 def with_preferred(lock: KeyMap, preferred: tuple[str, str]) -> KeyMap:
-    """The entry of the devices with this lock on which a holder has this value of a preferred key."""
+    """Return the index key for devices that have this lock, and a holder with this preferred value."""
     return (*lock, preferred)
 
 
@@ -338,7 +340,10 @@ def _room(capacities: Mapping[str, Capacity], consumed: Mapping[str, Quantity]) 
 
 
 def _larger(first: Room, second: Room) -> Room:
-    """The free capacity on either of two devices. A capacity that only one of them has limits no request."""
+    """Return the larger free amount of two devices, for each capacity.
+
+    A capacity that only one of the devices has is left out, because it limits no request.
+    """
     if first == second:
         return first
     return {
@@ -407,8 +412,9 @@ def _remove(here: NodeIndex, place: Place) -> None:
 
 
 def is_used_up(occupancy: Occupancy, device: PoolDevice) -> bool:
-    """Whether no request fits any more: the device is not shared, or a capacity is below its minimum
-    request."""
+    """Check whether no request fits any more: the device is not shared, or a capacity is below its minimum
+    request.
+    """
     if occupancy.dedicated or not device.device.allow_multiple:
         return True
     for name, capacity in (device.device.distinct_capacity or device.device.capacity).items():

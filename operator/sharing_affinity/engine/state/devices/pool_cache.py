@@ -54,7 +54,7 @@ class PoolCache:
         self.key_labels: tuple[str, ...] = ()
         """The pod labels that any of the `drivers` reads."""
         self.breaches: dict[str, str] = {}
-        """Of drivers whose fence does not hold: why."""
+        """For each driver whose fence a scheduler has ignored, a description of the proof."""
         self._own_rules: dict[str, float] = {}
         """When each rule that the operator made was created, as the API server has it."""
         self._changed_at: dict[str, float] = {}
@@ -125,15 +125,15 @@ class PoolCache:
         return tuple(self._members)
 
     def pools_of(self, driver: str) -> tuple[PoolId, ...]:
-        """The pools of a driver."""
+        """Return the pools of a driver."""
         return tuple(pool_id for pool_id in self._members if pool_id[0] == driver)
 
     def published_by(self, driver: str) -> tuple[Pool, ...]:
-        """The pools of a driver, as far as they have been validated."""
+        """Return the pools of a driver, as far as they have been validated."""
         return tuple(self.pools[pool_id] for pool_id in self.pools_of(driver) if pool_id in self.pools)
 
     def shares_in_vain(self, pool: Pool) -> bool:
-        """Whether the keys of a pool have no use, because no device of its driver is shareable.
+        """Check whether the affinity keys of a pool are useless, because its driver has no shareable device.
 
         With ``keepsSetting``, they choose among exclusive devices too.
         """
@@ -141,15 +141,18 @@ class PoolCache:
         return has_keys and not pool.keeps_setting and pool.driver not in self._shareable
 
     def metadata_of(self, pool_id: PoolId) -> Iterable[MetadataSlice]:
-        """The SharingAffinitySlices of an existing pool."""
+        """Return the SharingAffinitySlices of an existing pool."""
         return self._members[pool_id][1].values()
 
     def fenced_at(self, driver: str) -> float | None:
-        """Since when the operator's rule has fenced all devices of a driver."""
+        """Return the time since which the operator's DeviceTaintRule has fenced a driver's devices, or
+        None."""
         return self._own_rules.get(names.fence_rule(driver))
 
     def _fences(self, rule: TaintRule) -> bool:
-        """Whether schedulers take a rule for a fence."""
+        """Check whether a DeviceTaintRule has the fence taint, and schedulers can be trusted to obey the
+        rule.
+        """
         counts = rule.stable or self._options.rule_fences
         return counts and rule.taint is not None and rule.taint.is_fence
 
@@ -173,7 +176,9 @@ class PoolCache:
         return self._unfence(rule) if rule is not None else ()
 
     def _unfence(self, rule: TaintRule, successor: TaintRule | None = None) -> tuple[PoolId, ...]:
-        """Forget the age of taints that a rule gave, unless ``successor`` continues them. Returns its pools.
+        """Forget since when a rule has tainted its devices, and return the pools that the rule selects.
+
+        A device keeps its time if another rule, or the rule's new version ``successor``, taints it too.
 
         The rule may be back before its pools are refreshed, so this cannot wait.
         """
@@ -194,7 +199,7 @@ class PoolCache:
         return (i for i in self._members if rule.driver in ("", i[0]) and rule.pool in ("", i[1]))
 
     def refresh(self, pool_id: PoolId, now: float) -> Refreshed:
-        """Validate a pool."""
+        """Validate a pool from its current slices and rules. Returns the pool before and after."""
         self.stale.pop(pool_id, None)
         before = self.pools.get(pool_id)
         members = self._members.get(pool_id)
@@ -280,28 +285,33 @@ class PoolCache:
             self._fenced_in.pop(pool_id, None)
 
     def settles_at(self, device: DeviceId) -> float:
-        """When the taint of a device is old enough to rely on. A pool fenced by its count has no taint."""
+        """Return when the taint of a device is old enough to rely on.
+
+        A pool fenced by its count has no taint.
+        """
         pool = self.pools.get(device[:2])
         settle = self._settle_in_use if pool is not None and pool.declared else self._options.fence_settle
         return self._fenced_since.get(device, 0.0) + settle
 
     def is_settled(self, now: float) -> bool:
-        """Whether every taint is certainly old enough. Otherwise ask `settles_at` for each device."""
+        """Check whether every taint is certainly old enough. Otherwise ask `settles_at` for each device."""
         return now >= self._last_fenced + self._settle_in_use
 
     def rule_settles_at(self, driver: str) -> float:
-        """When the operator's DeviceTaintRule for a driver is old enough to rely on."""
+        """Return when the operator's DeviceTaintRule for a driver is old enough to rely on."""
         return self._own_rules.get(names.fence_rule(driver), float("inf")) + self._settle_in_use
 
     @property
     def _settle_in_use(self) -> float:
-        """As ``fence_settle``, for devices that were in use when they were tainted. kube-scheduler may still
-        be binding a pod to one of them."""
+        """Seconds until a new fence can be relied on, for devices that were in use when they were tainted.
+
+        This covers the cool-down too, because kube-scheduler may still be binding a pod to such a device.
+        """
         settle = self._options.fence_settle
         return max(settle, self._options.cool_down) if settle else 0.0
 
     def node_pools(self, node: Node) -> tuple[NodePool, ...]:
-        """The pools of a node in search order."""
+        """Return the pools of a node in search order."""
         found = self._node_pools.get(node.name)
         if found is None:
             ids = [*self._pools_by_node.get(node.name, ()), *self._pools_anywhere]
@@ -310,12 +320,15 @@ class PoolCache:
         return found
 
     def forget_node(self, name: str) -> None:
-        """The node was deleted, or has other labels."""
+        """Drop the cached pools of a node that was deleted, or whose labels have changed."""
         self._node_pools.pop(name, None)
 
 
 def _origin(rule: TaintRule) -> object:
-    """Differs if a rule was renewed or replaced. An interrupted watch shows no gap between the two."""
+    """Return a value that changes when a DeviceTaintRule is renewed or recreated.
+
+    An interrupted watch shows no deletion between the old and the new rule.
+    """
     return (rule.meta.uid, rule.taint and rule.taint.added)
 
 

@@ -61,7 +61,10 @@ class PoolTracker:
         """Assumed claims whose devices were given back to kube-scheduler, by UID."""
         self.lock_limits: dict[str, LockLimits] = {}
         self.spreading: set[str] = set()
-        """The drivers with `allocationPolicy: Spread`. Without any, a decision need not look for one."""
+        """The drivers with `allocationPolicy: Spread`.
+
+        If the set is empty, decisions skip the check for that policy.
+        """
         self.followers: list[Callable[[Refreshed], None]] = []
 
     def _set_limits(self, driver: str, limits: LockLimits | None) -> None:
@@ -98,7 +101,7 @@ class PoolTracker:
         return self._refresh_or_mark(pools, now)
 
     def restore(self, view: object) -> Changes:
-        """Take the last settings of a SharingAffinityPool."""
+        """Restore the last settings of devices from a SharingAffinityPool object."""
         stored = read_stored_settings(view)
         if stored is None or not self._last_settings.restore(stored):
             return Changes()
@@ -131,7 +134,7 @@ class PoolTracker:
         return self._refresh_or_mark(pools, now)
 
     def judge_drivers(self, drivers: Iterable[str], now: float) -> Changes:
-        """Whether the fence of these drivers holds is another question than before."""
+        """Validate the pools of these drivers again, because a breach of their fence has begun or ended."""
         pools = tuple(pool_id for driver in drivers for pool_id in self._pool_cache.pools_of(driver))
         return self._refresh_or_mark(pools, now) if pools else Changes()
 
@@ -191,7 +194,7 @@ class PoolTracker:
         return devices
 
     def freed(self, devices: Iterable[DeviceId]) -> Hints:
-        """The hints for devices that lost a holder, or whose keys became known."""
+        """Return the queueing hints for devices that lost a holder, or whose keys became known."""
         given: set[Hint] = set()
         for device in devices:
             occupancy = self._holders.ledger.occupancy(device)
@@ -206,7 +209,7 @@ class PoolTracker:
         return frozenset(given)
 
     def affinity_pools(self, pools: Iterable[PoolId]) -> frozenset[PoolId]:
-        """The affinity pools among ``pools``, including those that no longer exist."""
+        """Return the affinity pools among ``pools``, including those that no longer exist."""
         return frozenset(p for p in pools if p not in self.pools or self.pools[p].affinity)
 
 

@@ -1,4 +1,4 @@
-"""Which models of a driver are scarce, because the claims that hold devices accept only some models.
+"""Estimates which device models of a driver are scarce, because allocated claims accept only some models.
 
 The *pressure* on a model is the part of it that such claims would need in a full cluster, if demand stayed as
 it is. Claims that hold a tenth of all that is held, and accept a fifth of the devices, give these a pressure
@@ -29,25 +29,27 @@ from sharing_affinity.engine.state.devices.pool_cache import PoolCache, Refreshe
 from sharing_affinity.engine.state.devices.selections import NodeRule, Selection, Selections
 
 _SELECTIONS: Final = 32
-"""For each driver, the selections that hold most are judged."""
+"""For each driver, only this many selections are examined: those whose claims hold the most capacity."""
 _TAIL: Final = 8
-"""The last of these stand for all smaller ones too."""
+"""This many of the smallest examined selections also stand for all selections that are not examined."""
 _MODELS: Final = 64
 _EXAMPLES: Final = 256
-"""A selector does not count if it tells more groups of nodes, or more devices, apart.
-Such a selector reads an identifier, and no model."""
+"""A selector is ignored if it distinguishes more than `_MODELS` node groups or `_EXAMPLES` devices."""
 _READS: Final = 8
 """Maximum number of ways to group the nodes of a driver."""
 _WITNESSES: Final = 8
-"""Nodes of each model on which a node selector is tried."""
+"""The number of nodes of each model on which a node selector is tested."""
 _URGENT: Final = 1_000_000
-"""CEL cost after which all other work goes first."""
+"""Once these evaluations have reached this CEL cost, all other work goes first."""
 _TEXT: Final = 10 << 10
-"""Longer selectors do not count. Running pods may be above the limits, and compiling theirs takes minutes."""
+"""Selectors with more characters are ignored.
+
+Running pods may exceed the size limits, and compiling their selectors takes minutes.
+"""
 
 
 class Pressures(NamedTuple):
-    """The pressure on the models of one driver, for each way to group its nodes."""
+    """The demand for each device model of one driver, for each way to group the driver's nodes."""
 
     groups: Mapping[Models, Mapping[Model, float]]
 
@@ -59,13 +61,13 @@ class Pressures(NamedTuple):
         return total
 
     def least(self) -> list[Model]:
-        """The models of the finest grouping, those with the least pressure first."""
+        """List the device models of the finest grouping, the model with the lowest demand first."""
         finest = max(self.groups, key=lambda models: len(models.all))
         return sorted(finest.all.values(), key=lambda model: (self.on(model.names[0]), model.names[0]))
 
 
 class _Question(NamedTuple):
-    """A selector, and one of the examples of a model."""
+    """One evaluation to make: a selector, and an example device of a model."""
 
     text: str
     model: Model
@@ -73,7 +75,7 @@ class _Question(NamedTuple):
 
 
 class _Reach(NamedTuple):
-    """The models that a selection accepts. ``rarity``: all devices of the driver, divided by theirs."""
+    """The device models that a request accepts. ``rarity`` is all devices divided by the accepted devices."""
 
     models: Models
     accepted: tuple[Model, ...]
@@ -82,7 +84,7 @@ class _Reach(NamedTuple):
 
 @dataclass(slots=True)
 class _Driver:
-    """What is known about the selections of one driver."""
+    """The cached node groups and selector results of one driver."""
 
     groupings: dict[Reads, Models] = field(default_factory=dict)
     reads: dict[Selection, Reads | None] = field(default_factory=dict)
@@ -95,7 +97,7 @@ class _UnknownError(Exception):
 
 
 class Scarcity:
-    """The owner reports changes of nodes, pools and classes."""
+    """Computes the demand for each device model. The caller reports changes of nodes, pools and classes."""
 
     def __init__(
         self,
@@ -134,7 +136,10 @@ class Scarcity:
             self._selections.may_select = True
 
     def pressures(self) -> Mapping[str, Pressures]:
-        """By driver. A driver is left out if its holders accept all its models."""
+        """Return the demand for each device model, by driver.
+
+        A driver is left out if its allocated claims accept all its models.
+        """
         if self._selections.refresh() or self._outdated:
             self._add_up()
         return self._pressures
@@ -151,7 +156,10 @@ class Scarcity:
             self._spent = 0
 
     def _forget(self) -> None:
-        """A driver keeps its groups while it has nodes, so that its next holder costs no look at them all."""
+        """Drop the cached results after a change of nodes, pools or classes.
+
+        A driver keeps its node groups while it has nodes, so that its next claim causes no scan of all nodes.
+        """
         self._outdated = False
         for driver, known in list(self._drivers.items()):
             known.reads, known.reaches = {}, {}
@@ -162,16 +170,16 @@ class Scarcity:
 
     @property
     def waiting(self) -> int:
-        """The number of selections that are known to lack an evaluation."""
+        """The number of selections that wait for a selector evaluation."""
         return len(self._missing)
 
     @property
     def debt(self) -> float:
-        """What expensive evaluations have cost, while more are missing. Otherwise infinite."""
+        """The CEL cost spent so far, if it is above `_URGENT` and evaluations remain. Otherwise infinity."""
         return self._spent if self._missing and self._spent >= _URGENT else inf
 
     def is_urgent(self) -> bool:
-        """Whether an evaluation is missing, and those before it were cheap."""
+        """Check whether a selector evaluation is missing, and the previous evaluations were cheap."""
         self.pressures()
         return bool(self._missing) and self._spent < _URGENT
 
@@ -216,7 +224,10 @@ class Scarcity:
         return sums
 
     def _reach(self, selection: Selection, known: _Driver, used: dict[Reads, None]) -> _Reach | None:
-        """``None``: the selection accepts all models, or none, or is not judged."""
+        """Return the device models that a selection accepts.
+
+        Returns None if it accepts all models or none, or if it is not examined.
+        """
         if selection not in known.reads:
             known.reads[selection] = self._reads(selection, known)
         reads = known.reads[selection]
@@ -235,7 +246,7 @@ class Scarcity:
         return [classes[name].selectors + own for name, own in selection.ways if name in classes]
 
     def _reads(self, selection: Selection, known: _Driver) -> Reads | None:
-        """``None``: the selection cannot tell models apart."""
+        """Return the device properties that a selection reads, or None if it cannot distinguish models."""
         texts = [text for signature in self._signatures(selection) for text in signature]
         if (selection.nodes is None and not _read_devices(texts)) or sum(map(len, set(texts))) > _TEXT:
             return None
@@ -278,7 +289,10 @@ class Scarcity:
         return _Reach(models, tuple(accepted), rarity)
 
     def _selected_models(self, rule: NodeRule, models: list[Model]) -> set[str]:
-        """The models whose nodes a pod accepts. Empty if it selects by something else, such as a zone."""
+        """Return the device models on the nodes that a pod's node selector and affinity accept.
+
+        The set is empty if the pod selects by something else, such as a zone.
+        """
         found: dict[str, bool] = {}
         for model in models:
             for name in model.witnesses(_WITNESSES):
@@ -289,5 +303,5 @@ class Scarcity:
 
 
 def _read_devices(selectors: Iterable[str]) -> bool:
-    """Whether selectors may read more of a device than its driver."""
+    """Check whether selectors may read more of a device than its driver."""
     return any("attributes" in text or "capacity" in text for text in selectors)

@@ -1,7 +1,7 @@
-"""How much of each driver's devices is held, by the selectors of the holders.
+"""Sums up the allocated capacity of each driver, grouped by the selectors of the allocated claims.
 
-Only devices that belong to one node count. Owners report changes, and a claim is counted again when a
-decision next asks. All sums are integers, so they do not depend on the order of events.
+Only devices that belong to one node count. Callers report changes, and a changed claim is counted again at
+the next decision. All sums are integers, so they do not depend on the order of events.
 """
 
 from __future__ import annotations
@@ -22,7 +22,10 @@ from sharing_affinity.nodes.domains import HOSTNAME
 from sharing_affinity.nodes.usage import PodKey, add, keep_sorted
 
 _COMPARISONS: Final = 50
-"""A pod with longer rules lists nodes, and no models. Each decision would have to hash them."""
+"""Node affinities with more comparisons are ignored.
+
+They list nodes instead of models, and each decision would have to hash them.
+"""
 
 
 class NodeRule(NamedTuple):
@@ -47,7 +50,10 @@ class Selection(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class Held:
-    """What the requests with one selection hold, in parts of `DEVICE`. ``digest`` orders equal amounts."""
+    """The capacity allocated to all requests with one selection, in parts of `DEVICE`.
+
+    ``digest`` breaks ties.
+    """
 
     selection: Selection
     digest: bytes = field(repr=False)
@@ -55,7 +61,7 @@ class Held:
 
 
 class Selections:
-    """Call `refresh` before reading."""
+    """The allocated capacity, grouped by the selectors of the requests. Call `refresh` before reading."""
 
     def __init__(self, pools: Mapping[PoolId, Pool], ledger: Ledger) -> None:
         self._pools, self._ledger = pools, ledger
@@ -67,7 +73,10 @@ class Selections:
         self._changed: set[str] = set()
         self._has_news = False
         self.may_select = False
-        """Set by the first claim, pod or class that could tell models apart. Until then, nothing counts."""
+        """Whether any claim, pod or class has selectors that could distinguish models.
+
+        Until then, nothing is counted.
+        """
         self.ranked: dict[str, list[tuple[int, bytes, Held]]] = {}
         """By driver, the selections that hold something, the largest first."""
         self.totals: dict[str, int] = {}
@@ -168,7 +177,10 @@ def _ways(claim: Claim, allocated: str) -> tuple[tuple[str, tuple[str, ...]], ..
 
 
 def _names_its_node(pod: Pod) -> bool:
-    """Whether a pod asks for nodes by name, as that of a DaemonSet does. That says nothing about models."""
+    """Check whether a pod asks for nodes by name, as that of a DaemonSet does.
+
+    That says nothing about models.
+    """
     terms = pod.node_affinity.terms if pod.node_affinity else ()
     return HOSTNAME in pod.node_selector or any(
         term.fields or any(one.key == HOSTNAME and one.operator == "In" for one in term.expressions)

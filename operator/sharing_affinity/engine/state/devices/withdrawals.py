@@ -1,4 +1,4 @@
-"""The devices that claims hold, and that their driver does not publish.
+"""Tracks the allocated devices that their driver no longer publishes.
 
 Some drivers withdraw a device while a pod has it. Its attributes are unknown then, so no selector and no plan
 can count on it. It only explains why a pod waits.
@@ -15,7 +15,7 @@ from sharing_affinity.affinity.pools import Pool, PoolId
 
 
 def unpublished(ledger: Ledger, pool_id: PoolId, pool: Pool | None) -> list[str]:
-    """The names of the held devices that the slices of a pool do not list."""
+    """Return the names of the held devices that the slices of a pool do not list."""
     held = {d[2] for uid in ledger.claims_in(pool_id) for d in ledger.devices_of(uid) if d[:2] == pool_id}
     return sorted(held.difference(device.name for device in pool.listed) if held and pool else held)
 
@@ -29,7 +29,10 @@ class Withdrawals:
         self._stale: set[PoolId] = set()
 
     def changed(self, pool_id: PoolId) -> None:
-        """The devices or the holders of a pool may have changed. Only a refusal pays for a look at it."""
+        """Note that the devices or holders of a pool may have changed.
+
+        The pool is examined later, and only if a refusal needs the result.
+        """
         if pool_id in self._pools or self._ledger.claims_in(pool_id):
             self._stale.add(pool_id)
         else:
