@@ -77,12 +77,12 @@ from sharing_affinity.nodes.node_fit import NodeFit
 
 T = TypeVar("T")
 DETAIL: Final = 32
-"""Maximum number of nodes without room to examine for the diagnosis."""
+"""Maximum number of further nodes whose devices are searched only to explain why a pod is refused."""
 _PAUSED: Final = 4
 
 
 def _author_error(pool: Pool, claim: Claim, error: SliceError | ClaimError) -> Unplaced:
-    """The refusal because an extractor failed, or because of conflicting values in a claim."""
+    """Return the refusal for a failed extractor, or for a claim with conflicting values for a key."""
     name = claim.meta.name
     if isinstance(error, ClaimError):
         finding = Cause.CONFLICTING_VALUES(claim=name, key=error.key, values=error.message)
@@ -111,18 +111,22 @@ def _recorded(result: Mapping[str, Any], choice: Chosen) -> RecordedResult:
 
 
 class Placer:
-    """Decides on pods."""
+    """Chooses the node and the devices of a pending pod, or explains why there are none."""
 
     def __init__(self, state: ClusterState) -> None:
         self._state = state
         self.reader = ClaimReader(state)
         self.turn_of: PodKey | None = None
-        """The pod that has its turn in the queue. Only its decision can pause (:mod:`progress`)."""
+        """The pod that the queue is processing. Only this pod's decision can pause (:mod:`progress`)."""
         self._paused: dict[PodKey, Progress] = {}
         """The paused decisions, at most `_PAUSED` of each namespace."""
 
     def decide(self, key: PodKey, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> Decision:
-        """See :meth:`Engine.decide`. The diagnosis covers ``detail`` nodes without room one by one."""
+        """Return the allocations to write for a pod, or the reason why it gets none.
+
+        See :meth:`Engine.decide`. To explain a refusal, up to ``detail`` nodes without free devices are
+        examined one by one.
+        """
         # The event that woke a large pod, such as a new volume, may let it run.
         if key in self._state.large_pods.unbound:
             self._state.large_pods.changed((key,))
@@ -139,7 +143,7 @@ class Placer:
     def _in_turn(
         self, pod_claims: PodClaims, now: float, new_uuid: Callable[[], str], detail: int
     ) -> Decision:
-        """Decide, and count the cost. The searches of the pod's last turn go on."""
+        """Decide on a pod, and charge the work to its namespace. Paused device searches of the pod resume."""
         key, paused = pod_claims.pod.key, self._paused
         if key == self.turn_of:
             pod_claims.progress = paused.pop(key).begin_turn() if key in paused else Progress()
@@ -156,15 +160,20 @@ class Placer:
             self._state.debts.add(key[0], pod_claims.cost + debts.DEVICE * steps)
 
     def _keep_paused(self, key: PodKey, progress: Progress) -> None:
-        """Keep the progress of a pod. At the limit, the earlier pods keep theirs, so that they finish."""
+        """Store a pod's paused searches, unless its namespace has `_PAUSED` of them already.
+
+        The earlier pods keep their progress, so that they finish.
+        """
         self._paused = {one: kept for one, kept in self._paused.items() if one in self._state.pending}
         if sum(one[0] == key[0] for one in self._paused) < _PAUSED:
             self._paused[key] = progress
 
     def attempt(self, key: PodKey, now: float, work: Callable[[Attempt], T], soon: bool = False) -> T | None:
-        """Call ``work`` if a pod waits for the operator, and its keys have no error. Raises `NotReady`.
+        """Call ``work`` with a placement attempt for a pending pod, and return its result. Raises `NotReady`.
 
-        With ``soon``, devices have settled and cool-downs are over. The reservations are those of ``now``.
+        Returns None if the pod does not wait for the operator, or if its affinity keys have an error. With
+        ``soon``, the attempt assumes that new fences have settled and cool-downs are over. Reservations are
+        always evaluated at ``now``.
         """
         state = self._state
         with suppress(Abort, TooManySignatures), WhatIf(state) as world:
@@ -192,8 +201,10 @@ class Placer:
         return view
 
     def supposed(self, pod: Pod, claims: Sequence[Claim]) -> PodClaims | None:
-        """A pod as if these claims were not allocated. None: the operator would not place it. Raises
-        `NotReady`."""
+        """Read a pod's claims as if they were not allocated, to simulate placing the pod again.
+
+        Returns None if the operator would not place the pod. Raises `NotReady`.
+        """
         state, own = self._state, {claim.key for claim in claims}
         bare = [replace(c, allocation=None, reserved_for=(), record=None, annotated=False) for c in claims]
         with suppress(TooManySignatures):
@@ -229,8 +240,10 @@ class Placer:
     # --- affinity keys --------------------------------------------------------------------------------------
 
     def _extraction_problem(self, pod_claims: PodClaims) -> Unplaced | None:
-        """Find an error in an extractor or a claim. Raises :class:`NotReady` if keys are not extracted
-        yet."""
+        """Return a refusal if an extractor fails or a claim has conflicting values, and else None.
+
+        Raises :class:`NotReady` if the affinity keys are not extracted yet.
+        """
         found: list[tuple[Pool, Alternative, SliceError | ClaimError]] = []
         pending: Awaited | None = None
         for alternative in pod_claims.holding():
@@ -262,7 +275,7 @@ class Placer:
         return replace(_author_error(pool, pod_claims.ours[alternative.claim], outcome), hints=may_help)
 
     def _works_elsewhere(self, pod_claims: PodClaims, failing: Alternative) -> bool:
-        """Whether another pool that the pod can use has extractors that work for the request."""
+        """Check whether another pool that the pod can use has working extractors for the request."""
         ways = next(ways for ways in pod_claims.alternatives if failing in ways)
         return any(
             isinstance(self.reader.outcome(pod_claims, pool, way.claim, way.name), Extracted | Unsatisfied)
@@ -272,7 +285,7 @@ class Placer:
         )
 
     def _reachable_pool(self, pod_claims: PodClaims, pools: Iterable[tuple[str, str]]) -> Pool | None:
-        """One of these pools on a node that the pod can use."""
+        """Return the first of these pools that is on a node which the pod can use, or None."""
         state = self._state
         fit = NodeFit(pod_claims.pod, state.population, state.allocations(pod_claims.allocated))
         for pool_id in sorted(pools):
@@ -286,7 +299,10 @@ class Placer:
         return None
 
     def misfit(self, key: PodKey) -> Finding | None:
-        """See :meth:`Engine.misfit`."""
+        """Return why a pod cannot run on the node that its allocated claims select, even with preemption.
+
+        Returns None if the pod can run there, or if its claims select no node.
+        """
         state = self._state
         if (node := state.nodes.get(state.pinned_if_whole(key))) is None:
             return None
@@ -338,7 +354,10 @@ class Placer:
     def _return(
         self, attempt: Attempt, mixed: Mapping[DeviceId, str], new_uuid: Callable[[], str]
     ) -> Decision | None:
-        """Give a pod a place on the node of one of its ``mixed`` devices. None: they have no room."""
+        """Place a pod on the node of a ``mixed`` device, which its workload shares with other key values.
+
+        Returns None if these nodes have no room.
+        """
         places = [Destination(node, ()) for node in dict.fromkeys(mixed.values())]
         with WhatIf(self._state) as world:
             mixed_devices.open_to(attempt.pod, mixed, self._state, world)
@@ -360,7 +379,10 @@ class Placer:
     def _take_place(
         self, attempt: Attempt, steering: Steering, new_uuid: Callable[[], str]
     ) -> Decision | None:
-        """Give a pod the first of some places that fits. None: none does, and the pod may go elsewhere."""
+        """Place a pod on the first planned destination that fits.
+
+        If none fits, returns None if the pod may go elsewhere, and else a decision to wait.
+        """
         awaited, retries = refusal.awaited(attempt), [steering.retry_at]
         for name, devices in steering.places:
             there = attempt.only_on(devices) if devices else attempt.again()
@@ -375,7 +397,7 @@ class Placer:
         return NotServed(Reason.WAITING, Cause.ROOM_KEPT(), awaited, min(filter(None, retries), default=None))
 
     def _repair(self, attempt: Attempt, new_uuid: Callable[[], str]) -> Decision:
-        """A claim of a bound pod lost its allocation: allocate on the node of the pod."""
+        """Allocate devices on the node of a bound pod whose claim has lost its allocation."""
         state, pod, now = self._state, attempt.pod, attempt.now
         due = state.bare.get(pod.key, now) + durations.BOUND_POD_REPAIR_DELAY
         if now < due:
@@ -388,7 +410,10 @@ class Placer:
         return Unplaced(Reason.NO_NODE, finding, hints=refusal.awaited(attempt))
 
     def _excluded(self, pod_claims: PodClaims, *, is_placed: bool = False) -> Excluded:
-        """Count the devices that keys rule out. With Spread, other locks count only for a refused pod."""
+        """Count the devices that a pod cannot use because of another lock or a missing affinity key.
+
+        With `allocationPolicy: Spread`, other locks count only for a refused pod.
+        """
         conflicts = no_keys = 0
         for way in pod_claims.holding():
             for matches, pool, keys in self.reader.keyed(pod_claims, way):
@@ -402,7 +427,10 @@ class Placer:
     def _prefer_ordinary(
         self, pod_claims: PodClaims, view: View, new_uuid: Callable[[], str]
     ) -> Decision | None:
-        """Decide without the claims that ask for ordinary devices first, if these are free."""
+        """Leave the claims that list ordinary devices first to kube-scheduler, if such devices are free.
+
+        Returns the decision on the pod's remaining claims, or None to decide on all claims as usual.
+        """
         fewer, now = hand_over.ordinary_first(pod_claims), view.now
         if fewer is None or pod_claims.pod.node_name:
             return None
@@ -423,7 +451,7 @@ class Placer:
     def _placement(
         self, attempt: Attempt, solution: Solution, node: Node, new_uuid: Callable[[], str]
     ) -> Placed:
-        """Turn a solution into the writes of the claims."""
+        """Turn the result of a device search into the allocations to write to the pod's ResourceClaims."""
         timestamp, pod, pod_claims = format_time(attempt.now), attempt.pod, attempt.pod_claims
         consumer = {"resource": "pods", "name": pod.meta.name, "uid": pod.meta.uid}
         writes, warm, cold = [], 0, 0

@@ -1,1 +1,1 @@
-"""What the state says to people and policies."""
+"""Derives reports from the cluster state, for users and for admission policies."""

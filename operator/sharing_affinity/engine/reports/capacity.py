@@ -1,4 +1,4 @@
-"""Counts devices and their capacity by what a new pod can do with them.
+"""Counts devices and their capacity by whether a new pod can use them.
 
 *Stranded* capacity is free capacity that only pods with the values of its device's lock can use. A capacity
 that no share of the driver's devices consumes keeps no pod waiting, so reports count it as free.
@@ -44,7 +44,7 @@ class Obstacle(StrEnum):
 
 
 class Use(StrEnum):
-    """The parts of a capacity. They add up to the total."""
+    """The states into which a device's capacity is divided. Their amounts add up to the total."""
 
     USED = "used"
     STRANDED = "stranded"
@@ -53,7 +53,10 @@ class Use(StrEnum):
 
 
 class DeviceUse(NamedTuple):
-    """``capacity`` has the name, the total, and the used billionths of each capacity."""
+    """The state of one device: its claims, its used capacity, and why it is unusable, if it is.
+
+    ``capacity`` has the name, the total, and the used amount in billionths of each capacity.
+    """
 
     id: DeviceId
     node: str
@@ -69,12 +72,15 @@ class DeviceUse(NamedTuple):
 
     @property
     def consumed(self) -> list[str]:
-        """The capacities that shares consume. A claim for the whole device asks for none of them."""
+        """List the names of the capacities that shared allocations consume.
+
+        The list is empty if one claim has the whole device.
+        """
         return [] if self.occupancy.dedicated else [name for name, _, used in self.capacity if used]
 
     @property
     def rest(self) -> Use:
-        """What the unused capacity is. Without affinity keys, any pod can join the holders."""
+        """Classify the device's unused capacity: unusable, stranded behind a lock, or free for any pod."""
         if self.obstacle is not None:
             return Use.UNUSABLE
         return Use.STRANDED if self.occupancy.keys else Use.FREE
@@ -82,7 +88,7 @@ class DeviceUse(NamedTuple):
 
 @dataclass(slots=True)
 class Tally:
-    """Sums over devices. ``amounts`` are billionths, by the name of the capacity."""
+    """Totals of device states and capacities. ``amounts`` are in billionths, by capacity name and state."""
 
     devices: Counter[Availability] = field(default_factory=Counter)
     obstacles: Counter[Obstacle] = field(default_factory=Counter)
@@ -107,7 +113,10 @@ def tally(devices: Iterable[DeviceUse]) -> Tally:
 
 
 def reported_as(use: Use, *, is_consumed: bool) -> list[Use]:
-    """List the parts of a capacity that reports add up under one name. See `DeviceUse.consumed`."""
+    """List the capacity states that reports add up under the name ``use``.
+
+    Stranded capacity is reported as free unless it ``is_consumed``; see `DeviceUse.consumed`.
+    """
     return [part for part in Use if (Use.FREE if part is Use.STRANDED and not is_consumed else part) is use]
 
 
@@ -121,7 +130,10 @@ def by_lock(devices: Iterable[DeviceUse]) -> dict[tuple[str, KeyMap], list[Devic
 
 
 def surplus(devices: int, capacities: Iterable[tuple[int, int]]) -> int:
-    """How many devices of a lock its holders do not need, by the total and used sum of each capacity."""
+    """Count how many of the ``devices`` with one lock would be unused if their claims were packed tightly.
+
+    ``capacities`` has the total and the used amount of each capacity, summed over these devices.
+    """
     return min([devices - 1, *((total - used) * devices // total for total, used in capacities if total)])
 
 
@@ -179,7 +191,7 @@ def _capacity(driver: str, entry: PoolDevice, occupancy: Occupancy) -> tuple[tup
 
 
 class LimitUse(NamedTuple):
-    """``devices`` are those that count for the limit."""
+    """How much of a driver's lock limit a namespace uses. ``devices`` count against ``limit``."""
 
     driver: str
     namespace: str
@@ -188,7 +200,10 @@ class LimitUse(NamedTuple):
 
 
 def limit_uses(state: ClusterState, driver: str, now: float) -> list[LimitUse]:
-    """List the limited namespaces that hold devices of a driver, or that its limits name."""
+    """List the use of a driver's lock limits by each namespace that holds devices or is named in the limits.
+
+    Namespaces without a limit are left out.
+    """
     if (limits := state.lock_limits.get(driver)) is None:
         return []
     return [

@@ -1,6 +1,7 @@
 """Lists who uses each device and how full it is, also in pools that kube-scheduler allocates.
 
-Only ``locks`` needs this. So it is no part of the lock table, which the operator derives after each change.
+Only the command ``locks`` needs this. So it is no part of the lock table, which the operator derives after
+each change.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from sharing_affinity.engine.types import PoolId, PoolLocks
 
 
 class User(NamedTuple):
-    """A pod on a device. A claim without a known pod is its own ``workload``, and has no ``labels``."""
+    """A pod that uses a device. A claim without a known pod is its own ``workload``, without ``labels``."""
 
     workload: Ref
     labels: Mapping[str, str] | None
@@ -34,7 +35,10 @@ class PoolUsers:
 
 
 def pools(state: ClusterState, driver: str, labels: Sequence[str]) -> list[PoolUsers]:
-    """List all pools of a driver, or else the affinity pools. Pods that differ in ``labels`` mix a device."""
+    """List the pools of a driver with the users of each device. Without a driver, list the operator's pools.
+
+    A device also counts as mixed if its pods differ in one of ``labels``.
+    """
     wanted = set(lock_table.affinity_pools(state))
     if driver:
         wanted = {pool for pool in wanted.union(state.pools) if pool[0] == driver}
@@ -53,7 +57,10 @@ def _pool(state: ClusterState, pool: PoolId, labels: Sequence[str]) -> PoolUsers
 
 
 def _users(state: ClusterState, use: capacity.DeviceUse) -> Iterator[tuple[Ref, User]]:
-    """Yield each user with its identity, because a pod can hold a device several times."""
+    """Yield each pod on a device, or its claim if no pod is known, with a reference to that object.
+
+    Callers remove duplicates by the reference, because a pod can hold a device several times.
+    """
     for hold in use.occupancy.holds:
         pods = mixing.pods_of(state, hold)
         for pod in pods:

@@ -20,14 +20,14 @@ from sharing_affinity.api import DeviceClass
 
 @dataclass(slots=True)
 class _Search:
-    """A pool that the selectors of a class match, and the drivers that they rule out."""
+    """The cached result for a DeviceClass's selectors: a matching pool, and the excluded drivers."""
 
     match: Pool | None = None
     ruled_out: dict[str, bool] = field(default_factory=dict)
 
 
 class FencedClasses:
-    """Finds the classes after each change. Not thread-safe."""
+    """Finds the DeviceClasses that match a fenced device, and reuses earlier results. Not thread-safe."""
 
     def __init__(self) -> None:
         self._selectors = Selectors()

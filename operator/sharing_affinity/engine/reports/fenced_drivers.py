@@ -22,10 +22,13 @@ from sharing_affinity.api.sharing.policy_parameter import FencedDriver
 from sharing_affinity.engine.reports.inventory import Inventory
 
 OWNING_SLICES: Final = 8
-"""Enough that the loss of some nodes does not end the entry."""
+"""Number of SharingAffinitySlices that own a driver's policy entry, so it survives the loss of some nodes."""
 OPEN_POOLS: Final = 50_000
-"""Maximum characters in the names of a driver's open pools. With more, the driver has no entry, because the
-size of annotations and the cost of a policy are limited."""
+"""Maximum total length of the names of a driver's unfenced pools.
+
+With more, the driver gets no policy entry, because the size of annotations and the cost of a policy are
+limited.
+"""
 
 
 class Declarations(NamedTuple):
@@ -43,7 +46,10 @@ class Declarations(NamedTuple):
 
 
 def find(declared: Declarations, pools: Collection[Pool], named: Collection[str]) -> list[FencedDriver]:
-    """Find the possible entries, by name. ``named`` are the self-tainting drivers."""
+    """List the drivers that the admission policy may reserve for the operator, sorted by name.
+
+    ``named`` are the drivers that taint their own devices.
+    """
     objects = {driver.meta.name: (driver,) for driver in declared.drivers}
     found = {name: FencedDriver(name, owners) for name, owners in objects.items()}
     found |= {driver.name: driver for driver in _self_tainting(declared, pools, named)}
@@ -53,8 +59,11 @@ def find(declared: Declarations, pools: Collection[Pool], named: Collection[str]
 
 
 def in_force(found: Iterable[FencedDriver], before: Collection[str]) -> list[FencedDriver]:
-    """A SharingAffinityDriver alone fences nothing yet. But an entry that existed ``before`` outlasts the
-    loss of its rule."""
+    """Select the drivers that the admission policy has to enforce now.
+
+    A SharingAffinityDriver without its DeviceTaintRule fences nothing yet. But a driver that was enforced
+    ``before`` stays enforced if its rule is lost.
+    """
     return [one for one in found if one.name in before or not isinstance(one.owners[0], AffinityDriver)]
 
 
@@ -70,5 +79,8 @@ def _self_tainting(
 
 
 def _is_open(pool: Pool) -> bool:
-    """An affinity pool without devices stays fenced: they return after a restart of the kubelet."""
+    """Check whether kube-scheduler may allocate some devices of a pool.
+
+    A pool of the operator without devices stays fenced, because they return after a restart of the kubelet.
+    """
     return not pool.affinity or not all(device.fenced for device in pool.listed)

@@ -1,4 +1,4 @@
-"""The objects that an engine knows at one moment. Views are immutable, so another thread may read them."""
+"""A snapshot of the objects that an engine knows. They are immutable, so another thread may read them."""
 
 from __future__ import annotations
 
@@ -12,17 +12,19 @@ from sharing_affinity.engine.types import Options
 
 @dataclass(frozen=True, slots=True)
 class Inventory:
-    """``setting`` has the views that say where devices are and who allocates them, by kind."""
+    """A snapshot of the cluster objects that the engine knows.
+
+    ``setting`` has, by kind, the objects that say where devices are and who allocates them.
+    """
 
     options: Options
     setting: tuple[tuple[str, tuple[object, ...]], ...]
     claims: tuple[Claim, ...]
     pods: tuple[Pod, ...]
     namespaces: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    """Their labels."""
+    """The labels of each namespace."""
     idle: tuple[tuple[str, Pod], ...] = ()
-    """The kind and the pod template of workloads without pods. The engine does not know them: callers add
-    them."""
+    """The kind and the pod template of each workload without pods. Callers add these; the engine has none."""
 
     @property
     def drivers(self) -> dict[str, AffinityDriver]:

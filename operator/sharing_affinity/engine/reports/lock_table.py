@@ -1,4 +1,4 @@
-"""The state of the engine for people: the lock table, and the conditions of SharingAffinitySlices."""
+"""Builds the lock table, and the status of SharingAffinitySlices and SharingAffinityDrivers."""
 
 from __future__ import annotations
 
@@ -92,7 +92,10 @@ def _device(
     totals: dict[str, Quantity],
     cordoned: bool,
 ) -> DeviceLock:
-    """``unknown`` says why holders do not tell the state of the device."""
+    """Build the row of one device in the lock table.
+
+    ``unknown``, if not empty, says why the device's state cannot be derived from its claims.
+    """
     occupancy = cluster.ledger.occupancy(device)
     state, reason = DeviceState(occupancy.state.value), occupancy.doubt
     if unknown and occupancy.holds:
@@ -149,7 +152,7 @@ def _capacity(occupancy: Occupancy, totals: dict[str, Quantity]) -> tuple[tuple[
 
 
 def slices_of(state: ClusterState, extractors: Collection[ExtractorSet]) -> frozenset[str]:
-    """The SharingAffinitySlices of pools with these extractors."""
+    """Return the names of the SharingAffinitySlices whose pools have one of these sets of extractors."""
     if not extractors:
         return frozenset()
     metadata = state.pool_cache.metadata.items()
@@ -159,7 +162,7 @@ def slices_of(state: ClusterState, extractors: Collection[ExtractorSet]) -> froz
 
 
 def accepts(state: ClusterState, pool: Pool) -> bool:
-    """Whether the extractors of a pool compile within their cost."""
+    """Check that the CEL extractors of a pool compile, and stay within their cost limit."""
     return accept(state, pool.extractors).accepted
 
 
@@ -204,7 +207,10 @@ def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDev
 
 
 def _failures(state: ClusterState, pool: Pool) -> tuple[Failure, ...]:
-    """The failures of all keys. A preferred key that does not compile counts here, and not for Accepted."""
+    """Return the extractor failures of a pool's required and preferred keys.
+
+    A preferred key that does not compile is reported here, and does not affect the condition Accepted.
+    """
     health = state.extractor_health
     broken = {e.name for e in pool.preferred if state.pool_cache.estimate(e.expression) is None}
     preferred = [failure for failure in health.preferred_failures(pool) if failure[0] not in broken]

@@ -1,4 +1,4 @@
-"""Finds devices whose holders have different keys: the one thing that must not happen.
+"""Finds devices whose claims have different values for an affinity key, which must never happen.
 
 The operator never causes this, but another allocator can. Only stored allocations with known keys are proof.
 The record of a lost write holds a device as well, but may be left over from a pod that has ended.
@@ -18,9 +18,9 @@ from sharing_affinity.engine.types import MixedDevice, Notice
 
 
 def by_keys(state: ClusterState, occupancy: Occupancy) -> dict[KeyMap, list[Hold]]:
-    """Group the holders of a device by their keys. The first group is the rightful one, all others are odd.
+    """Group the claims on a device by their key values. The first group owns the lock; the others violate it.
 
-    The rightful group is the one that the operator allocated, or else the largest, or else the oldest.
+    The first group is the one that the operator allocated, or else the largest, or else the oldest.
     """
     groups: dict[KeyMap, list[Hold]] = defaultdict(list)
     ours: set[KeyMap] = set()
@@ -39,7 +39,7 @@ def by_keys(state: ClusterState, occupancy: Occupancy) -> dict[KeyMap, list[Hold
 
 
 def mixed_devices(state: ClusterState) -> tuple[MixedDevice, ...]:
-    """Find all such devices, sorted by driver, pool and name."""
+    """Find the devices whose claims have different values for a key, sorted by driver, pool and name."""
     found = []
     for device in state.ledger.unreconstructable():
         if len(groups := by_keys(state, state.ledger.occupancy(device))) > 1:
@@ -48,7 +48,10 @@ def mixed_devices(state: ClusterState) -> tuple[MixedDevice, ...]:
 
 
 def _notices(state: ClusterState, device: DeviceId, groups: dict[KeyMap, list[Hold]]) -> Iterator[Notice]:
-    """One notice for each pod, odd ones first. It names no value, and no claim but the pod's own."""
+    """Yield a warning for each pod on a device with conflicting keys, first for those that violate the lock.
+
+    A warning names no key value, and no claim but the pod's own.
+    """
     rightful, *odd = groups
     differing = ", ".join(sorted({name for keys in odd for name, _ in {*keys} ^ {*rightful}}))
     for keys in (*odd, rightful):

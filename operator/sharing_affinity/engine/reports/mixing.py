@@ -44,14 +44,20 @@ def mixed_values(state: ClusterState, device: DeviceId) -> tuple[MixedValue, ...
 
 
 def with_unknown_lock(state: ClusterState, pools: Iterable[Pool]) -> list[DeviceId]:
-    """List the devices that take no pod because their holders give no lock. They need not be mixed."""
+    """List the devices that accept no new pod because no lock can be derived from their claims.
+
+    Such a device is not necessarily mixed.
+    """
     usable = {pool.id for pool in pools if pool.usable}
     devices = (one for one in state.ledger.unreconstructable() if one[:2] in usable)
     return [one for one in devices if state.ledger.occupancy(one).doubt != EXTRACTING]
 
 
 def with_labels(state: ClusterState, device: DeviceId, labels: Sequence[str]) -> tuple[MixedValue, ...]:
-    """List the mixed values as if these labels were keys too. A label is not repeated beside its key."""
+    """List the values in which the pods on a device differ, for its keys and also for these pod labels.
+
+    A label is not listed again if a key that reads it is listed.
+    """
     of_keys, pool = mixed_values(state, device), state.pools.get(device[:2])
     read = label_keys((*pool.extractors, *pool.preferred)) if pool else {}
     further = set(labels) - {name for one in of_keys for name in (one.key, read.get(one.key))}
@@ -77,7 +83,7 @@ def _differing(holds: Iterable[Hold], users_of: Callable[[Hold], _Users]) -> tup
 
 
 def mixed_in(state: ClusterState, pool: Pool) -> list[DeviceId]:
-    """List the mixed devices of a pool."""
+    """List the devices of a pool whose pods differ in a required or preferred key."""
     if pool.id not in state.mixed_by_pool:
         devices = ((*pool.id, device.name) for device in pool.listed)
         state.mixed_by_pool[pool.id] = [device for device in devices if mixed_values(state, device)]
@@ -85,7 +91,7 @@ def mixed_in(state: ClusterState, pool: Pool) -> list[DeviceId]:
 
 
 def pods_of(state: ClusterState, hold: Hold) -> list[Pod]:
-    """List the known pods that use a device through a holder."""
+    """List the known, unfinished pods that use a device through the claim of ``hold``."""
     key = hold.namespace, hold.claim
     pods = [pod for pod in state.users_of(key) if not pod.finished]
     if len(pods) > 1 and key in state.claims:  # a further pod that names the claim may never fit on its node
@@ -95,7 +101,7 @@ def pods_of(state: ClusterState, hold: Hold) -> list[Pod]:
 
 
 def _users(state: ClusterState, pool: Pool, hold: Hold) -> _Users:
-    """Yield the name and the values of each pod of a holder."""
+    """Yield the name and the current key values of each pod that uses the claim of ``hold``."""
     claim = state.claims.get((hold.namespace, hold.claim))
     if claim is None or state.allocation_of(claim) is None:
         return  # the record of a lost write
@@ -109,7 +115,7 @@ def _users(state: ClusterState, pool: Pool, hold: Hold) -> _Users:
 
 
 def _held(state: ClusterState, pool: Pool, hold: Hold) -> dict[str, str]:
-    """Return the values that a holder gives the lock, or would give it. Unknown ones are left out."""
+    """Return the key values of an allocated claim, including preferred keys. Unknown values are left out."""
     values = {} if hold.keys is None else dict.fromkeys(pool.label_keys, "") | dict(hold.keys)
     claim = state.claims.get((hold.namespace, hold.claim))
     if claim is not None and state.allocation_of(claim) and hold.uid not in state.holders.unextracted:
@@ -118,7 +124,10 @@ def _held(state: ClusterState, pool: Pool, hold: Hold) -> dict[str, str]:
 
 
 def _as_held(state: ClusterState, pool: Pool, keys: Collection[str], hold: Hold) -> _Users:
-    """Yield each pod of a holder with the holder's values. The name says if its label is another one now."""
+    """Yield each pod of a claim with the values that ``keys`` had when the claim was allocated.
+
+    If the pod's label has changed since, its name gets the suffix "(when allocated)".
+    """
     held = {key: value for key, value in _held(state, pool, hold).items() if key in keys}
     for name, present in [*_users(state, pool, hold)] or [(hold.claim, held)]:
         for key, value in held.items():
@@ -126,7 +135,7 @@ def _as_held(state: ClusterState, pool: Pool, keys: Collection[str], hold: Hold)
 
 
 def _keeps_old_value(state: ClusterState, pool: Pool, hold: Hold) -> bool:
-    """Whether a claim outlives its pods, and has another value than one of them."""
+    """Check whether a claim that no pod owns has another key value than one of its current pods."""
     claim, held = state.claims.get((hold.namespace, hold.claim)), _held(state, pool, hold)
     if claim is None or claim.owner_pod:
         return False

@@ -1,4 +1,4 @@
-"""The table of reservations for people."""
+"""Lists the reserved devices, each with its owner and the reason, for display."""
 
 from __future__ import annotations
 

@@ -18,20 +18,20 @@ from sharing_affinity.engine.types import NodeVerdict, NotServed, PodKey, Reason
 
 
 class Category(StrEnum):
-    """What ends the wait."""
+    """Says who or what has to act so that a pending pod can be placed."""
 
     SHORTAGE = "shortage"
-    """More devices or nodes, or the end of other pods."""
+    """The pod needs more devices or nodes, or other pods have to end."""
     USER = "user"
-    """A change of the pod or its claims."""
+    """The owner has to change the pod or its claims."""
     DRIVER = "driver"
     ADMINISTRATOR = "administrator"
     TRANSIENT = "transient"
-    """A moment's time."""
+    """The wait ends by itself after a short time."""
 
 
 class Waiting(NamedTuple):
-    """Equal pods, of which ``pod`` is one. ``driver`` is empty if it is not known."""
+    """A group of equal pending pods with one cause. ``pod`` is an example; ``driver`` is empty if unknown."""
 
     driver: str
     category: Category
@@ -51,9 +51,9 @@ _TRANSIENT: Final = (
     Cause.UNSETTLED, Cause.ROOM_KEPT, Cause.GAVE_WAY,
 )  # fmt: skip
 _REPELLED: Final = (Cause.POD_ANTI_AFFINITY, Cause.EXISTING_ANTI_AFFINITY, Cause.SPREAD)
-"""The pod's own rules, which a further node satisfies."""
+"""The causes that come from anti-affinity and spread rules. A further node would satisfy these rules."""
 OUTAGES: Final = (Cause.NODE_DOWN, Cause.STUCK_HOLDER)
-"""An administrator has to act, but the pod lacks a device as in any other shortage."""
+"""The causes that an administrator has to fix, although the pod lacks a device as in any other shortage."""
 _NO_ROOM: Final = (Cause.INSUFFICIENT, Cause.TOO_MANY_PODS)
 _CROWDED: Final = (*_NO_ROOM, Cause.HOST_PORTS, Cause.VOLUME_LIMIT, *_REPELLED)
 _CLOSEST_FIRST: Final = (
@@ -80,11 +80,11 @@ _RANK: Final = {
     )
 }
 _NOBODY_ALLOCATES: Final = (Cause.MISSING_CLASS, Cause.NOTHING_PUBLISHED)
-"""The pod is left to kube-scheduler, which finds no device either."""
+"""The causes for which a pod is left to kube-scheduler, although that finds no device either."""
 
 
 def waiting_pods(state: ClusterState) -> Iterator[Waiting]:
-    """Yield the refused pods by their last answer. Events may be observed between two steps."""
+    """Yield the refused pods, grouped by their last refusal. The state may change between two yields."""
     groups = [(min(pods), len(pods), answer) for answer, pods, _ in state.pending.refused()]
     drivers = _Drivers(state)
     for key, number, answer in groups:
@@ -101,7 +101,7 @@ def waiting_pods(state: ClusterState) -> Iterator[Waiting]:
 
 
 def _specs(state: ClusterState, key: PodKey) -> Iterator[RequestSpec]:
-    """Yield what the unallocated claims of a pod ask for."""
+    """Yield the device requests and subrequests of a pod's unallocated claims."""
     if key not in state.pods:
         return
     for claim in state.open_claims(state.pods[key]):
@@ -109,7 +109,10 @@ def _specs(state: ClusterState, key: PodKey) -> Iterator[RequestSpec]:
 
 
 def _decisive(answer: Unplaced | NotServed) -> Finding | None:
-    """Return the reason that counts. None: the pod is kube-scheduler's, or has no real answer yet."""
+    """Return the main reason of a refusal: that of the node where the pod came closest to a device.
+
+    Returns None if the pod is left to kube-scheduler, or has no final answer yet.
+    """
     finding = answer.finding
     if isinstance(answer, NotServed):
         foreign = answer.reason is Reason.NOT_OURS and finding and finding.cause not in _NOBODY_ALLOCATES
@@ -125,7 +128,7 @@ def _decisive(answer: Unplaced | NotServed) -> Finding | None:
 
 
 def _of_node(verdict: NodeVerdict) -> Finding:
-    """The reason of a node. Of several drivers, those with a suitable device are not to blame."""
+    """Return the reason why a node refused a pod, and ignore drivers that have a suitable device there."""
     served = {device.driver for device in verdict.devices if device.reason.cause is Cause.TOGETHER}
     if not served:
         return verdict.reason
@@ -134,7 +137,7 @@ def _of_node(verdict: NodeVerdict) -> Finding:
 
 
 def _awaits(answer: Unplaced | NotServed, like: hints.Hint) -> bool:
-    """Whether an event of this kind may help the pod."""
+    """Check whether a refused pod waits for a queueing hint of the same kind as ``like``."""
     return any(hint[0] == like[0] for hint in answer.hints)
 
 

@@ -1,7 +1,7 @@
-"""The devices of one node that each request of a pod may get: what the device search works on.
+"""Collects the candidate devices of one node for each request of a pod, as input for the device search.
 
-Mode All is resolved here, because the meaning of "all" must not depend on how far a search has come: one pool
-that cannot be judged makes the node unsuitable.
+`allocationMode: All` is resolved here, because the meaning of "all" must not depend on how far a search has
+come. One pool that cannot be evaluated makes the node unsuitable.
 """
 
 from __future__ import annotations
@@ -41,9 +41,11 @@ def affinity_problem(
     is_excluded: Callable[[DeviceId], object] | None = None,
     spare: bool | None = None,
 ) -> Problem:
-    """What the node's affinity pools have for a pod. Raises :class:`NodeError` when that cannot be judged.
+    """Build the input of the device search on a node, for the claims that the operator allocates.
 
-    A caller that tries many nodes passes ``spare``, the answer of `has_spare_devices`."""
+    Raises :class:`NodeError` if the node's devices cannot be evaluated. A caller that tries many nodes passes
+    ``spare``, the result of `has_spare_devices`.
+    """
     node_pools = state.pool_cache.node_pools(node)
     requests = _Candidates(state, node_pools, True).requests(pod_claims.ours)
     holding = [leaf for claim in requests for request in claim for leaf in request if not leaf.spec.admin]
@@ -82,7 +84,11 @@ def matching_devices(problem: Problem) -> list[DeviceId]:
 
 
 def has_spare_devices(state: ClusterState, pod_claims: PodClaims) -> bool:
-    """Whether a pod has preferred keys, and the reserve remains if each request locks new devices."""
+    """Check whether a pod with preferred keys may lock unused devices to avoid mixing their values.
+
+    That is so if the share --clean-reserve of the devices stays unused, even if each request locks new
+    devices. Returns False for a pod without preferred keys.
+    """
     if not pod_claims.preferred:
         return False
     wanted = sum(max(way.spec.count for way in request) or 1 for request in pod_claims.alternatives)
@@ -99,7 +105,10 @@ def _has_locks(pool: Pool) -> bool:
 
 
 def ordinary_problem(state: ClusterState, claims: tuple[Claim, ...], node: Node) -> Problem:
-    """What the node's other pools have for claims of kube-scheduler. Raises :class:`NodeError`."""
+    """Build the input of the device search on a node, for the claims that kube-scheduler allocates.
+
+    Raises :class:`NodeError`.
+    """
     node_pools = state.pool_cache.node_pools(node)
     if any(node_pool.pool.state is PoolState.UNFENCED for node_pool in node_pools):
         pools = (for_scheduler(node_pool.pool) for node_pool in node_pools)
@@ -112,7 +121,7 @@ def ordinary_problem(state: ClusterState, claims: tuple[Claim, ...], node: Node)
 
 @dataclass(slots=True)
 class _Candidates:
-    """Collects the devices of affinity pools, or of all others."""
+    """Collects candidate devices from the operator's pools (``affinity``), or from kube-scheduler's pools."""
 
     state: ClusterState
     node_pools: Sequence[NodePool]
@@ -147,8 +156,11 @@ class _Candidates:
     def _of_pool(
         self, node_pool: NodePool, device_class: DeviceClass, spec: RequestSpec
     ) -> Iterable[Candidate]:
-        """The matching devices of a pool. Of ordinary devices with unknown fields, the operator allocates
-        none, and kube-scheduler may allocate all that the selectors do not rule out."""
+        """Return the devices of a pool that match a request.
+
+        The operator allocates no ordinary device that has unknown fields. kube-scheduler may allocate each
+        such device that the selectors do not rule out.
+        """
         found = self.state.device_index.candidates(node_pool, device_class, spec)
         if node_pool.pool.affinity:
             return found
@@ -189,7 +201,10 @@ class _Candidates:
     def _refuse_unknown(
         self, where: str, node_pool: NodePool, device_class: DeviceClass, spec: RequestSpec
     ) -> None:
-        """A request of the operator's for all devices cannot leave out one that matches for certain."""
+        """Raise `NodeError` if a request for all devices certainly matches a device with unknown fields.
+
+        The operator can neither allocate such a device nor leave it out.
+        """
         for candidate in self.state.device_index.candidates(node_pool, device_class, spec):
             if candidate.entry.device.unsupported and not candidate.error:
                 driver, pool, _ = candidate.id
@@ -200,6 +215,6 @@ class _Candidates:
 
 
 def _presumed(candidate: Candidate, spec: RequestSpec) -> Candidate:
-    """Presume that unknown fields have what a selector or a request misses on the device."""
+    """Return a device with unknown fields as if it had the attributes and capacities that a request needs."""
     device = lenient_device(candidate.entry.device, candidate.pool.driver, spec)
     return Candidate(candidate.id, replace(candidate.entry, device=device), candidate.pool)

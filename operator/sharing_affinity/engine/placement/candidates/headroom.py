@@ -1,4 +1,4 @@
-"""How many clean devices a pod may lock within the lock limits of its namespace.
+"""Computes a pod's *headroom*: how many unused devices it may lock within its namespace's lock limits.
 
 1. Each device on which the namespace has a claim counts, whoever set its lock. So the count does not change
    when other namespaces leave, and it tells nothing about them.
@@ -36,11 +36,14 @@ from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
 
 _TAKEN: Final = (Cause.LOCKED, Cause.IN_USE, Cause.UNKNOWN_LOCK)
-"""Reasons that end when a device becomes clean."""
+"""The reasons for refusing a device that end when its last claim is deallocated."""
 
 
 def limit_on(state: ClusterState, namespace: str, driver: str, extractors: Sized) -> int | None:
-    """The limit in pools with these extractors. Devices without keys have no locks to limit."""
+    """Return how many devices of a driver a namespace may lock in pools with these extractors.
+
+    Returns None if there is no limit. Devices without affinity keys have no locks, so no limit applies.
+    """
     limits = state.lock_limits.get(driver)
     if limits and (extractors or state.pool_cache.drivers[driver].by_namespace):
         return limits.of(namespace)
@@ -48,7 +51,7 @@ def limit_on(state: ClusterState, namespace: str, driver: str, extractors: Sized
 
 
 def headroom_of(state: ClusterState, pod_claims: PodClaims, view: View) -> Headroom | None:
-    """None: the pod's namespace has no limit for any device that the pod may lock."""
+    """Return the lock limits that apply to a pod, or None if no device that it may lock has a limit."""
     limits, namespace = {}, pod_claims.pod.meta.namespace
     for way in pod_claims.holding():
         for matches in way.matches:
@@ -59,7 +62,10 @@ def headroom_of(state: ClusterState, pod_claims: PodClaims, view: View) -> Headr
 
 
 class Headroom:
-    """``limits`` are by driver. All answers follow the state, also in a `WhatIf`."""
+    """Counts how many more devices a pod may lock before its namespace reaches a lock limit.
+
+    ``limits`` has the limit of each driver. All results follow the current state, also in a `WhatIf`.
+    """
 
     def __init__(
         self,
@@ -78,7 +84,7 @@ class Headroom:
         return Headroom(self._state, self._pod_claims, self.limits, self._view, counts_all=True)
 
     def on(self, node: Node) -> Headroom:
-        """Return the headroom for the devices of one node."""
+        """Return the headroom on a node. If the node is out of service, no device is exempt."""
         has_exemptions = self._pod.meta.namespace in self._state.exemptions
         return self.without_exemptions() if has_exemptions and is_out_of_service(node) else self
 
@@ -89,16 +95,16 @@ class Headroom:
         return self._state.ledger.held_by(driver, self._pod.meta.namespace)
 
     def held_in(self, pool: Pool) -> bool:
-        """Whether the namespace holds a device of a pool."""
+        """Check whether the pod's namespace has a claim on any device of a pool."""
         held = self.held(pool.driver)
         return any((pool.driver, pool.name, entry.device.name) in held for entry in pool.devices)
 
     def is_further(self, device: DeviceId) -> bool:
-        """Whether a device would add to the count."""
+        """Check whether allocating a device would raise the count against the namespace's lock limit."""
         return device[0] in self.limits and device not in self.held(device[0])
 
     def left(self, driver: str) -> float:
-        """The clean devices that the pod may lock."""
+        """Return how many unused devices of a driver the pod may still lock. Infinite without a limit."""
         return max(self._unused(driver), 0) if driver in self.limits else inf
 
     def is_exceeded_by(self, solution: Solution) -> bool:
@@ -107,7 +113,7 @@ class Headroom:
         return any(count > self.left(driver) for driver, count in clean.items())
 
     def keeps_reserve(self, driver: str, taken: int) -> bool:
-        """Whether as much of the limit stays unused as of the clean devices, after ``taken`` more."""
+        """Check that the share --clean-reserve of the lock limit stays unused after ``taken`` more locks."""
         unused = self._state.reservations.headroom(driver, self._pod.meta.namespace, now=self._view.now)
         return unused - taken >= self.limits[driver] * self._state.options.clean_reserve
 
@@ -115,14 +121,14 @@ class Headroom:
 
     @property
     def wanted(self) -> float:
-        """The most devices that the pod may get."""
+        """Return the largest number of devices that the pod's requests can get."""
         return sum(
             max(inf if way.spec.mode == "All" else way.spec.count for way in ways)
             for ways in self._pod_claims.alternatives
         )
 
     def short(self) -> list[str]:
-        """The drivers whose limit may be in the way, that with the least headroom first."""
+        """List the drivers whose lock limit may block the pod, sorted by headroom, least first."""
         return sorted((driver for driver in self.limits if self.left(driver) < self.wanted), key=self.left)
 
     def rules_out(self, problem: Problem) -> bool:
@@ -134,7 +140,11 @@ class Headroom:
         return Cause.LOCK_LIMIT(driver=driver, limit=limit, held=int(limit - self._unused(driver)))
 
     def blamed(self, verdict: NodeVerdict, *, fits_without: bool) -> NodeVerdict:
-        """Name the limit if the pod ``fits_without`` it, or if a clean device would not help."""
+        """Return a node's verdict with the lock limit as its reason, if the limit blocks the pod.
+
+        That is so if the pod ``fits_without`` the limit, or if the pod could not lock a device that becomes
+        unused. Otherwise the verdict is unchanged.
+        """
         for driver in self.short():
             own = [device for device in verdict.devices if device.driver == driver]
             suitable = [device for device in own if device.reason.cause is Cause.TOGETHER]
@@ -152,10 +162,10 @@ class Headroom:
         return not self._state.ledger.occupancy((verdict.driver, verdict.pool, verdict.device)).holds
 
     def grows_at(self) -> Iterator[float]:
-        """Yield the times at which a device stops counting without an event.
+        """Yield the times at which a device stops counting against the lock limit without any event.
 
-        A refusal with a retry time counts as passing, and a grace period can last for years. So later times
-        are left to one of the attempts that each refused pod gets anyway.
+        Only times in the near future are yielded. A refusal with a retry time counts as temporary, and a
+        grace period can last for years. The periodic retry of each refused pod covers later times.
         """
         exemptions, namespace, now = self._state.exemptions, self._pod.meta.namespace, self._view.now
         if namespace not in exemptions:
@@ -165,6 +175,9 @@ class Headroom:
             yield from (time for time in times if now < time <= now + 2 * durations.MAX_IN_UNSCHEDULABLE)
 
     def awaited(self) -> Iterator[hints.Hint]:
-        """The count cannot fall while all devices that count now still do."""
+        """Yield the queueing hints of a pod at its lock limit: the namespace leaves a counted device.
+
+        The count cannot fall before that.
+        """
         for driver in self.short():
             yield from map(hints.left, (*self.held(driver), *self._view.promised(driver)))

@@ -1,4 +1,4 @@
-"""Lets a pod that has no other place return to the mixed device of its workload.
+"""Lets a pod that fits nowhere else return to a device that its workload shares with other key values.
 
 A key from a pod label, or `shareWithin`, can be required while pods with different values share a device. If
 that device took no pod, each of their workloads would lose a replica at its next restart. So a pod may get it
@@ -28,7 +28,10 @@ from sharing_affinity.engine.state.what_if import WhatIf
 
 
 def values_of(pod: Pod, pool: Pool) -> dict[str, str]:
-    """Return the values of a pod for the required keys that the driver does not see."""
+    """Return a pod's values for the required keys that come from its labels or namespace.
+
+    The driver does not see these keys.
+    """
     values = {one.name: one.value(pod.labels) for one in pool.extractors if isinstance(one, LabelExtractor)}
     if pool.by_namespace:
         values[NAMESPACE_KEY] = pod.meta.namespace
@@ -36,13 +39,16 @@ def values_of(pod: Pod, pool: Pool) -> dict[str, str]:
 
 
 def may_be_mixed(state: ClusterState) -> bool:
-    """Check whether any driver has such a key."""
+    """Check whether any driver has a key from a pod label, or shares devices only within a namespace."""
     drivers = state.pool_cache.drivers.values()
     return bool(state.pool_cache.key_labels) or any(driver.by_namespace for driver in drivers)
 
 
 def devices_to_return_to(state: ClusterState, view: View) -> dict[DeviceId, str]:
-    """Find the devices that the pod of a view may get in spite of their locks, each with its node."""
+    """Find the devices of the pod's workload that the pod may join although their locks differ.
+
+    Returns the node of each device.
+    """
     pod, workload = view.pod, workload_of(view.pod)
     if workload is None or not may_be_mixed(state):
         return {}
@@ -67,7 +73,10 @@ def _are_alike(state: ClusterState, device: DeviceId, pod: Pod, other: Pod) -> b
 
 
 def _was_mixed_alike(state: ClusterState, device: DeviceId, departure: Departure) -> bool:
-    """Check that a device has other values than a pod that has left it, but only those of its neighbours."""
+    """Check that a device still has pods with other key values than a pod that has left the device.
+
+    Each of these values must have been on the device when that pod left.
+    """
     pool = state.pools[device[:2]]
     own = values_of(departure.pod, pool)
     others = [values for pod in state.pods_on(device) if (values := values_of(pod, pool)) != own]
@@ -76,7 +85,7 @@ def _was_mixed_alike(state: ClusterState, device: DeviceId, departure: Departure
 
 
 def open_to(pod: Pod, devices: Iterable[DeviceId], state: ClusterState, world: WhatIf) -> None:
-    """Suppose that the holders of these devices have the values of a pod."""
+    """Simulate in ``world`` that the claims on these devices have the pod's key values, so it can join."""
     for device in devices:
         values = values_of(pod, state.pools[device[:2]])
         for uid in {hold.uid for hold in state.ledger.occupancy(device).holds}:

@@ -1,7 +1,8 @@
-"""The places that the replacement of a moved pod tries before the ranking.
+"""Finds the nodes and devices that the replacement of a moved pod tries before nodes are ranked.
 
-The replacement of an evicted pod first waits until that pod has left its devices. A ReplicaSet creates it at
-once, but its place was chosen for the time after, and the two must not run side by side.
+The replacement of an evicted pod first waits until the old pod has left its devices. A ReplicaSet creates the
+replacement at once. But its destination was chosen for the time after the eviction, and the two pods must not
+run side by side.
 """
 
 from __future__ import annotations
@@ -17,7 +18,10 @@ from sharing_affinity.engine.workloads.open_moves import Eviction
 
 
 class Steering(NamedTuple):
-    """``is_binding``: the pod may go nowhere else. ``retry_at``: when to ask again, without any event."""
+    """The destinations that a pod tries first, in order.
+
+    ``is_binding``: the pod may go nowhere else. ``retry_at``: when to try again, even without an event.
+    """
 
     places: Sequence[Destination]
     is_binding: bool
@@ -25,7 +29,7 @@ class Steering(NamedTuple):
 
 
 def steering_of(state: ClusterState, view: View) -> Steering | None:
-    """None: the pod of the view replaces no moved pod."""
+    """Return the destinations planned for a pod, or None if the pod replaces no moved pod."""
     if state.reservations.with_places and (reserved := view.own_places()) is not None:
         return Steering(*reserved)
     moves = state.workload_objects.open_moves

@@ -1,4 +1,4 @@
-"""Sorted lists of nodes from the indexes, which a decision reads in part and never copies."""
+"""Lazy views of the sorted node lists in the indexes. A decision reads a part of them, and copies none."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from sharing_affinity.engine.state.devices.node_index import NodeRooms, Wanted
 
 _FEW: Final = 100
 _SHORT: Final = 8
-"""A list of this length is read faster than it is searched."""
+"""Up to this length, reading a whole node list is faster than searching it by free capacity."""
 
 
 @dataclass(slots=True)
 class Fitting:
-    """The nodes of an index that may have room for a request, in order."""
+    """The names of an index's nodes that may have enough device capacity for a request, sorted."""
 
     nodes: NodeRooms
     wanted: Wanted
@@ -31,7 +31,7 @@ class Fitting:
         return compress(names, map(self.nodes.has_room, names, repeat(self.wanted)))
 
     def few(self) -> list[str] | None:
-        """The nodes that may have room, if they are a small part of a long list."""
+        """Return the nodes that may have enough capacity if they are few in a long list, or None."""
         found = None if self._many or len(self.nodes) <= _SHORT else self.nodes.tightest(self.wanted)
         if found is not None and found[0] <= min(_FEW, len(self.nodes) // 2):
             return sorted(set(found[1]))
@@ -39,7 +39,7 @@ class Fitting:
         return None
 
     def from_position(self, start: int) -> Iterator[str]:
-        """The nodes from a position of the whole list on, once round."""
+        """Iterate over the node names from index ``start`` of the whole list, and wrap around once."""
         names, few = self.nodes.names, self.few()
         return (
             rotated(names, start)
@@ -55,12 +55,15 @@ class Fitting:
         return self.nodes.has_room(str(name), self.wanted)
 
     def __len__(self) -> int:
-        """An upper bound."""
+        """Return an upper bound for the number of nodes."""
         return len(self.nodes)
 
 
 class Tier:
-    """The nodes of several lists, as far as ``only`` allows them. Iteration also applies ``sieve``."""
+    """A set of candidate nodes: the union of several sorted lists, restricted to the names in ``only``.
+
+    Iteration also skips the nodes that ``sieve`` rejects for having too few usable devices.
+    """
 
     __slots__ = ("_only", "lists", "sieve")
 
@@ -69,11 +72,11 @@ class Tier:
         self.sieve: Sieve | None = None
 
     def __len__(self) -> int:
-        """An upper bound."""
+        """Return an upper bound for the number of nodes."""
         return sum(map(len, self.lists))
 
     def __iter__(self) -> Iterator[str]:
-        """The nodes by name."""
+        """Iterate over the node names in sorted order."""
         return self.kept(merge(*self.lists))
 
     def __contains__(self, name: str) -> bool:
@@ -88,14 +91,14 @@ class Tier:
         return False
 
     def names(self, start: int, avoided: Iterable[Collection[str]] = ()) -> Iterator[str]:
-        """The nodes from a position on, once round."""
+        """Iterate over the node names from index ``start``, wrap around once, and skip ``avoided`` nodes."""
         if self._only is not None and len(self._only) <= _FEW:
             return self.kept(rotated(sorted(self._only), start), avoided)
         lists = (n.from_position(start) if isinstance(n, Fitting) else rotated(n, start) for n in self.lists)
         return self.kept(chain.from_iterable(lists), avoided)
 
     def tightest(self, start: int) -> Iterator[str]:
-        """Nodes for `kept`, those with the least room first."""
+        """Iterate over node names, least free device capacity first. Filter the result with `kept`."""
         if self._only is not None and len(self._only) <= _FEW:
             return iter(sorted(self._only))
         lists = (n.tightest(start) if isinstance(n, Fitting) else rotated(n, start) for n in self.lists)
@@ -104,7 +107,7 @@ class Tier:
     def among(
         self, members: Sequence[str], start: int, avoided: Iterable[Collection[str]] = ()
     ) -> Iterator[str]:
-        """As `names`, for those nodes that a sorted list has too."""
+        """Iterate like `names`, but only over the nodes that are also in the sorted list ``members``."""
         if len(self) <= min(_FEW, len(members)):
             return (name for name in self.names(start, avoided) if _has(members, name))
         names = rotated(members, start)
@@ -114,7 +117,7 @@ class Tier:
         return self.kept(names, avoided)
 
     def kept(self, names: Iterable[str], avoided: Iterable[Collection[str]] = ()) -> Iterator[str]:
-        """Those of these nodes that belong to the tier."""
+        """Keep the node names that are in this tier, pass its sieve, and are not ``avoided``."""
         for others in filter(None, avoided):
             names = filterfalse(others.__contains__, names)
         if self.sieve is not None:
@@ -139,7 +142,7 @@ class Narrowed(Tier):
 
 
 def listed(names: Sequence[str], members: Sequence[str]) -> Iterator[str]:
-    """Those names that a sorted list has too. Runs no Python code for each."""
+    """Iterate over the ``names`` that are also in the sorted list ``members``, with no Python loop."""
     starts, ends = (map(find, repeat(members), names) for find in (bisect_left, bisect_right))
     return compress(names, map(ne, starts, ends))
 

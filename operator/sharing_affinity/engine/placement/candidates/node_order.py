@@ -1,4 +1,4 @@
-"""The nodes that a decision may try.
+"""Finds the candidate nodes of a pod from the indexes.
 
 Only nodes are tried that have a matching device for the first request, clean or locked to the same keys. The
 node selector and affinity of the pod narrow the choice further. A request that can only join a lock, by its
@@ -35,9 +35,10 @@ _BACKOFF_TOPOLOGY: Final = (ZONE, HOSTNAME)
 
 
 class Supply(NamedTuple):
-    """The nodes for one alternative of a request: ``packed`` have a compatible lock, ``open`` a clean device.
+    """The candidate nodes for one alternative of a device request.
 
-    On an open node the request locks at least ``devices``. Requests with the same ``lock`` may share them.
+    ``packed`` nodes have a device with a compatible lock, and ``open`` nodes have an unused device. On an
+    open node the request locks at least ``devices`` devices. Requests with the same ``lock`` may share them.
     """
 
     way: Alternative
@@ -48,21 +49,27 @@ class Supply(NamedTuple):
     only_joins: bool = False
     """Whether the request needs a lock that exists already."""
     liked: Tier = Tier((), None)
-    """The packed nodes with a device whose holders agree on one of the request's preferred values."""
+    """The ``packed`` nodes with a device whose claims all have one of the request's preferred key values."""
     preferred_keys: int = 0
     is_limited: bool = False
     """Whether a lock limit applies to all devices of the request."""
 
     def narrowed(self, passes: Callable[[str], bool]) -> Supply:
-        """Leave out the packed nodes that do not pass, because the sample draws from them first."""
+        """Return a copy without the ``packed`` nodes for which ``passes`` is false.
+
+        The sample draws from the packed nodes first, so only these are filtered.
+        """
         return self._replace(packed=Narrowed(self.packed, passes), liked=Narrowed(self.liked, passes))
 
 
 class Choice(NamedTuple):
-    """``packed`` nodes may need no new lock; ``open`` nodes do. ``matching`` are all nodes with a matching
-    device.
+    """The candidate nodes of a pod.
 
-    ``only`` are the nodes that the pod itself allows, because of ``why``. ``None``: the indexes do not know.
+    On ``packed`` nodes the pod may need no new lock; on ``open`` nodes it does. ``matching`` are all nodes
+    with a matching device.
+
+    ``only`` are the nodes that the pod's spec and allocated claims allow, or ``None`` if the indexes cannot
+    tell. ``why`` is the reason to report for all other nodes.
     """
 
     packed: tuple[Names, ...]
@@ -71,13 +78,16 @@ class Choice(NamedTuple):
     only: Collection[str] | None
     why: Finding
     supplies: Sequence[Sequence[Supply]] = ()
-    """By request and alternative."""
+    """The candidate nodes of each request, and within a request of each alternative."""
     only_joins: bool = False
-    """Whether the nodes are those of a request that needs a lock that exists already."""
+    """Whether the candidate nodes come from a request that can only join an existing lock."""
     sieve: Sieve | None = None
 
     def tiers(self, pack: bool) -> Iterator[tuple[str, bool]]:
-        """The nodes in order, and whether each is a packed one."""
+        """Yield each candidate node once, with whether it has a compatible lock.
+
+        With ``pack``, these nodes come first. Otherwise the order is by name, and the flag is always false.
+        """
         seen: set[str] = set()
         tiers = ((self.packed, True), (self.open, False)) if pack else ((self.packed + self.open, False),)
         for names, is_packed in tiers:
@@ -97,7 +107,7 @@ class Choice(NamedTuple):
 
 
 def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, now: float = inf) -> Choice:
-    """Choose the nodes for the claims of a pod. Without ``now``, its lock limit may rule out fewer."""
+    """Find the candidate nodes for a pod's claims. Without ``now``, lock limits may exclude fewer nodes."""
     only, why = allowed_nodes(state, pod_claims.pod, pod_claims.allocated)
     requests = pod_claims.alternatives
     supplies = [[_supply(reader, pod_claims, way, only, now) for way in ways] for ways in requests]
@@ -132,7 +142,7 @@ def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, now:
 
 
 def is_local(ways: Sequence[Alternative]) -> bool:
-    """Whether the stocks of a node have all devices that a request may get there."""
+    """Check that a request matches only devices of single-node pools, and asks for no admin access."""
     return not any(way.spec.admin or any(m.elsewhere for m in way.matches) for way in ways)
 
 
@@ -201,7 +211,10 @@ def _within_limits(state: ClusterState, namespace: str, supply: Supply, now: flo
 def _liked_nodes(
     reader: ClaimReader, pod_claims: PodClaims, alternative: Alternative
 ) -> tuple[list[Fitting | Sequence[str]], int]:
-    """The nodes for `Supply.liked`, and the number of the request's preferred keys."""
+    """Find the nodes with a device whose claims share a preferred key value with a request.
+
+    Returns the node lists for `Supply.liked`, and the number of the request's preferred keys.
+    """
     liked: list[Fitting | Sequence[str]] = []
     uid, most = pod_claims.ours[alternative.claim].meta.uid, 0
     for matches, pool, extraction in reader.keyed(pod_claims, alternative):
@@ -216,8 +229,10 @@ def _liked_nodes(
 
 
 def _may_be_clean(reader: ClaimReader, pod_claims: PodClaims, driver: str, keys: KeyMap) -> bool:
-    """Whether a claim that only joins locks may get a clean device: the device has no lock at all, or another
-    claim of the pod may set it."""
+    """Check whether a NeverSetLock claim may get an unused device.
+
+    That is so if the device has no affinity keys, or if another claim of the pod may set the same lock.
+    """
     return not keys or any(
         reader.keys_of(pod_claims, pool, way.claim, way.name) == Extracted(keys)
         for way in pod_claims.holding()
@@ -234,8 +249,10 @@ def _sharing_nodes(
     matches: Matches,
     preferred: KeyMap = (),
 ) -> list[str]:
-    """The nodes that reach a device with a compatible lock in a pool of several nodes, such as a rack. With
-    ``preferred``, the holders of the device agree on one of these values."""
+    """List the nodes that reach a device with a compatible lock in a multi-node pool, such as a rack.
+
+    With ``preferred``, all claims on the device must also have one of these key values.
+    """
     state, found = reader.state, set[str]()
     for pool_id in matches.elsewhere:
         place = matches.where.places.get(pool_id)
@@ -278,7 +295,11 @@ def _all_nodes(state: ClusterState, pod_claims: PodClaims) -> list[str]:
 def allowed_nodes(
     state: ClusterState, pod: Pod, allocated: Sequence[Claim]
 ) -> tuple[Collection[str] | None, Finding]:
-    """The smallest set of nodes that an index gives for the pod's claims, node selector and affinity."""
+    """Return the nodes that a pod's allocated claims, node selector or node affinity allow.
+
+    The result is the smallest set that an index gives, or None if no index applies. It comes with the reason
+    to report for all other nodes.
+    """
     if not (allocated or pod.node_selector or pod.node_affinity):
         return None, _NOT_SELECTED
     sets: list[tuple[Collection[str], Finding]] = []
@@ -296,7 +317,7 @@ def allowed_nodes(
 
 
 def _named(state: ClusterState, selector: NodeSelector) -> set[str] | None:
-    """The nodes that a selector can match, if every term has an `In` that an index answers."""
+    """Look up the nodes that a selector can match. Returns None if a term has no indexed `In` requirement."""
     found: set[str] = set()
     for term in selector.terms:
         names = [r.values for r in term.fields if r.key == "metadata.name" and r.operator == "In"]
@@ -321,7 +342,10 @@ def ordered(state: ClusterState, pod: Pod, choice: Choice, now: float) -> Iterat
 
 
 def backoff_order(state: ClusterState, pod: Pod, now: float) -> Callable[[Node], tuple[int, bool]]:
-    """Return a sort key: how often kube-scheduler refused a node, then whether it just did in that zone."""
+    """Return a sort key that puts nodes last on which kube-scheduler has refused the pod.
+
+    The key is the number of refusals on the node, and then whether its zone had a recent refusal.
+    """
     if not (failed := state.node_backoff.of(pod)):
         return lambda _: (0, False)
     excluded = (state.nodes[name] for name in failed if name in state.nodes and now < failed[name].until)

@@ -1,4 +1,4 @@
-"""The reserve of clean devices, which spreading and preferred keys must leave to other settings.
+"""Counts the reserve of unused devices, which spreading and preferred keys must leave to other settings.
 
 Only devices that the pod could get count. The index has sums over all matching devices, so the others are
 subtracted: those on nodes that are down, exclude the pod or are too small, and devices that are tainted or
@@ -28,7 +28,7 @@ from sharing_affinity.nodes import static_reason
 from sharing_affinity.nodes.node_fit import NodeFit
 
 _FEW: Final = 100
-"""If a pod names at most this many nodes, they are counted one by one."""
+"""If a pod's selectors allow at most this many nodes, their devices are counted node by node."""
 
 
 @dataclass(frozen=True)
@@ -54,7 +54,7 @@ class _Allocatable:
 
 
 def keeps_clean(state: ClusterState, pod: Pod, spec: RequestSpec, where: NodeIndex, taken: int) -> bool:
-    """Whether the reserve of a request's devices stays after ``taken`` more are locked."""
+    """Check that the share --clean-reserve of a request's devices stays unused after ``taken`` more locks."""
     devices, clean = usable_devices(state, NodeFit(pod, state.population, {}), spec, where)
     return devices > 0 and (clean - taken) / devices >= state.options.clean_reserve
 
@@ -71,7 +71,7 @@ def usable_devices(state: ClusterState, fit: NodeFit, spec: RequestSpec, where: 
 
 
 def _excluding(state: ClusterState, fit: NodeFit) -> Iterator[str]:
-    """The nodes that a pod could not use even if they were empty."""
+    """Iterate over the nodes that a pod could not use even if they were empty."""
     groups, pod = state.surroundings.census.groups, fit.pod
     rules = frozenset(pod.node_selector.items()), pod.node_affinity, pod.tolerations, pod.features
     alike = groups.by(_Allocatable()).values()
@@ -97,7 +97,7 @@ def _places(where: NodeIndex, nodes: Iterable[str]) -> Iterator[tuple[tuple[str,
 
 
 def _usable(place: Place, spec: RequestSpec) -> tuple[int, int]:
-    """The number of a pool's devices that a request could get, and how many of them are clean."""
+    """Count the devices of a pool that a request could get, and the unused devices among them."""
     if not has_room(place.total, spec.capacity):
         return 0, 0
     repelling = [is_clean for taints, is_clean in place.tainted if repel(taints, spec)]

@@ -1,7 +1,8 @@
-"""The claims of a pending pod: whether the operator has to allocate them, and their affinity keys.
+"""Reads the claims of a pending pod: whether the operator has to allocate them, and their affinity keys.
 
-Each decision starts with :meth:`ClaimReader.open`. It returns the claims that need affinity pools, or why
-there is nothing to decide."""
+Each decision starts with :meth:`ClaimReader.open`. That method returns the claims that need the operator's
+pools, or the reason why there is nothing to decide.
+"""
 
 from __future__ import annotations
 
@@ -65,10 +66,11 @@ Alternatives = tuple[tuple[Alternative, ...], ...]
 
 @dataclass(slots=True)
 class PodClaims:
-    """A pod with its claims: ``ours`` need affinity pools, kube-scheduler allocates ``others``.
+    """A pod with its ResourceClaims: the operator allocates ``ours``, and kube-scheduler ``others``.
 
-    ``alternatives`` are those of ``ours``. Claims that only join locks come last, because the others may set
-    their lock."""
+    ``alternatives`` has the requests of ``ours``. NeverSetLock claims come last in ``ours``, because the
+    other claims may set their lock.
+    """
 
     pod: Pod
     ours: tuple[Claim, ...] = ()
@@ -76,17 +78,19 @@ class PodClaims:
     allocated: tuple[Claim, ...] = ()
     alternatives: Alternatives = ()
     keys: dict[tuple[str, int, int, str], Extraction] = field(default_factory=dict)
-    """By driver, id of the extractors (:mod:`pool_cache` has one object for equal ones), claim and
-    request."""
+    """The cache of extracted affinity keys, by driver, id of the extractors, claim and request.
+
+    :mod:`pool_cache` has one object for equal extractors, so their id is enough.
+    """
     preferred: dict[tuple[str, str, str], KeyMap] = field(default_factory=dict)
-    """See `PreferredKeys`, and :meth:`ClaimReader.read_preferred`."""
+    """The values of preferred keys by driver, claim UID and request; see `ClaimReader.read_preferred`."""
     cost: int = 0
-    """What the attempts for the pod have cost so far (:mod:`debts`)."""
+    """The work spent on placing the pod so far, which is charged to its namespace (:mod:`debts`)."""
     progress: Progress | None = None
-    """With this, a long search pauses the decision."""
+    """The state of the pod's device searches. If it is set, a long search pauses the decision."""
 
     def holding(self) -> Iterator[Alternative]:
-        """The alternatives that lock devices: all but those with admin access."""
+        """Iterate over the request alternatives that can lock devices: all without admin access."""
         return (
             alternative
             for alternatives in self.alternatives
@@ -168,7 +172,10 @@ class ClaimReader:
         return NotServed(Reason.NOT_OURS, finding or self.unfenced(open_claims) or Cause.ORDINARY_DEVICES())
 
     def sort(self, pod: Pod, claims: Sequence[Claim]) -> PodClaims | None:
-        """As :meth:`open`, for unallocated claims that the state does not have. None: they have a problem."""
+        """Split claims that are not in the cluster state into the operator's and kube-scheduler's.
+
+        The claims must be unallocated. Returns None if they cannot be served. See also :meth:`open`.
+        """
         if excess(pod, claims):
             return None
         self.state.device_index.require(self.signatures(claims), pod.meta.namespace)
@@ -176,14 +183,20 @@ class ClaimReader:
         return pod_claims if self._sort_claims(pod_claims, claims) is None else None
 
     def would_serve(self, pod: Pod, claims: Sequence[Claim]) -> bool:
-        """Whether only devices are missing, if these claims turn out to be the operator's."""
+        """Check that the operator supports a pod and its PodGroup is ready, so that only devices are missing.
+
+        The check assumes that the operator allocates all of ``claims``.
+        """
         groups = self.state.groups
         if pod.group and (self._lacks_group(pod) or len(groups.members(pod).ready) < groups.needed(pod)):
             return False
         return self._unserved(PodClaims(pod, tuple(claims))) is None
 
     def _needs_operator(self, pod: Pod) -> bool:
-        """Whether only affinity pools can serve a request of the pod. Raises :class:`NotReady`."""
+        """Check whether a pod has a request that only the operator's pools can serve.
+
+        Raises :class:`NotReady`.
+        """
         state = self.state
         claims = state.open_claims(pod)
         if excess(pod, claims):
@@ -193,7 +206,10 @@ class ClaimReader:
         return any(map(_is_behind_fence, requests)) or self._extended_problem(pod) is not None
 
     def _may_be_ours(self, claims: Iterable[Claim]) -> bool:
-        """Whether a DeviceClass has devices of affinity pools, or will. Raises :class:`NotReady`."""
+        """Check whether a DeviceClass of these claims matches devices of the operator, now or soon.
+
+        Raises :class:`NotReady`.
+        """
         state = self.state
         ways = (way for claim in claims for request in claim.requests for way in request.alternatives())
         return any(
@@ -202,7 +218,7 @@ class ClaimReader:
         )
 
     def _awaited_class(self, claims: Iterable[Claim]) -> Finding | None:
-        """Find a request without any device, whose DeviceClass is about to get devices."""
+        """Return why a request waits, if it matches no device yet but its DeviceClass expects some."""
         awaited = self.state.awaited_classes
         for ways in (ways for claim in claims for ways in self._alternatives(0, claim)):
             if not any(matches.affinity or matches.stock for way in ways for matches in way.matches):
@@ -248,7 +264,7 @@ class ClaimReader:
         return None
 
     def _absent(self, request: str, classes: Sequence[DeviceClass]) -> Finding | None:
-        """Find a driver of the operator's that may serve a request, but does not publish its devices."""
+        """Return a finding if a driver of the operator may serve a request but publishes no device."""
         state = self.state
         withdrawn = state.withdrawals.by_pool()
         drivers = {pool.driver for pool in state.pools.values() if pool.affinity}
@@ -270,7 +286,7 @@ class ClaimReader:
         return None
 
     def signatures(self, claims: Iterable[Claim]) -> Iterator[Signature]:
-        """The signatures of the requests of these claims."""
+        """Yield the key under which the device index stores the matches of each request of the claims."""
         for claim in claims:
             for request in claim.requests:
                 for _, spec in request.alternatives():
@@ -290,12 +306,15 @@ class ClaimReader:
         return None
 
     def _lacks_group(self, pod: Pod) -> bool:
-        """Whether the pod waits for its PodGroup. If PodGroups cannot be read, members are single pods."""
+        """Check whether a pod waits for its missing PodGroup.
+
+        If PodGroups cannot be read, their members count as single pods.
+        """
         state = self.state
         return not pod.node_name and state.groups.of(pod) is None and "PodGroup" not in state.storage.unseen
 
     def _unserved(self, pod_claims: PodClaims) -> Finding | None:
-        """Why the operator does not allocate claims for this pod."""
+        """Return the reason why the operator allocates no claims for this pod, or None if it does."""
         pod = pod_claims.pod
         if pod.node_name and not pod.scheduled:
             return Cause.NODE_NAME()
@@ -308,8 +327,10 @@ class ClaimReader:
         return _unsupported(Variant.MISSPELT_POD, pod.unsupported[0]) if pod.unsupported else None
 
     def _sort_claims(self, pod_claims: PodClaims, claims: Sequence[Claim]) -> Unplaced | NotServed | None:
-        """Sort the claims into those for affinity pools and others. Returns a problem with one of the
-        former."""
+        """Split claims into the operator's and kube-scheduler's, and store both in ``pod_claims``.
+
+        Returns a refusal if a claim that needs the operator cannot be served, and else None.
+        """
         ours: list[Claim] = []
         others: list[Claim] = []
         wanted: list[tuple[Alternative, ...]] = []
@@ -364,7 +385,7 @@ class ClaimReader:
         return None
 
     def _lacks_room_for_labels(self, pod: Pod, claim: Claim, alternatives: Alternatives) -> bool:
-        """Whether the allocation may have so many configs that the pod's labels cannot be stored."""
+        """Check whether a claim's allocation may have too many configs to also store the pod's labels."""
         classes = {way.spec.device_class: way.device_class for ways in alternatives for way in ways}
         if len(claim.configs) + sum([len(one.configs) for one in classes.values() if one]) < MAX_CONFIGS:
             return False
@@ -373,7 +394,10 @@ class ClaimReader:
         return any(labels_to_store(pod, pools).values())
 
     def _native(self, claim: Claim, alternatives: Alternatives, fenced: Sequence[str]) -> list[str]:
-        """The ``fenced`` requests whose pools have only a fence that a command has assumed."""
+        """List the ``fenced`` requests that match only pools whose fence is simulated by a command.
+
+        In the real cluster, kube-scheduler still allocates from these pools.
+        """
         rules = self.state.pool_cache.rules
         return [
             request.name
@@ -394,21 +418,21 @@ class ClaimReader:
         return Alternative(index, name, spec, device_class, known)
 
     def extractor_sets(self, alternative: Alternative) -> Iterator[tuple[Pool, Iterable[PoolId]]]:
-        """The matching pools by extractor set: one of them, and all of them."""
+        """Group the pools that match a request by extractors. Yield one pool and all pool ids per group."""
         for pools in (pools for matches in alternative.matches for pools in matches.sets.values()):
             yield self.state.pools[next(iter(pools))], pools
 
     def keyed(
         self, pod_claims: PodClaims, way: Alternative
     ) -> Iterator[tuple[Matches, Pool, Extraction | Withheld | Finding]]:
-        """The keys of a request for each extractor set, with one pool of the set."""
+        """Yield a request's affinity keys for each distinct set of extractors, with one pool of that set."""
         for matches in way.matches:
             for pools in matches.sets.values():
                 pool = self.state.pools[next(iter(pools))]
                 yield matches, pool, self.keys_of(pod_claims, pool, way.claim, way.name)
 
     def outcome(self, pod_claims: PodClaims, pool: Pool, index: int, name: str) -> Extraction | Awaited:
-        """Extract the keys of a request for a pool. :class:`Awaited`: an evaluation is queued."""
+        """Extract the affinity keys of a request for a pool. Returns :class:`Awaited` while CEL is queued."""
         key = (pool.driver, id(pool.extractors), index, name)
         found = pod_claims.keys.get(key)
         if found is not None:
@@ -457,7 +481,7 @@ class ClaimReader:
         return key_inputs(claim, driver, name, Pending(device_class, pod_claims.pod.labels))
 
     def claim_keys(self, pod_claims: PodClaims) -> Iterator[RequestKeys]:
-        """The affinity keys of each request, once for each extractor set."""
+        """Yield the affinity keys of each request of a pod, once for each distinct set of extractors."""
         for way in pod_claims.holding():
             claim = pod_claims.ours[way.claim].meta.name
             for pool, _ in self.extractor_sets(way):
@@ -469,8 +493,11 @@ class ClaimReader:
     def keys_of(
         self, pod_claims: PodClaims, pool: Pool, index: int, name: str
     ) -> Extraction | Withheld | Finding:
-        """As :meth:`outcome`. Keys that are not extracted yet count as missing. A finding: a value is not
-        accepted."""
+        """Return the affinity keys of a request for a pool, in the form that the device search needs.
+
+        Unlike in :meth:`outcome`, keys that are not extracted yet count as missing. A `Finding` means that
+        the pool does not accept a value.
+        """
         outcome = self.outcome(pod_claims, pool, index, name)
         if self.state.options.withhold_failing and isinstance(outcome, SliceError | ClaimError):
             return Withheld(outcome)
@@ -488,9 +515,10 @@ def labels_to_store(pod: Pod, pools: Iterable[Pool]) -> dict[str, str]:
 
 
 def likeness(state: ClusterState, key: PodKey) -> Hashable:
-    """A value that is equal for pods that get the same answer: equal claims, keys, and constraints on nodes.
+    """Return a cache key that is equal for pods with equal claims, affinity keys and node constraints.
 
-    A pod with a missing claim, an excluded node or a nomination is like no other.
+    Such pods get the same decision. A pod with a missing claim, a node in back-off or a nominated node gets a
+    key of its own.
     """
     pod = state.pods.get(key)
     if pod is None or pod.node_name or pod.nominated_node or pod.unsupported or state.node_backoff.of(pod):
@@ -518,7 +546,7 @@ def likeness(state: ClusterState, key: PodKey) -> Hashable:
 
 
 def shape_of(claim: Claim) -> Hashable:
-    """A value that is equal for claims that differ only in their configs."""
+    """Return a hashable value that is equal for claims that differ only in their configs."""
     requests = tuple((r.name, tuple(map(_contents, r.alternatives()))) for r in claim.requests)
     return requests, claim.constraints, claim.only_joins
 
@@ -539,9 +567,10 @@ def _contents(alternative: tuple[str, RequestSpec]) -> Hashable:
 
 
 def _reach(claim: Claim, alternatives: Alternatives) -> tuple[list[str], list[str], list[str]]:
-    """Sort the requests by the pools that match: affinity pools, only ordinary pools, none.
+    """Split a claim's request names by the pools that they match: the operator's, only ordinary ones, none.
 
-    Requests for admin access count only if there are no others."""
+    Requests for admin access count only if there are no others.
+    """
     fenced: list[str] = []
     stock: list[str] = []
     neither: list[str] = []
@@ -559,7 +588,11 @@ def _reach(claim: Claim, alternatives: Alternatives) -> tuple[list[str], list[st
 
 
 def _mixed(claim: Claim, alternatives: Alternatives, fenced: list[str], stock: list[str]) -> Finding:
-    """Describe a claim that needs both allocators. Splitting it would lose a constraint across them."""
+    """Return the finding for a claim that needs devices of both the operator and kube-scheduler.
+
+    A claim with a constraint across both gets another finding, because splitting it would lose the
+    constraint.
+    """
     ways = {request.name: found for request, found in zip(claim.requests, alternatives, strict=True)}
     for constraint in claim.constraints:
         tied = {name.partition("/")[0] for name in constraint.requests} or ways.keys()
@@ -573,26 +606,26 @@ def _mixed(claim: Claim, alternatives: Alternatives, fenced: list[str], stock: l
 
 
 def _unsupported(typo: Variant, field: str, **named: str) -> Finding:
-    """Describe an unknown field as a ``typo`` if it looks like one."""
+    """Return the finding for an unknown field. If it resembles a known field, report a ``typo``."""
     if name := meant(field):
         return typo(**named, field=field, meant=name)
     return typo.cause(**named, field=field)
 
 
 def _is_in_stock(alternatives: Alternatives) -> bool:
-    """Whether ordinary pools have a matching device for every request."""
+    """Check whether kube-scheduler's pools have a matching device for every request."""
     return all(any(m.stock for alternative in ways for m in alternative.matches) for ways in alternatives)
 
 
 def _is_behind_fence(ways: Sequence[Alternative]) -> bool:
-    """Whether a request has matching devices, and the taint hides all of them from a scheduler."""
+    """Check that a request matches devices, but the operator's taint hides them all from schedulers."""
     fenced = [way for way in ways if any(matches.affinity for matches in way.matches)]
     tolerant = any(toleration.tolerates(FENCE) for way in fenced for toleration in way.spec.tolerations)
     return bool(fenced) and not tolerant and not _is_in_stock((tuple(ways),))
 
 
 def _newer_class(alternatives: Alternatives) -> DeviceClass | None:
-    """A DeviceClass with fields that this version does not support."""
+    """Return a requested DeviceClass that has fields which this version does not support, or None."""
     for ways in alternatives:
         for alternative in ways:
             if alternative.device_class is not None and alternative.device_class.unsupported:
@@ -601,7 +634,7 @@ def _newer_class(alternatives: Alternatives) -> DeviceClass | None:
 
 
 def _unknown_class(alternatives: Alternatives) -> str:
-    """A missing DeviceClass that a request has no alternative to."""
+    """Return the name of a missing DeviceClass for which a request has no alternative, or an empty string."""
     for ways in alternatives:
         if all(alternative.device_class is None for alternative in ways):
             return ways[0].spec.device_class

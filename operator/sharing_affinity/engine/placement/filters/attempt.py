@@ -38,7 +38,10 @@ IsExcluded = Callable[[DeviceId], object]
 
 
 class Attempt(NodeFit):
-    """``view`` has the reservations, by default all at the time ``now``."""
+    """One attempt to place a pod: filters nodes, searches their devices, and records why nodes fail.
+
+    ``view`` has the reservations to respect, by default all that are active at the time ``now``.
+    """
 
     packs = False
     kept: IsExcluded | None = None
@@ -68,46 +71,46 @@ class Attempt(NodeFit):
         self.verdicts: dict[str, NodeVerdict] = {}
         self.retry: list[float] = []
         self.crowded: dict[str, Node] = {}
-        """Nodes that failed only a check which depends on their pods."""
+        """The nodes that failed a filter only because of their current pods, so that preemption may help."""
         self.ordinary: dict[str, Solution] = {}
-        """By node, what kube-scheduler would allocate for the pod's other claims."""
+        """By node, the devices that kube-scheduler would allocate for the pod's other claims."""
 
     def again(self, population: Population | None = None) -> Attempt:
         """Begin a new attempt for the pod, in the state as it is now."""
         return self._with(self.view, self.is_excluded, population)
 
     def excluding(self, is_excluded: IsExcluded) -> Attempt:
-        """Begin a new attempt on fewer devices. Reserved and excluded devices stay closed."""
+        """Begin a new attempt without the ``is_excluded`` devices. Earlier restrictions stay."""
         before = self.is_excluded
         fewer = self._with(self.view, lambda one: is_excluded(one) or (before is not None and before(one)))
         fewer.ordinary = self.ordinary  # callers know only the first attempt
         return fewer
 
     def only_on(self, devices: Collection[DeviceId]) -> Attempt:
-        """Begin a new attempt on these devices alone."""
+        """Begin a new attempt in which the pod may get only these devices."""
         return self.excluding(lambda device: device not in devices)
 
     def without_nodes(self, is_barred: Callable[[Node], bool]) -> Attempt:
-        """Begin the attempt of a plan on fewer nodes."""
+        """Begin a new attempt that uses no node that is down, and no node for which ``is_barred`` is true."""
         fewer = self.on_live_nodes()
         fewer.is_barred = is_barred
         return fewer
 
     def packing(self) -> Attempt:
-        """Begin a trial as if no driver had `allocationPolicy: Spread`. Its searches are shorter."""
+        """Begin a new attempt as if no driver had `allocationPolicy: Spread`, with shorter searches."""
         other = self.again()
         other._budget = TrialBudget(len(self.state.nodes))
         other.packs, other.ordinary = True, self.ordinary
         return other
 
     def keeping(self, kept: IsExcluded) -> Attempt:
-        """Begin a new attempt in which some devices come last among the least used ones."""
+        """Begin a new attempt in which `allocationPolicy: Spread` takes the ``kept`` devices last."""
         other = self.again()
         other.kept, other.ordinary = kept, self.ordinary
         return other
 
     def overriding(self, override: Override) -> Attempt:
-        """Begin a new attempt that may take what the named reservations have."""
+        """Begin a new attempt that may take the devices of the reservations which ``override`` selects."""
         return self._with(self.view.overriding(override), self.is_excluded)
 
     def on_live_nodes(self) -> Attempt:
@@ -122,12 +125,12 @@ class Attempt(NodeFit):
         return other
 
     def retry_at(self) -> float | None:
-        """When time alone may change the verdict on a node that was tried."""
+        """Return the earliest time at which a refused node may fit without any event, or None."""
         times = (*self.retry, self.view.retry_at or 0.0, *(self.headroom.grows_at() if self.headroom else ()))
         return min((time for time in times if time > self.now), default=None)
 
     def fits(self, node: Node) -> bool:
-        """Whether the pod can run on a node now, devices aside."""
+        """Run kube-scheduler's filters for the pod on a node, without devices. Record why they fail."""
         self.pod_claims.cost += self._comparisons
         reason = self.fixed(node) or (self._backoff_reason(node) if self._has_history else None)
         if reason is None:
@@ -151,7 +154,7 @@ class Attempt(NodeFit):
         return not search or all(self._budget.search(problem, Ledger()) for problem in (ours, others))
 
     def _backoff_reason(self, node: Node) -> Finding | None:
-        """Why the pod cannot use a node for a while."""
+        """Return why the pod temporarily cannot use a node, such as a cool-down, or None."""
         state, pod = self.state, self.pod
         for claim in self.pod_claims.ours:
             cleared = state.node_backoff.cleared.get(claim.meta.uid)
@@ -167,7 +170,7 @@ class Attempt(NodeFit):
         return Cause.REFUSED_BEFORE()
 
     def victims(self, node: Node) -> Victims | None:
-        """The pods that kube-scheduler would evict on a node that does not fit. ``None``: it would not."""
+        """Return the pods that kube-scheduler would preempt on a full node, or None if it cannot."""
         budgets, version = self.state.surroundings.budgets, self.state.options.kubernetes_version
         selecting = budgets.guarding if version >= V1_38 else budgets.of  # before, empty selectors had no pod
         return self.preempted(node, selecting, version, self._unit_of) if node.name in self.crowded else None
@@ -186,7 +189,8 @@ class Attempt(NodeFit):
     ) -> Solution | None:
         """Find devices on a node, for the operator's claims and for kube-scheduler's. Raises `Abort`.
 
-        With ``idle`` and ``further``, which are those of `Problem`, these are the least used devices.
+        Returns None, and records the reason, if the node has too few. With ``idle`` and ``further`` (see
+        `Problem`), the search takes the least used devices.
         """
         state, before = self.state, self._budget.tried
         try:
@@ -232,7 +236,7 @@ class Attempt(NodeFit):
         return None
 
     def _refuse(self, node: Node, problem: Problem, reserved: Mapping[DeviceId, Finding]) -> Solution | None:
-        """Note why the last search has failed."""
+        """Record why the last device search on a node has failed, and return None."""
         self.retry.extend(problem.unsettled.values())
         verdict = judge_node(self.state, node, problem, reserved, self.pod.labels)
         if self.headroom is not None:
@@ -252,7 +256,7 @@ class Attempt(NodeFit):
 
 
 class LiveAttempt(Attempt):
-    """The attempt of a plan. It counts on no node that is down, also if the pod tolerates its taints."""
+    """A planner's placement attempt. It refuses down nodes, even if the pod tolerates their taints."""
 
     def fixed(self, node: Node) -> Finding | None:
         if self.is_barred is not None and self.is_barred(node):

@@ -1,4 +1,4 @@
-"""Holds a pod back while its node is right only if earlier pods are bound first.
+"""Delays a pod whose node satisfies its spread or affinity only after earlier pods are bound.
 
 kube-scheduler checks required spread and affinity against the pods that it has placed, in its own order. It
 refuses the second pod of a zone while the first pod of another zone is still in its queue, or waits for
@@ -19,7 +19,10 @@ from sharing_affinity.nodes import namespaces_around
 
 
 def wait(attempt: Attempt, node: Node) -> NotServed | None:
-    """Return the answer for a pod that has to wait. A group is bound together, so its pods never wait."""
+    """Return a decision to wait if the pod fits the node only after earlier pods are bound, and else None.
+
+    The pods of a PodGroup are bound together, so they never wait.
+    """
     state, pod = attempt.state, attempt.pod
     if (
         not attempt.neighbours.matter

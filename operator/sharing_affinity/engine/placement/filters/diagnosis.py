@@ -1,4 +1,4 @@
-"""Why no device of a node can be used: one reason for each device, and the most frequent one for the node."""
+"""Explains why a pod gets no device on a node: each device's reason, and the most frequent one."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ from sharing_affinity.engine.types import DeviceVerdict, NodeVerdict
 def judge_node(
     state: ClusterState, node: Node, problem: Problem, reserved: Mapping[DeviceId, Finding], of_pod: Labels
 ) -> NodeVerdict:
-    """The verdict on a node whose device search found nothing. ``reserved`` has reservations as reasons."""
+    """Return the reasons why the device search found nothing on a node, for the node and for each device.
+
+    ``reserved`` has the reason to report for each device that is reserved for another pod.
+    """
     if (never := impossible_constraint(problem)) is not None:
         wanted = [leaf for claim in problem.requests for leaves in claim for leaf in leaves]
         away = _withdrawn(state, node, wanted)
@@ -53,12 +56,12 @@ def judge_node(
 
 
 def _are_enough(leaves: Sequence[Leaf], more: int) -> bool:
-    """Whether an alternative has as many matching devices as it asks for, with ``more`` of them."""
+    """Check whether some alternative of a request would have enough matching devices with ``more`` added."""
     return any(len(leaf.candidates) + more >= max(leaf.count, 1) for leaf in leaves)
 
 
 def _withdrawn(state: ClusterState, node: Node, leaves: Sequence[Leaf]) -> list[DeviceVerdict]:
-    """The withdrawn devices of a node that may match one of these alternatives."""
+    """List a node's devices that are in use but no longer published, and that may match a request."""
     by_pool = state.withdrawals.by_pool()
     if not by_pool:
         return []
@@ -80,7 +83,7 @@ def _unmatched(leaf: Leaf) -> Finding:
 
 
 def _unusable_pool(state: ClusterState, node: Node, leaves: Iterable[Leaf]) -> Finding | None:
-    """Find a withheld pool of the node that one of these alternatives could use."""
+    """Return a finding if a request could use a pool of the node that the operator withholds."""
     wanted = [state.device_index.matches(leaf.device_class, leaf.spec) for leaf in leaves]
     for node_pool in state.pool_cache.node_pools(node):
         pool = node_pool.pool
@@ -103,7 +106,7 @@ def _reason(
     reserved: Mapping[DeviceId, Finding],
     of_pod: Labels,
 ) -> Finding:
-    """The first check that the device fails."""
+    """Return the first check that a device fails for a request, as a finding."""
     occupancy = state.ledger.occupancy(candidate.id)
     device, admin = candidate.entry.device, leaf.spec.admin
     if candidate.error:
@@ -138,7 +141,7 @@ def _reason(
 
 
 def _may_be_set(problem: Problem, candidate: Candidate, extraction: Extracted) -> bool:
-    """Whether a claim of the pod may lock a device of the pool to these keys."""
+    """Check whether a claim of the pod may lock a device of the candidate's pool to these keys."""
     return any(
         keys == extraction and pool == candidate.pool.id and not problem.claims[claim].only_joins
         for (pool, claim, _), keys in problem.keys.items()

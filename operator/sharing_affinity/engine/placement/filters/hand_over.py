@@ -1,7 +1,7 @@
-"""When a claim that matches both shared and ordinary devices is left to kube-scheduler.
+"""Decides when kube-scheduler gets a claim that matches both the operator's devices and ordinary devices.
 
-It is left if its firstAvailable names ordinary devices first, or if it gets no shared device. In both cases
-an ordinary device has to be free on a node that fits the pod.
+kube-scheduler gets the claim if its firstAvailable names ordinary devices first, or if the operator has no
+device for it. In both cases an ordinary device has to be free on a node that fits the pod.
 """
 
 from __future__ import annotations
@@ -24,9 +24,10 @@ MAX_ORDINARY: Final = 64
 
 
 def can_serve(reader: ClaimReader, pod_claims: PodClaims, now: float, *, last_resort: bool) -> bool:
-    """Whether kube-scheduler can allocate all claims of a pod.
+    """Check whether kube-scheduler can allocate all claims of a pod from ordinary devices.
 
-    As a ``last_resort``, preemption counts, and so do too many nodes to look at.
+    With ``last_resort``, nodes that need preemption count too, and the result is true if there are too many
+    nodes to search.
     """
     if not all(map(_reaches_ordinary, pod_claims.alternatives)):
         return False
@@ -43,7 +44,10 @@ def can_serve(reader: ClaimReader, pod_claims: PodClaims, now: float, *, last_re
 
 
 def has_declined(state: ClusterState, pod_claims: PodClaims, now: float) -> bool:
-    """Whether kube-scheduler had its time and refuses the pod, perhaps for a reason that only it sees."""
+    """Check whether kube-scheduler has had enough time for a pod and still reports it as unschedulable.
+
+    The cause may be one that only kube-scheduler sees.
+    """
     allocations = filter(None, map(state.allocation_of, pod_claims.allocated))
     since = parse_time(max([pod_claims.pod.meta.created, *(found.timestamp for found in allocations)]))
     had_time = since is not None and now >= since + durations.HAND_OVER_RECHECK
@@ -55,7 +59,10 @@ def _reaches_ordinary(alternatives: Sequence[Alternative]) -> bool:
 
 
 def ordinary_first(pod_claims: PodClaims) -> PodClaims | None:
-    """Leave those claims to kube-scheduler whose firstAvailable has ordinary devices before shared ones."""
+    """Move the claims whose firstAvailable lists ordinary devices first to kube-scheduler's claims.
+
+    Returns a changed copy of ``pod_claims``, or None if the pod has no such claim.
+    """
     left = {
         request[0].claim
         for request in pod_claims.alternatives

@@ -1,4 +1,4 @@
-"""Foresees what kube-scheduler allocates from ordinary pools.
+"""Predicts the devices that kube-scheduler will allocate from ordinary pools.
 
 kube-scheduler allocates the ordinary claims of a pod only after the operator has placed the pod. Until then,
 the devices that these claims need count as taken. They are searched for each time, because kube-scheduler may
@@ -31,7 +31,10 @@ _RIVAL_STEPS: Final = 1000
 
 
 def for_resources(state: ClusterState, pod: Pod, node: Node) -> list[Claim]:
-    """The claims that stand for the extended resources of a pod on a node. Each has the resource's name."""
+    """Build the implicit claims for a pod's extended resources that no device plugin offers on a node.
+
+    Each claim has the name of its resource.
+    """
     return [
         claim_for_resource(pod.meta.uid, name, state.extended[name], pod.requests[name])
         for name in sorted(pod.requests.keys() & state.extended.keys())
@@ -42,7 +45,10 @@ def for_resources(state: ClusterState, pod: Pod, node: Node) -> list[Claim]:
 def foresee(
     state: ClusterState, claims: tuple[Claim, ...], node: Node, budget: Budget
 ) -> tuple[Solution | None, set[str]]:
-    """Find devices for claims on a node, and the nodes of the pods that come first. Raises `NodeError`."""
+    """Predict kube-scheduler's devices for claims on a node, after it has served the pods placed earlier.
+
+    Returns the devices or None, and the nodes of the earlier pods that compete for them. Raises `NodeError`.
+    """
     problem = ordinary_problem(state, claims, node)
     if (solution := budget.search(problem, state.ledger)) is None:
         if (never := impossible_constraint(problem)) is not None:
@@ -65,19 +71,22 @@ def foresee(
 
 
 def _is_network(problem: Problem) -> bool:
-    """Whether other nodes reach some of the devices too."""
+    """Check whether any candidate device is in a pool that several nodes reach."""
     leaves = (leaf for claim in problem.requests for request in claim for leaf in request)
     return any(not candidate.pool.node_name for leaf in leaves for candidate in leaf.candidates)
 
 
 def _sharing_nodes(state: ClusterState, claims: Sequence[Claim]) -> set[str]:
-    """The nodes of the placed pods that share one of these claims."""
+    """Return the nodes of the pods that are placed but not yet bound, and that use one of these claims."""
     coming = state.usage.coming
     return {coming[key] for c in claims for key in coming.keys() & state.pods_of_claim.get(c.key, set())}
 
 
 def _coming(state: ClusterState, node: Node | None) -> Iterator[tuple[tuple[Claim, ...], Node]]:
-    """Yield the open claims of each placed pod on one node or on all, with its node."""
+    """Yield the unallocated claims and the node of each pod that is placed but not yet bound.
+
+    With ``node``, only the pods of that node count.
+    """
     coming = state.usage.coming
     for key in sorted(coming if node is None else coming.keys() & state.usage.load(node.name).pods.keys()):
         if (there := state.nodes.get(coming[key])) is not None:
@@ -90,7 +99,7 @@ def _coming(state: ClusterState, node: Node | None) -> Iterator[tuple[tuple[Clai
 
 
 def _has_claim(state: ClusterState, pod: Pod, node: Node) -> bool:
-    """Whether the claim for a pod's extended resources is allocated. The pod's spec does not name it."""
+    """Check whether the claim for a pod's extended resources is allocated. Its spec does not name it."""
     uids = (uid for here in state.pool_cache.node_pools(node) for uid in state.ledger.claims_in(here.pool.id))
     keys = {(hold.namespace, hold.claim) for uid in uids for _, hold in state.ledger.holds_of(uid)}
     unnamed = filter(None, map(state.claims.get, keys - state.pods_of_claim.keys()))
@@ -98,7 +107,7 @@ def _has_claim(state: ClusterState, pod: Pod, node: Node) -> bool:
 
 
 def tentative_holds(claims: Sequence[Claim], solution: Solution) -> Iterator[tuple[DeviceId, Hold]]:
-    """What claims would hold after their search."""
+    """Yield the devices and shares that the claims would hold if the result of a search were allocated."""
     for claim, results in zip(claims, solution.results, strict=True):
         for one in (one for one in results if not one.leaf.spec.admin):
             share = "foreseen" if one.share else ""

@@ -29,11 +29,11 @@ from sharing_affinity.engine.state.devices.node_index import is_used_up
 from sharing_affinity.engine.state.never_started import starts_no_pod
 
 _TRIES: Final = 3
-"""The number of devices after which the setting is suspected, by rule 4."""
+"""If pods with one setting fail on this many devices, the setting is suspected, and not the devices."""
 
 
 def is_to_avoid(attempt: Attempt, solution: Solution) -> bool:
-    """Whether a solution has a device on which the pod would probably not run."""
+    """Check whether a result has a device where no pod starts, or the namespace's pods keep failing."""
     for results in solution.results:
         for chosen in results:
             if not chosen.leaf.spec.admin and _is_faulty(attempt, chosen.candidate.id):
@@ -49,7 +49,7 @@ def _is_faulty(attempt: Attempt, device: DeviceId) -> bool:
 
 
 class Avoidance:
-    """The second attempt for a pod, after ``first`` has won."""
+    """Repeats a placement without the devices on which pods fail, because ``first`` has such a device."""
 
     def __init__(self, attempt: Attempt, first: Winner) -> None:
         self._state, self._first = attempt.state, first
@@ -57,14 +57,17 @@ class Avoidance:
         self.attempt = attempt.excluding(self._is_avoided)
 
     def narrowed(self, choice: Choice) -> Choice:
-        """Take the avoided devices out of the packed nodes, from which the sample draws first."""
+        """Remove the candidate nodes whose only compatible locks are on avoided devices.
+
+        The sample draws from the nodes with a compatible lock first.
+        """
         return choice._replace(supplies=[[self._narrowed(way) for way in ways] for ways in choice.supplies])
 
     def _narrowed(self, way: Supply) -> Supply:
         return way.narrowed(cache(partial(self._may_join, way.lock)))
 
     def _may_join(self, locks: Collection[object], name: str) -> bool:
-        """Whether a node has a device with one of these locks and some room, on which pods start."""
+        """Check whether a node has a working device with one of these locks and free capacity."""
         state = self._state
         if name not in state.nodes:
             return False
@@ -79,7 +82,10 @@ class Avoidance:
         return False
 
     def accept(self, winner: Winner) -> Winner | None:
-        """Return the winner of the second attempt, unless rule 4 refuses it."""
+        """Return the result of the second attempt, or None if the pod's setting is probably at fault.
+
+        A setting that fails on several devices must not lock devices of the reserve (--clean-reserve).
+        """
         state = self._state
         suspected = map(self._is_suspected, packing.newly_locked(state, winner.solution))
         if not packing.keeps_reserve(self.attempt, winner.solution) and any(suspected):

@@ -45,7 +45,10 @@ from sharing_affinity.nodes import static_reason
 MAX_COMPARED: Final = 16
 """Maximum number of further nodes to search because an estimate of a node's devices was too optimistic."""
 _WARM: Final = 2
-"""Nodes to add to a sample for their loaded settings; fourfold for pods with preferences or many devices."""
+"""Number of nodes to add to a sample for their loaded settings.
+
+A pod with preferences or several devices gets four times as many.
+"""
 _NAME: Final = attrgetter("meta.name")
 _RANK: Final = attrgetter("rank")
 _USE: Final = attrgetter("use")
@@ -260,7 +263,7 @@ class Contest:
                 entries = self._promising(entries)
 
     def _promising(self, entries: Sequence[_Entry]) -> list[_Entry]:
-        """Keep the nodes that were searched, and those on which the pod may agree better with the holders."""
+        """Keep the nodes that were searched, and the nodes that may match the pod's preferred keys better."""
         searched = max(entry.agreement for entry in entries if entry.solution is not None)
         needs_clean = searched < 0 and self._attempt.spare
         return [

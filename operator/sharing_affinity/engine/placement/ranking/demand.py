@@ -1,10 +1,10 @@
-"""Estimates whether pending pods need a clean device, before they have had their turn.
+"""Estimates whether pending pods that the queue has not reached yet need an unused device.
 
 Their keys may not be extracted yet. So only claims of one namespace with equal configs count as sharing a
-device, and room on locked devices is left out. Both err towards a need. A pod that was refused needs none of
-the clean devices, until an event wakes it.
+device, and free capacity on locked devices is ignored. Both overestimate the need. A refused pod needs no
+unused device until an event requeues it.
 
-`IdleDemand` is for `allocationPolicy: Spread`, which takes many more clean devices, also without keys.
+`IdleDemand` is for `allocationPolicy: Spread`, which takes many more unused devices, also without keys.
 """
 
 from __future__ import annotations
@@ -28,15 +28,17 @@ from sharing_affinity.engine.types import PodKey
 from sharing_affinity.nodes import static_reason
 
 REACHES: Final = 64
-"""For this many kinds of requests, the nodes that they may use are looked at. Others only add to the sum."""
+"""Maximum number of kinds of requests whose usable nodes are checked. Further kinds only add to the sum."""
 _COUNTED: Final = 4 * REACHES
-"""Further kinds do not count at all, so that the pods of one namespace do not slow down those of another."""
+"""Maximum number of kinds of requests to count, so that one namespace cannot slow down another."""
 
 
 class Demand:
-    """The pending pods beside that of ``attempt``. Those with its settings could join its new lock.
+    """Counts the unused devices that other pending pods need, while the pod of ``attempt`` is placed.
 
-    With ``namespace``, only its pods count."""
+    Pods with the same settings do not count, because they could join the new lock. With ``namespace``, only
+    the pods of that namespace count.
+    """
 
     def __init__(self, attempt: Attempt, namespace: str = "") -> None:
         self._attempt, self._state, self._namespace = attempt, attempt.state, namespace
@@ -45,7 +47,7 @@ class Demand:
     def _pending(self) -> dict[Reach, dict[Any, int]]:
         wishes, undecided = self._state.wishes, self._state.pending.undecided()
         if self._attempt.pod.key not in self._attempt.state.pods:
-            return {}  # a copy in the rehearsal of a rollout, which only asks whether it fits
+            return {}  # a copy in the simulation of a rollout, which only asks whether it fits
         if self._attempt.packs:  # in a trial, the pods before this one have their places
             undecided = filterfalse(self._state.usage.placements().__contains__, undecided)
         if self._namespace:
@@ -59,7 +61,7 @@ class Demand:
         return found
 
     def rival(self, node: Node, solution: Solution) -> Pod | None:
-        """A pod that stands for those which would lack a device after this solution."""
+        """Return an example of the pending pods that would lack a device after this allocation, or None."""
         lacking = self._lacking(node, solution)
         return lacking[0].pod if lacking else None
 
@@ -87,7 +89,7 @@ class Demand:
         return None
 
     def devices(self, like: Candidate) -> int:
-        """How many devices of a driver the pending pods need, if all are like this one."""
+        """Count the devices of a driver that the pending pods need, if all had the size of ``like``."""
         index, classes = self._state.device_index, self._state.classes
         return sum(
             max(self._needed(reach, settings, like), len(settings))
@@ -100,8 +102,11 @@ class Demand:
         return shares and sum(-(-pods // shares) for pods in settings.values()) * max(reach.spec.count, 1)
 
     def _matching(self, spec: RequestSpec, device: Candidate, own: Matches) -> Matches | None:
-        """The devices of a request that matches this one. Selectors that wait for their evaluation are taken
-        to match the same devices as the pod's ``own``."""
+        """Return all matches of a pending request if ``device`` is among them, and else None.
+
+        Selectors that are not evaluated yet are assumed to match ``own``, the devices of the pod that is
+        being placed.
+        """
         index, device_class = self._state.device_index, self._state.classes.get(spec.device_class)
         if device_class is None or not index.may_match(device_class, device.id[0]):
             return None
@@ -110,7 +115,7 @@ class Demand:
         return matches if matches.verdicts.get(device.id[:2], {}).get(device.id[2]) is True else None
 
     def _shares(self, spec: RequestSpec, candidate: Candidate) -> int:
-        """How many such requests a device serves."""
+        """Return how many requests like ``spec`` fit on one empty device."""
         device, version = candidate.entry.device, self._state.options.kubernetes_version
         with suppress(capacity.CapacityError):
             amounts, problem = capacity.of_request(spec, device, candidate.id[0], version)
@@ -120,7 +125,7 @@ class Demand:
         return 0
 
     def _has_clean(self, pod: Pod, matches: Matches, wanted: int) -> bool:
-        """Whether the nodes that a pod may use have this many clean devices."""
+        """Check whether the nodes that a pod may use have at least ``wanted`` unused matching devices."""
         nodes, down = self._state.nodes, self._state.down_nodes
         for place in matches.where.places.values():
             node = nodes.get(place.node) if place.clean_devices and place.node not in down else None
@@ -132,9 +137,9 @@ class Demand:
 
 
 class IdleDemand(Demand):
-    """The pending ``pods`` that could not share the idle devices which the pod of ``attempt`` would take.
+    """Counts the idle devices needed by pending ``pods`` that cannot share with the pod of ``attempt``.
 
-    Those are pods with other keys than the request of ``chosen``, and pods that request other amounts.
+    These are pods with other keys than the request of ``chosen``, and pods that request other amounts.
     """
 
     def __init__(self, attempt: Attempt, pods: Collection[PodKey], chosen: Chosen) -> None:
@@ -161,7 +166,10 @@ class IdleDemand(Demand):
         return [one for device, one in chosen.items() if not self._state.ledger.occupancy(device).holds]
 
     def needed_devices(self, node: Node, solution: Solution) -> Callable[[DeviceId], bool]:
-        """Return a test for the idle devices that the `rival` could get."""
+        """Return a predicate for the idle devices that a pending pod needs after this allocation.
+
+        That pod is the result of `rival`.
+        """
         state, lacking = self._state, self._lacking(node, solution)
 
         def is_needed(device: DeviceId) -> bool:

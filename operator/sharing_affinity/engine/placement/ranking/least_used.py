@@ -1,4 +1,4 @@
-"""Fills `Rank.device_use`, for pods with a request for a driver that has `allocationPolicy: Spread`.
+"""Ranks nodes by the use of their devices (`Rank.device_use`), for `allocationPolicy: Spread`.
 
 The least used devices win (`allocator/device_use.py`). Among equal ones, a replica avoids those of its
 siblings. Some devices count as more used than they are:
@@ -38,16 +38,16 @@ from sharing_affinity.engine.state.devices.node_index import with_preferred
 _IN_USE_PER_IDLE: Final = 4
 """With this many devices in use for each idle one, an idle device counts as one claim."""
 _REPLICA: Final = 1 / 64
-"""Only decides between devices with equally many claims."""
+"""The penalty for a device with a replica of the same workload. It only breaks ties in the claim count."""
 _LAST: Final = 1 << 16
-"""More claims than the devices of a pod have."""
+"""A penalty that ranks a device last. It exceeds the number of claims on all devices of a pod."""
 _KEPT: Final = 2 * _LAST
-"""For a device in use that pending pods need. An idle one counts twice as much."""
+"""The penalty for a device in use that pending pods need. For an idle device, it is doubled."""
 _LEAVING: Final = _LAST * _LAST
 
 
 def spreads(attempt: Attempt, choice: Choice) -> bool:
-    """Check whether a pod may get a device of a driver that spreads."""
+    """Check whether a pod may get a device of a driver with `allocationPolicy: Spread`."""
     state = attempt.state
     if not (state.spreading and state.options.scoring) or attempt.packs:
         return False
@@ -74,13 +74,16 @@ class LeastUsed:
         self._released = {name for one in self._state.features for name in one.released_nodes()}
 
     def in_use(self, supply: Supply) -> list[tuple[Use, Tier]]:
-        """List the nodes where a request may join a device, by the use of that device."""
+        """List the nodes where a request may join a device in use, grouped by its use, least first."""
         if (request := (supply.way.claim, supply.way.name)) not in self._in_use:
             self._in_use[request] = sorted(self._tiers(supply), key=itemgetter(0))
         return self._in_use[request]
 
     def estimate(self, node: Node, ways: Sequence[Supply]) -> tuple[Use, list[Supply]]:
-        """Return the least use that a node may offer, and the requests that then take an idle device."""
+        """Estimate from the index how little used the pod's devices on a node can be at best.
+
+        Returns that use, and the requests that then take an idle device.
+        """
         name, missed, on_idle = node.meta.name, 0, []
         claims: float = _LEAVING if (node.taints or self._released) and self.is_leaving(node) else 0
         for supply in ways:
@@ -131,7 +134,10 @@ class LeastUsed:
         )
 
     def _reserve(self, supply: Supply) -> float:
-        """Return the number of claims that an idle device counts as by rule 1, wherever it is."""
+        """Return how many claims an idle device counts as, so that some devices stay idle as a reserve.
+
+        The number is the same on all nodes. See rule 1 in the module's docstring.
+        """
         if not (supply.way.matches and (share := self._state.options.clean_reserve)):
             return 0
         where, for_values = supply.way.matches[0].where, self._values_may_differ(supply)
@@ -144,9 +150,10 @@ class LeastUsed:
         return claims if claims >= 1 and clean <= share * devices else 0
 
     def _values_may_differ(self, supply: Supply) -> bool:
-        """Check whether the request or a holder has a value that is more than the default of a config.
+        """Check whether the request or an allocated claim has a key value other than the key's default.
 
-        A recipe has keys for configs that a cluster may never use. A label is a key on purpose.
+        A recipe has keys for configs that a cluster may never use. A key from a pod label is set up on
+        purpose, so each of its values counts.
         """
         claims, way = self._attempt.pod_claims, supply.way
         for matches in way.matches:

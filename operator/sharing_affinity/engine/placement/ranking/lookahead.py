@@ -29,15 +29,18 @@ from sharing_affinity.engine.state.devices.device_index import NotReady, TooMany
 from sharing_affinity.engine.types import PodKey, Reason
 
 _PODS: Final = 16
-"""Maximum number of other pods to try, and of pods that are like the pod."""
+"""Maximum number of other pending pods to simulate. As many pods with equal requests are added."""
 _REQUESTS: Final = 16
-"""A pod with more requests is not tried."""
+"""A pending pod with more device requests than this is not simulated."""
 
 
 def leaving_room(attempt: Attempt, first: Winner, best: Best) -> Winner:
-    """Return ``first``, or another result of ``best`` if that helps pending pods. Outdates each `Choice`."""
+    """Return the placement ``first``, or another result of ``best`` that lets more pending pods fit.
+
+    The simulation changes the indexes, so each earlier `Choice` is out of date afterwards.
+    """
     state, key = attempt.state, attempt.pod.key
-    # A copy in the rehearsal of a rollout is not among the pods, and only asks whether it fits.
+    # A copy in the simulation of a rollout is not among the pods, and only asks whether it fits.
     if len(state.pending) <= (key in state.pending) or key not in state.pods:
         return first
     try:
@@ -98,7 +101,7 @@ class _Lookahead:
             trials.undecided = sorted(found, key=lambda one: pending.place(one.pod.key))
 
     def _find_refused(self) -> None:
-        """Find the refused pods that could use the node of the first choice later."""
+        """Find the refused pods that would fit on the first-choice node after running pods have ended."""
         state, trials = self._state, self._trials
         large = [
             keys
@@ -117,7 +120,7 @@ class _Lookahead:
         return any(self._state.ledger.occupancy(one.candidate.id).holds for one in self._chosen)
 
     def _competing(self, keys: list[PodKey]) -> list[PodKey]:
-        """Select the pods that may want a device of the same driver, and have at least its priority."""
+        """Select the pending pods of equal or higher priority that may need a device of the same driver."""
         state, pod = self._state, self._attempt.pod
         if not (keys := [key for key in keys if key != pod.key and state.pods[key].priority >= pod.priority]):
             return []
@@ -132,7 +135,10 @@ class _Lookahead:
         return [key for key in keys if state.wishes[key] in competing]
 
     def _read(self, keys: Iterable[PodKey]) -> Iterator[PodClaims]:
-        """Yield the pods that the operator would place. Those that wait for an evaluation are counted."""
+        """Yield the claims of these pods, if the operator would place them.
+
+        Pods that wait for a CEL evaluation are not yielded, but added to the pods that are only counted.
+        """
         state, reader = self._state, self._attempt.reader
         for key in (key for key in keys if len(state.wishes[key].requests) <= _REQUESTS):
             state.device_index.follow_holders(reader.signatures(state.open_claims(state.pods[key])))
@@ -150,7 +156,11 @@ class _Lookahead:
                 continue
 
     def _is_harmless(self, others: list[PodClaims], count: int) -> bool:
-        """Check for the usual cases that need no trial: all pods ask alike, or ``count`` pods have room."""
+        """Check cheaply that placing this pod cannot block other pending pods, so no simulation is needed.
+
+        The usual cases are that all pods have equal requests, or that idle devices suffice for ``count``
+        pods.
+        """
         wishes, pods = self._state.wishes, [self._attempt.pod_claims, *others]
         kinds = {wishes[claims.pod.key]: claims for claims in pods}
         reaches = {reach for wish in kinds for reach, _ in wish.requests}

@@ -76,7 +76,7 @@ def _best_scored(attempt: Attempt, choice: Choice) -> Winner | None:
 
 
 def _least_used(attempt: Attempt, choice: Choice, first: Winner) -> Winner:
-    """Keep a node that won without a rank, but take its least used devices if their driver spreads."""
+    """Keep a nominated or preempted node, but take its least used devices for `allocationPolicy: Spread`."""
     least_used, headroom = least_used_of(attempt, choice), attempt.headroom
     if least_used is None or (solution := least_used.search(first.node)) is None:
         return first

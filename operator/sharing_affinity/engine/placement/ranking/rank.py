@@ -54,7 +54,7 @@ class Rank(NamedTuple):
 
     @property
     def mixes(self) -> int:
-        """How far the pod would share devices with other values of its preferred keys."""
+        """Return how much the pod would share devices with claims that have other preferred key values."""
         return max(self.preferred_keys, 0)
 
 

@@ -1,4 +1,4 @@
-"""The nodes that a decision scores.
+"""Chooses the nodes that are scored for a pod.
 
 Up to 100 nodes with matching devices, these are all that fit, as in kube-scheduler. A larger cluster gives a
 sample: some nodes of each zone, and some of those that the pod prefers or does not mind, each with and
@@ -38,21 +38,21 @@ from sharing_affinity.nodes.scores import matched_weight, pull
 ALL_NODES: Final = 100
 """Up to this many nodes, all are scored."""
 _PLAIN: Final = 8
-"""Nodes to take from a list if only free resources decide."""
+"""Number of nodes to take from a candidate list if only free resources decide the rank."""
 _IN_USE: Final = 64
-"""Maximum number of nodes in use to try."""
+"""Maximum number of nodes with allocated devices to try."""
 _SOME: Final = 3
-"""Nodes to take from each zone, and for each preference."""
+"""Number of nodes to take from each zone, and for each preference of the pod."""
 _AREAS: Final = 4
-"""After this many areas, only those of another zone are sampled."""
+"""After this many groups of nodes (`Area`) are sampled, only groups in a further zone are added."""
 _TYPES: Final = 16
 """Maximum number of node types to try."""
 _LISTS: Final = 8
-"""Maximum number of alternatives, and of affinity terms, to take nodes for."""
+"""Maximum number of request alternatives, and of affinity terms, for which nodes are sampled."""
 
 
 class Area(NamedTuple):
-    """Nodes with the same weight of preferred terms, in the same topology domains."""
+    """A group of nodes with equal weight of preferred node affinity, in the same topology domains."""
 
     weight: int
     domains: tuple[tuple[str, str], ...]
@@ -71,7 +71,7 @@ class _Areas(NamedTuple):
 
 
 class Sample:
-    """Draws nodes that fit a pod, each once."""
+    """Draws the feasible nodes to score for a pod, in batches. No node is drawn twice."""
 
     def __init__(
         self, attempt: Attempt, scorer: Scorer, choice: Choice, least_used: LeastUsed | None
@@ -87,7 +87,7 @@ class Sample:
         self._start = 0 if fills_nodes else crc32(self._pod.meta.name.encode())
 
     def batches(self) -> Iterator[list[Node]]:
-        """Yield the sample, and then all other nodes that fit."""
+        """Yield batches of feasible nodes: first the sample, and then all other nodes."""
         state, choice, now = self._state, self._choice, self._attempt.now
         if not state.node_backoff.of(self._pod):
             allowed = state.nodes if choice.only is None else choice.only
@@ -102,7 +102,7 @@ class Sample:
                 yield batch
 
     def _joining(self, supply: Supply, small: bool) -> Iterator[list[Node]]:
-        """Yield the nodes with a compatible lock."""
+        """Yield batches of feasible nodes that have a device with a compatible lock."""
         packed, gauge, patience = supply.packed, self._scorer.gauge, len(self._state.nodes)
         names = packed.names(self._start) if gauge is None else packed.kept(packed.tightest(self._start))
         if self._state.surroundings.shunned:
@@ -115,7 +115,7 @@ class Sample:
             yield batch
 
     def _only_packing_counts(self) -> bool:
-        """Whether a node with a compatible lock beats all others, unless it is tainted."""
+        """Check whether any untainted node with a compatible lock outranks all other nodes for this pod."""
         supplies = self._choice.supplies
         return (
             self._state.options.packing
@@ -133,7 +133,10 @@ class Sample:
         return node is not None and untolerated(self._pod.tolerations, node, ("PreferNoSchedule",)) > 0
 
     def _take(self, names: Iterable[str], wanted: int, patience: int = ALL_NODES) -> list[Node]:
-        """Take nodes that fit. Give up after ``patience`` others, or soon after the first that fits."""
+        """Return up to ``wanted`` feasible nodes that were not drawn before.
+
+        Gives up after ``patience`` infeasible nodes, or soon after the first feasible node.
+        """
         found: list[Node] = []
         nodes, seen, fits = self._state.nodes, self._seen, self._attempt.fits
         for name in names:
@@ -188,7 +191,7 @@ class Sample:
         return found
 
     def _joinable(self, supply: Supply) -> Sequence[Tier]:
-        """List the tiers with devices that a request may join, the most promising first."""
+        """List the sets of nodes with devices in use that a request may join, most promising first."""
         if self._least_used is None:
             return supply.liked, supply.packed
         least = self._least_used.in_use(supply)[:1]
@@ -202,7 +205,7 @@ class Sample:
         return found
 
     def _whole(self, tier: Tier, way: Alternative) -> list[Node]:
-        """A whole node of each of the types that are used least."""
+        """Draw one feasible node without allocated devices from each of the least used node types."""
         fill, found = self._state.fill, list[Node]()
         shares = {one: share for driver in _drivers(way) for one, share in fill.whole_shares(driver).items()}
         types = sorted([one for one in shares if one.devices >= way.spec.count])
@@ -214,7 +217,10 @@ class Sample:
         return found
 
     def _least_scarce(self, tier: Tier, way: Alternative, in_use: Sequence[str]) -> list[Node]:
-        """Some nodes of the models with the least pressure, which may be a small part of the cluster."""
+        """Draw some feasible nodes with the device models that other claims need least.
+
+        These nodes may be a small part of the cluster.
+        """
         found: list[Node] = []
         for own in filter(None, map(self._state.scarcity.pressures().get, _drivers(way))):
             found += self._take(tier.kept(sorted(in_use, key=own.on), self._tainted), 2, _SOME)
@@ -226,7 +232,7 @@ class Sample:
         return found
 
     def _areas(self) -> _Members:
-        """The areas with their nodes, the most promising first."""
+        """Group the nodes by the pod's preferences and topology domains, the most promising group first."""
         scorer, neighbours = self._scorer, self._attempt.neighbours
         keys = {ZONE, *(a.key for a in scorer.attractions), *(c.topology.key for _, c in scorer.spread)}
         keys.update(spread.topology_key for spread in self._pod.spread)

@@ -33,7 +33,10 @@ Table = dict[str, list[int]]
 
 
 class Scorer:
-    """What one pod prefers. ``spreads``: it gets the least used devices."""
+    """Scores nodes for one pod with kube-scheduler's score plugins.
+
+    ``spreads`` is true if the pod gets the least used devices (`allocationPolicy: Spread`).
+    """
 
     def __init__(self, attempt: Attempt, spreads: bool = False) -> None:
         self._attempt, self._pod = attempt, attempt.pod
@@ -41,14 +44,17 @@ class Scorer:
         self.spreads_by_default = not (self._pod.spread or self._pod.preferences.spread)
         self.spread = self._default_spread() if self.spreads_by_default else self._stated_spread()
         self.replicas = self.spread[0][1].pods.by_node if self.spread and self.spreads_by_default else {}
-        """By node, the number of pods from which default spreading keeps this one away."""
+        """By node, the number of replicas that default topology spreading counts against this pod."""
         self.attractions = [found for found in self._find_attractions() if found.domains]
         self.has_preferences = bool(self.spread or self.attractions or self._pod.preferences.nodes)
         self.gauge = waste.Gauge(attempt, spreads) if waste.counts(attempt) else None
-        """Replaces the scores for CPU and memory."""
+        """The estimator of wasted devices. If it is set, it replaces the scores for CPU and memory."""
 
     def table(self, nodes: Sequence[Node], choices: Sequence[Sequence[int]]) -> Table:
-        """Score nodes. ``choices`` has, for each node, the alternatives of firstAvailable that it gives."""
+        """Return the weighted score of each node, by plugin.
+
+        ``choices`` has, for each node, the indexes of the firstAvailable subrequests that get devices there.
+        """
         pod, volumes = self._pod, self._attempt.volumes
         found: Table = {}
         found["TaintToleration"] = (
@@ -91,7 +97,10 @@ class Scorer:
         return [(s.max_skew, count_spread(census, self._pod, s, labels)) for s in affordable(census, stated)]
 
     def _default_spread(self) -> list[tuple[int, Count]]:
-        """Spread the pods that have the same controller, and that all Services of this pod select."""
+        """Count pods for the default topology spread constraints. Returns each maxSkew with its counts.
+
+        Pods count if they have the same controller, and if all Services of this pod select them.
+        """
         pod, census = self._pod, self._surroundings.census
         services = self._surroundings.services.of(pod)
         if not services and not pod.owner:
@@ -116,7 +125,7 @@ class Scorer:
 
 
 def ranked_nodes(state: ClusterState, reader: ClaimReader, key: PodKey) -> list[str]:
-    """For simulations: the nodes on which a pod without claims fits, by score and then by name."""
+    """List the feasible nodes of a pod without claims, by score and then by name, for simulations."""
     with WhatIf(state) as world:
         world.count(pod := state.pods[key], "")
         attempt = Attempt(state, reader, PodClaims(pod), inf)

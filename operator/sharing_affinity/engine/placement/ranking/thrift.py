@@ -33,7 +33,10 @@ Best = Callable[[Attempt, Choice], Winner | None]
 
 
 def best_within_limit(attempt: Attempt, headroom: Headroom, choice: Choice, best: Best) -> Winner | None:
-    """Choose a node with ``best``, by the rules above."""
+    """Choose a node with ``best``, but stay on the namespace's devices if its lock limit is nearly used up.
+
+    The module's docstring has the rules.
+    """
     own, left = attempt.view.own_devices(), attempt.view.headroom
     is_tight = own and any(
         left(d, (one for one in own if one[0] == d)) < headroom.wanted for d in headroom.limits
@@ -52,7 +55,10 @@ def best_within_limit(attempt: Attempt, headroom: Headroom, choice: Choice, best
 
 
 def _would_spread_in_vain(attempt: Attempt, headroom: Headroom, choice: Choice) -> bool:
-    """Whether trying the held devices first is likely to save a contest."""
+    """Check whether a pod would probably spread to a device that its lock limit cannot spare.
+
+    Then trying the namespace's own devices first saves ranking the nodes twice.
+    """
     return (
         bool(attempt.pod.owner or any(attempt.pod.preferences))
         and not any(headroom.keeps_reserve(driver, 1) for driver in headroom.limits)
@@ -61,7 +67,7 @@ def _would_spread_in_vain(attempt: Attempt, headroom: Headroom, choice: Choice) 
 
 
 def is_affordable(attempt: Attempt, headroom: Headroom, solution: Solution) -> bool:
-    """Whether a solution meets both rules."""
+    """Check that an allocation leaves enough of the lock limit for the reserve and for pending pods."""
     further = {
         one.candidate.id: one
         for results in solution.results

@@ -1,7 +1,8 @@
-"""Places pending pods on trial, as with `Pack`, and says what they lack, for :mod:`lookahead`.
+"""Simulates placing the pending pods with `allocationPolicy: Pack`, and reports which do not fit.
 
-A pod that needs several devices, or a partition, may fit only later. It counts if it would fit on a node once
-the pods there that end by themselves have ended. It then needs the devices of that node.
+:mod:`lookahead` uses the result. A pod that needs several devices, or a partition, may fit only later. Such a
+pod counts if it would fit on a node after the pods there that run to completion have ended. It then needs the
+devices of that node.
 """
 
 from __future__ import annotations
@@ -34,15 +35,15 @@ _Awaited = dict[DeviceId, int]
 _NODES: Final = 8
 """Maximum number of nodes to try for a pod that fits only later."""
 _COST: Final = 500_000
-"""The most that the trials of one decision may cost (:mod:`debts`)."""
+"""The most work that the simulations for one decision may cost, in the unit of :mod:`debts`."""
 
 
 class TooCostlyError(Exception):
-    """Further trials would let the pods of one namespace hold up another."""
+    """The simulations have exceeded their budget. More would let one namespace delay another."""
 
 
 class Loss(NamedTuple):
-    """What the pending pods lack after a placement. Less is better."""
+    """Measures how much a placement harms the other pending pods. Less is better."""
 
     is_short: bool = False  # too few devices stay idle for the pods that are only counted
     waiting: int = 0  # the pods that do not fit now
@@ -52,7 +53,10 @@ class Loss(NamedTuple):
 
 
 class Trial(NamedTuple):
-    """``needs`` has the pending pod that needs each device, and ``lacking`` the pods that do not fit now."""
+    """The result of simulating the pending pods after one placement.
+
+    ``needs`` has the pending pod that needs each device, and ``lacking`` the pods that do not fit now.
+    """
 
     loss: Loss
     needs: dict[DeviceId, PodKey]
@@ -60,7 +64,10 @@ class Trial(NamedTuple):
 
 
 class Trials:
-    """Tries pods after that of ``attempt``. ``has_partitions``: that pod takes a partition."""
+    """Simulates placing other pending pods after the pod of ``attempt``.
+
+    ``has_partitions`` is true if that pod takes a partition of a device.
+    """
 
     def __init__(self, attempt: Attempt, best: Best, *, has_partitions: bool) -> None:
         self._attempt, self._state, self._best = attempt, attempt.state, best
@@ -72,7 +79,10 @@ class Trials:
         self._rule_steps = self._census.rule_steps
 
     def may_fit_later(self, wish: Wish) -> bool:
-        """Check whether an idle device can be of use to a pod that does not fit now."""
+        """Check whether keeping a device idle can help a pod that does not fit now.
+
+        That is so if the pod needs several devices, or if partitions are involved.
+        """
         specs = [reach.spec for reach, _ in wish.requests]
         return self.has_partitions or len(specs) > 1 or any(s.count > 1 or s.mode == "All" for s in specs)
 
@@ -89,7 +99,10 @@ class Trials:
             self._catch_up(self._attempt.pod_claims)
 
     def after(self, winner: Winner | None, rival: Pod | None) -> Trial:
-        """Place the pending pods after ``winner``, or without it. ``rival`` lacks a device by a count."""
+        """Simulate placing the pending pods after ``winner``, or without the current pod if that is None.
+
+        ``rival`` is a pod that is not simulated, but lacks a device according to :mod:`demand`.
+        """
         wishes, now, later = self._state.wishes, dict[PodKey, set[DeviceId]](), dict[PodKey, _Awaited]()
         with self._supposing() as world:
             if winner:
@@ -117,7 +130,7 @@ class Trials:
         return Trial(loss, needs, [rival.key, *lacking] if rival else lacking)
 
     def _in_broken_gangs(self, served: Collection[PodKey]) -> Iterator[PodKey]:
-        """Yield the members of other gangs of which too few are served. Devices would not help them."""
+        """Yield the members of other gangs in which too few pods get devices. Devices would not help them."""
         gangs: dict[tuple[str, str], list[Pod]] = defaultdict(list)
         for pod in (claims.pod for claims in (*self.undecided, *self.refused) if claims.pod.group):
             gangs[pod.meta.namespace, pod.group].append(pod)
@@ -128,7 +141,7 @@ class Trials:
                 yield from (pod.key for pod in pods)
 
     def _later(self, world: WhatIf, claims: PodClaims) -> _Awaited:
-        """Let a pod take the node that is nearest to serving it."""
+        """Simulate a pod on the emptiest node where it fits later, and return the devices that it needs."""
         state, attempt = self._state, self.attempt_of(claims)
         choice = self._choose(attempt)
         emptied = choice.sieve.if_emptied() if choice.sieve is not None else None
@@ -140,7 +153,10 @@ class Trials:
         return next(filter(None, (self._later_on(world, claims, one) for one in islice(ending, _NODES))), {})
 
     def _later_on(self, outer: WhatIf, claims: PodClaims, node: Node) -> _Awaited:
-        """Let a pod take a node after pods there have ended, if it fits."""
+        """Simulate a pod on a node after the pods there that run to completion or terminate have ended.
+
+        Returns the devices that the pod waits for, or nothing if it does not fit.
+        """
         state, ending = self._state, self._ending_on(node)
         before = {device: len(state.ledger.occupancy(device).holds) for device in self._devices_on(node)}
         with WhatIf(state) as world:
@@ -179,7 +195,7 @@ class Trials:
         world.arrive(claims.pod, winner.node.name, claims.ours, holds)
 
     def attempt_of(self, claims: PodClaims) -> Attempt:
-        """Raises `TooCostlyError`."""
+        """Begin a simulated attempt for a pending pod. Raises `TooCostlyError` if the budget is used up."""
         self._tried[claims.pod.key] = claims
         claims.cost += debts.REQUEST * (len(claims.alternatives) - 1)
         self._state.debts.add(claims.pod.meta.namespace, debts.REQUEST * len(claims.alternatives))

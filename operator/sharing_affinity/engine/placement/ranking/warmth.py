@@ -50,7 +50,10 @@ from sharing_affinity.engine.state.large_pods import ALL
 _WARM: Final = 0.1
 _LARGE_NODE: Final = 0.2
 _LARGEST_NODE: Final = 0.5
-"""The bonus and the two surcharges of the module's docstring, in devices. Tuned by `bench trace waiting`."""
+"""Adjustments of `Rank.waste`, in devices: a bonus for a warm start, and two surcharges for large nodes.
+
+The module's docstring says when they apply. Tuned by `bench trace waiting`.
+"""
 _PRESSURE_STEP: Final = 0.5
 """Device models count as equally scarce if their ratios of demand to supply differ by less than this."""
 _PATIENCE: Final = 100

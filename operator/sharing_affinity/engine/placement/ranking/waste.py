@@ -1,4 +1,4 @@
-"""What a pod would waste on a node, in devices. LeastStranded takes the least sum of four parts.
+"""Estimates how many devices a pod would waste on a node. LeastStranded minimizes the sum of four parts.
 
 1. *Stranded* are free devices for which the node lacks CPU or memory. A device needs as much as the running
    pods request for one, on average. The pod is charged the growth, which is negative if it needs little.
@@ -47,22 +47,28 @@ _VARIANCE: Final = 0.16
 variance for each free device. It is 0 with `allocationPolicy: Spread`. There it would decide most ties, which
 costs a point of GPU time in `bench trace crowding`."""
 _WHOLE: Final = 0.02
-"""The cost of any whole node. It doubles for the last of its type."""
+"""The cost of using any node without allocated devices. It doubles for the last such node of its type."""
 _SCARCE: Final = 0.3
-"""The further cost if no other node of its type were whole."""
+"""The highest extra cost of using an empty node, approached as its node type runs out of empty nodes."""
 _LAST: Final = 1.0
-"""The further cost of the last whole node that is as large. With several, each costs its part."""
+"""The extra cost of using the last empty node of at least this size. Several such nodes share the cost."""
 _SELECTED: Final = 0.3
-"""Claims that select models use up their types. The type that is left then always has the largest share of
-whole nodes, so `_SCARCE` would not protect it. So that share counts as this much nearer to 1."""
+"""How far the largest share of empty nodes is moved towards 1, while claims select device models.
+
+Such claims use up their node types. The remaining type then always has the largest share of empty nodes, so
+`_SCARCE` would not protect it.
+"""
 _PRESSURE: Final = 0.4
-"""The cost of a device of a model that selecting claims would just fill."""
+"""The cost of using a device of a model whose supply just meets the demand of the claims that select it."""
 _MOST_PRESSURE: Final = 2.0
-"""More pressure counts as this much. So the first few claims of a cluster do not outweigh all other waste."""
+"""The cap on a model's ratio of demand to supply, so that a few early claims do not outweigh other waste."""
 
 
 def counts(attempt: Attempt) -> bool:
-    """Whether waste replaces the scores for CPU and memory. Devices of several nodes do not fill a node."""
+    """Check whether the estimate of wasted devices replaces the scores for CPU and memory for a pod.
+
+    It does not if the pod requests only devices that several nodes reach, because these fill no node.
+    """
     options = attempt.state.options
     if not (
         options.scoring and options.packing and options.scoring_strategy is ScoringStrategy.LEAST_STRANDED
@@ -72,12 +78,12 @@ def counts(attempt: Attempt) -> bool:
 
 
 def is_unlimited(supply: Supply) -> bool:
-    """Whether a request's devices have neither locks nor capacities, so that sharing one saves nothing."""
+    """Check whether a request's devices have neither locks nor capacities, so that sharing saves nothing."""
     return not supply.lock and not any(total for one in supply.way.matches for total, _ in one.where.alike)
 
 
 class Gauge:
-    """Estimates the waste of one pod from the indexes, without a search."""
+    """Estimates how many devices one pod would waste on a node, from the indexes alone."""
 
     def __init__(self, attempt: Attempt, spreads: bool = False) -> None:
         self._variance = 0 if spreads else _VARIANCE
@@ -90,9 +96,10 @@ class Gauge:
         self.pressures = attempt.state.scarcity.pressures()
 
     def waste(self, node: Node, ways: Sequence[Supply], on_idle: Sequence[Supply] = ()) -> Waste:
-        """``ways`` has the alternative that each request gets on the node.
+        """Estimate the devices that the pod would waste on a node.
 
-        The requests ``on_idle`` take an idle device, even if they could join one that is in use.
+        ``ways`` has the alternative that each request gets on the node. The requests ``on_idle`` take an idle
+        device, even if they could join one that is in use.
         """
         name = node.meta.name
         self._fill.refresh()
@@ -141,7 +148,7 @@ class Gauge:
         )
 
     def takes_fair_share(self, node: Node, way: Alternative) -> bool:
-        """Whether the pod takes no larger part of a node's CPU and memory than of its matching devices."""
+        """Check that the pod takes no larger share of a node's CPU and memory than of its devices."""
         if not (stocks := way.matches[0].where.stocks.get(node.meta.name)):
             return False
         share, devices = self._share(way, stocks[0]), DEVICE * len(stocks[0].matching) * len(stocks)
@@ -149,7 +156,7 @@ class Gauge:
         return all(asked.get(name, 0) * devices <= sizes.get(name, 0) * share for name in _RESOURCES)
 
     def _share(self, way: Alternative, stock: Stock) -> int:
-        """The part that a request takes of a pool's first matching device."""
+        """Return the share that a request takes of a pool's first matching device. `DEVICE` means all."""
         for entry in stock.pool.devices:
             if (device := entry.device).name in stock.matching:
                 break
@@ -166,7 +173,7 @@ class Gauge:
         return self._shares[key]
 
     def _growth(self, node: Node, devices: Devices, amount: int) -> float:
-        """How many more of a driver's devices are stranded once the pod takes ``amount`` of them."""
+        """Estimate how many more free devices of a node lack CPU or memory after the pod takes ``amount``."""
         key, sizes = (devices.type.driver, amount), node.allocatable
         if key not in self._needs:
             self._needs[key] = self._needs_of(*key)
@@ -199,7 +206,10 @@ class Gauge:
         return cost + _LAST * left / node_type.devices / as_large
 
     def _costs_of(self, driver: str) -> dict[NodeType, tuple[float, int]]:
-        """For each type, the cost of a whole node, and the number of whole nodes that are as large."""
+        """Return for each node type the cost of using an empty node, and a count of empty nodes.
+
+        The count includes all types with at least as many devices.
+        """
         shares, whole, count = self._fill.whole_shares(driver), self._fill.whole, 0
         most, as_large = max(shares.values()), {}
         if driver in self.pressures:
@@ -213,7 +223,7 @@ class Gauge:
 
 
 def _room(place: Place, supply: Supply, share: int) -> int:
-    """The free part of the device that a request gets: one with its lock, or else a clean one."""
+    """Return the free share of the device that a request gets: one with its lock, or an unused one."""
     room = DEVICE
     for _, keys in supply.lock or (("", ()),):
         if keys not in place.keys:
@@ -225,6 +235,9 @@ def _room(place: Place, supply: Supply, share: int) -> int:
 
 
 def _stranded(free: float, fed: float, variance: float) -> float:
-    """A smooth form of ``max(0, free - fed)``, where the node has CPU and memory for ``fed`` devices."""
+    """Estimate how many of ``free`` devices are unusable if the node has CPU and memory for ``fed`` devices.
+
+    This is a smooth form of ``max(0, free - fed)``.
+    """
     short = free - fed
     return min(free, (short + sqrt(short * short + variance * free)) / 2)

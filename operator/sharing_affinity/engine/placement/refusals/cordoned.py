@@ -23,7 +23,10 @@ _CORDONED: Final = Cause.DEVICE_TAINT(taint=CORDON.key)
 
 
 def to_uncordon(attempt: Attempt, verdicts: Sequence[NodeVerdict], detail: int) -> Finding | None:
-    """Try ``detail`` nodes without their cordon, or else without those of their devices."""
+    """Return a finding that names a node or devices to uncordon, if a refused pod would then fit.
+
+    Up to ``detail`` nodes are tried without their cordon, or else without the cordons of their devices.
+    """
     for verdict in islice(_with_cordons(verdicts), detail):
         node = attempt.state.nodes[verdict.node]
         with suppress(Abort, NotReady):

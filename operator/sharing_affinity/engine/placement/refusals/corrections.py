@@ -1,4 +1,4 @@
-"""What the owner of a refused pod can change in its claims: a missing field, a spelling, or an amount.
+"""Suggests how the owner of a refused pod can correct its claims: a missing field, a spelling, or an amount.
 
 A correction is about a request, so its amounts do not split the reasons of nodes and devices. It is computed
 after the refusal, so placements and planners do not pay for it.
@@ -41,13 +41,13 @@ _OF_REQUESTS: Final = frozenset({*CORRECTABLE, *_OF_KEYS, Cause.NO_CAPACITY})
 _OF_BOUNDS: Final = (Cause.NOT_ACCEPTED, Cause.LOCK_LIMIT)
 _OPEN: Final = (Cause.NO_CAPACITY, Cause.TOGETHER)
 _RECENT: Final = 4
-"""A device is compared with this many earlier ones, to skip equal offers."""
+"""A device is compared with this many earlier devices, to skip those with equal capacity and use."""
 _CONFIGS: Final = 4
 """Maximum number of configs of a request that are searched for misspellings."""
 
 
 def corrected(state: ClusterState, reader: ClaimReader, key: PodKey, decision: Decision) -> Decision:
-    """Add the corrections to a refusal."""
+    """Return a refusal with suggestions for correcting the pod's claims. Other decisions are unchanged."""
     if not isinstance(decision, Unplaced):
         return decision
     devices = [device for node in decision.diagnosis.nodes for device in node.devices]
@@ -84,7 +84,10 @@ def _subject(claims: PodClaims, way: Alternative) -> str:
 
 
 def _in_class(claims: PodClaims, way: Alternative) -> str:
-    """The remedy for a claim that stands for an extended resource: only its DeviceClass has configs."""
+    """Return the advice to configure the DeviceClass, if the claim stands for an extended resource.
+
+    Only the DeviceClass has configs for such a claim. For other claims, the result is an empty string.
+    """
     name = claims.ours[way.claim].meta.name
     converted = any(entry.claim == name and shape_of(entry.template) for entry in claims.pod.claims)
     return f"ask an administrator to configure DeviceClass {way.spec.device_class} with" if converted else ""
@@ -111,7 +114,7 @@ def _of_bounds(
 
 
 def _above_limit(state: ClusterState, claims: PodClaims, way: Alternative) -> Iterator[Correction]:
-    """Find a request that would exceed the lock limit even if its namespace used no device."""
+    """Yield a correction if a request would exceed the lock limit even if its namespace used no device."""
     namespace, count = claims.pod.meta.namespace, way.spec.count
     limits = [limit_on(state, namespace, *pools) for matches in way.matches for pools in matches.sets]
     if len(set(limits)) == 1 and limits[0] and limits[0] < count:
@@ -137,7 +140,10 @@ class _Lack(NamedTuple):
 
 
 def _lack(keys: RequestKeys) -> _Lack | None:
-    """Say which fields a request lacks, whether or not the extractors guard against that."""
+    """Describe the config fields that a request lacks for its affinity keys, or return None.
+
+    This works whether the extractor fails on a missing field or returns no value.
+    """
     outcome = keys.extraction
     missing = outcome.missing if isinstance(outcome, Unsatisfied) else ()
     if isinstance(outcome, SliceError) and outcome.lacks_field:
@@ -178,7 +184,10 @@ def _lack(keys: RequestKeys) -> _Lack | None:
 
 
 class _Offer(NamedTuple):
-    """A device for a request. ``used`` is None if more than its capacity keeps the request away."""
+    """The capacity of one device, compared with the amounts that a request asks for.
+
+    ``used`` is None if the request cannot get the device for another reason than capacity.
+    """
 
     device: Device
     requested: capacity.Amounts
@@ -203,7 +212,7 @@ def _offers(
     way: Alternative,
     devices: Sequence[DeviceVerdict],
 ) -> Iterator[_Offer]:
-    """Yield the offers of the matching devices, without most repetitions."""
+    """Yield the capacity and use of the devices that match a request. Most duplicates are skipped."""
     sample: Device | None = None
     seen: list[capacity.Amounts | None] = []
     causes = {(device.driver, device.pool, device.device): device.reason.cause for device in devices}
@@ -233,7 +242,7 @@ def _offers(
 
 
 def _of_amounts(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
-    """Compare a request with the device that comes closest to it."""
+    """Yield advice on a request's capacity amounts, based on the device that comes closest to serving it."""
     allowed = (offer for offer in offers if not offer.demand.problem)
     if suitable := [one for one in allowed if not capacity.fits(one.demand.amounts, one.device.capacity)]:
         yield from _too_full(subject, [offer for offer in suitable if offer.used is not None])

@@ -15,8 +15,11 @@ from sharing_affinity.nodes.fit import selects
 
 
 def hidden_device(attempt: Attempt) -> Finding | None:
-    """Another host that meets the pod's other rules is the best example, so it is tried first. Raises `Abort`
-    and `NotReady`."""
+    """Return a finding that names a device which only the pod's node selector or node affinity rules out.
+
+    Another host that meets the pod's other rules is the best example, so it is tried first. Returns None if
+    there is no such device. Raises `Abort` and `NotReady`.
+    """
     state, reader, pod = attempt.state, attempt.reader, attempt.pod
     if not pod.node_selector and pod.node_affinity is None:
         return None

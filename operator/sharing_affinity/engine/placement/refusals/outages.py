@@ -1,4 +1,4 @@
-"""Corrects the reasons of a refusal for nodes that are down, and for holders that do not end.
+"""Corrects the reasons of a refusal for nodes that are down, and for claims whose pods are stuck.
 
 A node counts as down for a pod only if the pod could use it otherwise. So a dead node neither hides a mistake
 in a claim, nor raises the alert for a shortage. Events show these reasons, so they name no holder.
@@ -36,7 +36,10 @@ _STUCK: Final = Cause.STUCK_HOLDER()
 
 
 def examine_down_nodes(attempt: Attempt, detail: int) -> None:
-    """Replace the verdicts on down nodes. The devices of ``detail`` nodes are searched. Raises `NotReady`."""
+    """Check whether the pod would fit on each down node if it were up, and correct that node's reason.
+
+    Devices are searched on at most ``detail`` nodes. Raises `NotReady`.
+    """
     state, verdicts = attempt.state, attempt.verdicts
     if not (names := [name for name in verdicts.keys() & state.down_nodes if verdicts[name].reason == _DOWN]):
         return
@@ -76,7 +79,7 @@ def _if_it_were_up(probe: Attempt, node: Node) -> NodeVerdict:
 
 
 def blame_stuck_holders(attempt: Attempt) -> None:
-    """Replace the verdicts on devices that waiting does not free."""
+    """Correct the refusal reasons of devices that never become free, because a pod on them is stuck."""
     state, verdicts = attempt.state, attempt.verdicts
     if suspects := suspect_devices(state, attempt.now):
         seen = (device_of(one) for verdict in verdicts.values() for one in verdict.devices)
@@ -88,7 +91,7 @@ def blame_stuck_holders(attempt: Attempt) -> None:
 def held_for_ever(
     occupancy: Callable[[DeviceId], Occupancy], stuck: Iterable[tuple[DeviceId, Stuck]]
 ) -> dict[DeviceId, bool]:
-    """Return the devices with a stuck holder, each with whether it has no other holders."""
+    """Return the devices that a stuck pod's claim holds, each with whether all its claims are stuck."""
     claims: dict[DeviceId, set[tuple[str, str]]] = {}
     for device, one in stuck:
         claims.setdefault(device, set()).add(one.claim)
@@ -99,11 +102,14 @@ def held_for_ever(
 
 
 def with_stuck_holders(verdict: NodeVerdict, held: Mapping[DeviceId, bool]) -> NodeVerdict:
-    """Blame the stuck holders in a verdict. ``held`` is the answer of `held_for_ever`."""
+    """Return a node's verdict with stuck pods as the reason for the devices that they block.
+
+    ``held`` is the result of `held_for_ever`.
+    """
 
     def reason(one: DeviceVerdict) -> Finding:
         alone, cause = held.get(device_of(one)), one.reason.cause
-        # Other holders may release enough capacity, but a lock needs all holders to end.
+        # Other holders may free enough capacity, but a lock needs all holders to end.
         blocks = alone if cause is Cause.NO_CAPACITY else cause in (Cause.LOCKED, Cause.IN_USE)
         return _STUCK if alone is not None and blocks else one.reason
 

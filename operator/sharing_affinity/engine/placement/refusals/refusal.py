@@ -1,4 +1,4 @@
-"""The answer for a pod without a node: the reason of each node, and the events that may help."""
+"""Builds the refusal for an unschedulable pod: the reason for each node, and the events that may help."""
 
 from __future__ import annotations
 
@@ -18,11 +18,14 @@ from sharing_affinity.engine.types import Diagnosis, Reason, Unplaced
 from sharing_affinity.nodes import namespaces_around
 
 MANY_NODES: Final = 64
-"""With more full nodes, a refused pod waits for room on any node instead of these."""
+"""With more full nodes than this, a refused pod is requeued when any node gets room, not only these."""
 
 
 def diagnose(attempt: Attempt, choice: Choice, detail: int) -> Diagnosis:
-    """Find reasons for the nodes that were not tried: ``detail`` of them one by one. Count the others."""
+    """Return why each node cannot take a refused pod.
+
+    Up to ``detail`` of the nodes that were not tried are examined one by one. The others are only counted.
+    """
     nodes, verdicts, only = attempt.state.nodes, attempt.verdicts, choice.only
     rest: dict[Finding, int] = {}
     # The nominated node has been tried in any case.
@@ -66,7 +69,10 @@ def _nothing_to_join(attempt: Attempt) -> Finding:
 
 
 def not_accepted(attempt: Attempt) -> Unplaced | None:
-    """Find a request whose values no pool accepts. Then the reasons of the nodes would only mislead."""
+    """Return a refusal if no pool accepts the key values of a request, and else None.
+
+    In that case, the reasons of the single nodes would only mislead.
+    """
     if not any(driver.accepted_values for driver in attempt.state.pool_cache.drivers.values()):
         return None
     pod_claims = attempt.pod_claims
@@ -81,7 +87,7 @@ def not_accepted(attempt: Attempt) -> Unplaced | None:
 
 
 def _withdrawing(state: ClusterState, ways: Iterable[Alternative]) -> set[str]:
-    """The nodes with withdrawn devices that may match one of these alternatives."""
+    """Return the nodes with devices that are in use but no longer published, and may match these requests."""
     pools = state.withdrawals.by_pool()
     classes = [way.device_class for way in ways if way.device_class]
     drivers = {
@@ -93,7 +99,7 @@ def _withdrawing(state: ClusterState, ways: Iterable[Alternative]) -> set[str]:
 
 
 def awaited(attempt: Attempt) -> Hints:
-    """The hints that a refused pod waits for."""
+    """Return the queueing hints of a refused pod: the events after which it is tried again."""
     state, pod_claims = attempt.state, attempt.pod_claims
     found: set[Hint] = {hints.NODES}
     if attempt.volumes is not None:
