@@ -33,7 +33,9 @@ def grant(cluster, role, *verbs):
 
 
 @pytest.mark.parametrize("back_and_forth", [False, pytest.param(True, marks=pytest.mark.long)])
-def test_the_operator_allocates_and_follows_its_rights(own_control_plane, back_and_forth):
+def test_operator_allocates_without_the_right_to_list_storage_classes_and_uses_them_once_granted(
+    own_control_plane, back_and_forth
+):
     cluster, site = own_control_plane, Site(own_control_plane, "default")
     kubeconfig = install(cluster)
     site.publish(site.node("n1"))

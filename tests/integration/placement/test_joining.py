@@ -38,7 +38,7 @@ def device_of(site, pod):
     return site.allocation(site.get_pod(pod)["status"]["resourceClaimStatuses"][0]["resourceClaimName"])
 
 
-def test_pods_of_a_labelled_template_wait_for_a_lock_and_join_it(operator, site):
+def test_pods_of_a_never_set_lock_template_wait_until_another_pod_locks_a_device(operator, site):
     site.publish(site.node("n1"))
     kubectl(site, template(site, "own", JOINS))
     kubectl(site, template(site, "inner", claim_labels=JOINS))
@@ -51,7 +51,7 @@ def test_pods_of_a_labelled_template_wait_for_a_lock_and_join_it(operator, site)
     assert device_of(site, "own") == device_of(site, "inner") == site.allocation("setter")
 
 
-def test_a_label_that_would_not_work_is_refused(kubeconfig, site):
+def test_invalid_or_changed_strategy_label_on_a_claim_template_is_rejected(kubeconfig, site):
     typo = template(site, "typo", {LABEL: "Never"})
     claim = {**typo, "kind": "ResourceClaim", "spec": site.claim_spec()}
     for raw in (typo, claim, template(site, "typo", claim_labels={LABEL: "Never"})):
@@ -66,13 +66,13 @@ def test_a_label_that_would_not_work_is_refused(kubeconfig, site):
 
 
 @pytest.mark.parametrize("verb", [["apply"], ["apply", "--server-side"], ["replace"]], ids=" ".join)
-def test_a_labelled_template_can_be_applied_again(kubeconfig, site, verb):
+def test_template_with_a_strategy_label_can_be_applied_again_and_passes_it_to_claims(kubeconfig, site, verb):
     kubectl(site, template(site, "own", JOINS, {"team": "a"}), *(["create"] if verb == ["replace"] else verb))
     stored = kubectl(site, template(site, "own", {**JOINS, "more": "x"}, {"team": "a"}), *verb, "-o", "json")
     assert json.loads(stored)["spec"]["metadata"]["labels"] == {**JOINS, "team": "a"}
 
 
-def test_a_preferred_key_is_added_under_running_pods_and_orders_devices(operator, site, tmp_path):
+def test_preferred_key_added_while_pods_run_groups_new_pods_by_its_value(operator, site, tmp_path):
     site.publish(site.node("n1"), [f"eth{n}" for n in range(4)], extractors=None, fenced=False)
     site.declare(SUBNET)
     eventually("the driver to be ready", lambda: is_ready(site), process=operator)

@@ -15,6 +15,6 @@ def cluster():
 
 @pytest.mark.parametrize("shared", [False, True], ids=["kube-scheduler", "operator"])
 @pytest.mark.parametrize("name", WORKLOADS)
-def test_workload(cluster, name, shared):
+def test_workload_is_placed_as_expected_by_kube_scheduler_and_by_the_operator(cluster, name, shared):
     """The assertions are those of the workload."""
     play(cluster, name, shared=shared)

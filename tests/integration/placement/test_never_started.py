@@ -59,9 +59,9 @@ def foreseen(site, file):
 
 
 @pytest.mark.parametrize("reports", [True, False], ids=["Ready=False", "Pending for the grace"])
-def test_the_operator_sends_no_pod_to_the_device(operator, site, tmp_path, reports):
+def test_operator_sends_no_new_pod_to_a_device_on_which_no_pod_starts(operator, site, tmp_path, reports):
     assert count_joining_pods(site, tmp_path, shared=True, reports=reports) == 0
 
 
-def test_kube_scheduler_sends_some(operator, site, tmp_path):
+def test_kube_scheduler_alone_sends_some_pods_to_a_device_on_which_no_pod_starts(operator, site, tmp_path):
     assert 0 < count_joining_pods(site, tmp_path, shared=False, reports=True) < 8

@@ -39,7 +39,9 @@ def containers(cpu, **more):
 
 
 @pytest.mark.parametrize(("comparison", "values"), [("Gt", ("90", "100")), ("Lt", ("100", "9"))])
-def test_numeric_toleration(operator, site, comparison, values):
+def test_pod_with_a_numeric_toleration_gets_the_same_node_as_from_kube_scheduler(
+    operator, site, comparison, values
+):
     wrong, right = (
         site.node(name, taints=[{"key": "sla", "value": value, "effect": "NoSchedule"}])
         for name, value in zip("ab", values, strict=True)
@@ -47,7 +49,7 @@ def test_numeric_toleration(operator, site, comparison, values):
     assert_both_get(site, wrong, right, tolerations=[{"key": "sla", "operator": comparison, "value": "90"}])
 
 
-def test_shrinking_pod_keeps_its_room_and_infeasible_resize_takes_none(operator, site):
+def test_node_usage_counts_a_shrinking_pod_at_its_old_size_and_ignores_an_infeasible_resize(operator, site):
     wrong, right = (site.node(name, allocatable={"cpu": "4"}) for name in "ab")
     infeasible = {"type": "PodResizePending", "status": "True", "reason": "Infeasible"}
     for node, wanted, has, conditions in ((wrong, 1, 4, []), (right, 4, 1, [infeasible])):
@@ -58,7 +60,7 @@ def test_shrinking_pod_keeps_its_room_and_infeasible_resize_takes_none(operator,
     assert_both_get(site, wrong, right)
 
 
-def test_declared_feature(operator, site):
+def test_pod_that_needs_a_node_feature_gets_the_node_that_declares_it(operator, site):
     wrong, right = site.node("a"), site.node("b", allocatable={"cpu": "4"})
     status = {"status": {"declaredFeatures": ["RestartAllContainersOnContainerExits"]}}
     site.cluster.request("PATCH", f"/api/v1/nodes/{right}/status", status, content_type=MERGE)

@@ -55,21 +55,21 @@ def declaring(name, *features):
 
 
 @on_both
-def test_matching_lists_need_a_value_that_all_have(version):
+def test_match_attribute_on_lists_needs_a_value_that_all_devices_have(version):
     lists = [{"ints": [0, 1]}, {"ints": [1, 2]}, {"ints": [0, 2]}, {"strings": ["1"]}, {"int": 1}]
     assert chosen(version, lists, "matchAttribute", 3) == ["eth1", "eth2", "eth5"]
     assert chosen(version, lists[:4], "matchAttribute", 3) == []
 
 
 @on_both
-def test_distinct_lists_have_no_value_in_common(version):
+def test_distinct_attribute_on_lists_picks_devices_without_a_common_value(version):
     lists = [{"ints": [0, 1]}, {"int": 2}, {"ints": [1, 3]}, {"bools": [True, False]}]
     assert chosen(version, lists, "distinctAttribute", 3) == ["eth1", "eth2", "eth4"]
 
 
 @on_both
 @pytest.mark.parametrize("test", ["2 in {}", "{}.includes(2)", "{}.exists(n, n > 1)", "size({}) == 2"])
-def test_a_selector_sees_a_list(version, test):
+def test_cel_selector_can_read_a_list_attribute(version, test):
     devices = [o.device(f"eth{n}", attributes={"a": {"ints": [*range(1, n + 1)]}}) for n in (1, 2)]
     selector = o.cel(test.format(f'device.attributes["{o.DRIVER}"].a'))
     w = nics(devices=devices, kubernetes_version=version)
@@ -86,13 +86,13 @@ def test_a_selector_sees_a_list(version, test):
         ({"int": 1, "ints": [1]}, "has not exactly one value"),
     ],
 )
-def test_a_malformed_list_is_refused_by_its_path(attribute, problem):
+def test_malformed_list_attribute_is_refused_with_its_path(attribute, problem):
     with pytest.raises(BadObject, match=problem):
         parse_slice(o.device_slice([o.device(attributes={"a": attribute})]))
 
 
 @pytest.mark.parametrize("second", [{"version": "1.2.3+b"}, {"versions": ["1.2.3", "2.0.0"]}])
-def test_build_metadata_counts_only_before_1_38(second):
+def test_build_metadata_in_version_attributes_is_compared_only_before_1_38(second):
     builds, both = [{"version": "1.2.3+a"}, second], ["eth1", "eth2"]
     assert [chosen(v, builds, "matchAttribute", 2) for v in (OLD, NEW)] == [[], both]
     assert [chosen(v, builds, "distinctAttribute", 2) for v in (OLD, NEW)] == [both, []]
@@ -102,7 +102,7 @@ def test_build_metadata_counts_only_before_1_38(second):
 
 
 @on_both
-def test_skipped_operations_need_a_node_that_declares_them_and_go_into_the_result(version):
+def test_skip_node_operations_needs_a_node_feature_and_is_copied_to_the_allocation(version):
     pool = (o.metadata_slice(), o.device_slice(skipNodeOperations=["*"]))
     w = World(o.node(), o.device_class(), *pool, kubernetes_version=version)
     assert "does not declare the feature DRAOptionalNodeOperations" in w.refuse("pod", "A").message
@@ -112,7 +112,7 @@ def test_skipped_operations_need_a_node_that_declares_them_and_go_into_the_resul
     assert [r["skipNodeOperations"] for r in results(w.try_place("next", "A"))] == [["*"]]
 
 
-def test_an_allocation_that_skips_operations_keeps_its_pod_off_other_nodes():
+def test_allocation_with_skip_node_operations_keeps_its_pod_off_nodes_without_the_feature():
     network = o.allocated(o.claim("network"), "port", pool="fabric", driver="other.example.com")
     del network["status"]["allocation"]["nodeSelector"]
     network["status"]["allocation"]["devices"]["results"][0]["skipNodeOperations"] = ["*"]
@@ -126,7 +126,7 @@ def test_an_allocation_that_skips_operations_keeps_its_pod_off_other_nodes():
 
 @respelt
 @pytest.mark.parametrize("mode", ["ExactCount", "All"])
-def test_since_1_38_a_request_may_use_the_other_spelling(published, other, mode):
+def test_since_1_38_a_request_may_name_a_capacity_with_or_without_its_domain(published, other, mode):
     def consumed(version):
         w = nics(devices=[slotted(published)], kubernetes_version=version)
         decision = w.try_place("pod", "A", requests=asking({other: "2"}, allocationMode=mode))
@@ -136,33 +136,37 @@ def test_since_1_38_a_request_may_use_the_other_spelling(published, other, mode)
 
 
 @respelt
-def test_the_other_spelling_finds_room_where_the_default_does_not_fit(published, other):
+def test_request_by_the_other_form_of_a_capacity_name_fits_where_the_default_amount_does_not(
+    published, other
+):
     device = slotted(published, "4", default="4")
     w = nics(holder("old", {published: "1"}), devices=[device], kubernetes_version=NEW)
     assert w.place("pod", "A", requests=asking({other: "3"})) == ["eth1"]
 
 
-def test_both_spellings_in_one_request_are_an_error():
+def test_request_that_names_a_capacity_with_and_without_its_domain_is_refused():
     w = nics(kubernetes_version=NEW)
     assert f"{LONG} twice" in w.refuse("pod", "A", requests=asking({SHORT: "1", LONG: "1"})).message
 
 
 @on_both
-def test_a_capacity_of_another_domain_has_one_spelling(version):
+def test_capacity_of_a_foreign_domain_cannot_be_requested_by_its_short_name(version):
     w = nics(devices=[slotted("example.org/slots")], kubernetes_version=version)
     assert "has no capacity slots" in w.refuse("pod", "A", requests=asking({SHORT: "1"})).message
 
 
 @on_both
 @respelt
-def test_a_device_is_not_overbooked_after_its_driver_changed_the_spelling(version, published, other):
+def test_device_is_not_overbooked_after_its_driver_changed_the_form_of_a_capacity_name(
+    version, published, other
+):
     w = nics(holder("old", {other: "2"}), devices=[slotted(published, "3")], kubernetes_version=version)
     assert w.place("fits", "A") == ["eth1"]
     assert "insufficient" in w.refuse("pod", "A").message
     assert w.lock("eth1").capacity == ((published, "3", "3"),)
 
 
-def test_of_two_published_spellings_1_38_reads_the_long_one():
+def test_1_38_reads_the_qualified_name_of_a_capacity_published_in_both_forms():
     def consumed(version):
         device = o.device(slots=None, capacity=slotted(SHORT)["capacity"] | slotted(LONG, "3")["capacity"])
         w = nics(devices=[device], kubernetes_version=version)
@@ -214,12 +218,12 @@ def test_since_1_38_a_negative_counter_makes_the_pool_invalid():
 # --- pods and classes ---
 
 
-def test_a_class_with_a_request_for_its_extended_resource_serves_claims():
+def test_device_class_with_an_extended_resource_request_still_serves_claims_normally():
     w = nics(o.device_class(extendedResourceRequest={"capacity": {"requests": {LONG: "2"}}}))
     assert [r["consumedCapacity"] for r in results(w.try_place("pod", "A"))] == [{LONG: "1"}]
 
 
-def test_limits_of_swap_and_processes_are_no_requests():
+def test_swap_and_pid_limits_do_not_count_as_pod_requests():
     containers = [{"name": "main", "resources": {"limits": {"swap": "1Gi", "cpu": "1"}}}]
     pod = parse_pod(o.pod("pod", containers=containers, resources={"limits": {"pids": "1024"}}))
     assert (pod.requests, pod.features) == ({"cpu": 1000}, {"PerPodPIDLimit"})
@@ -249,13 +253,13 @@ def test_a_certificate_with_an_ml_dsa_key_needs_a_feature_of_the_node(node, key,
     assert parse_pod(o.pod("pod", nodeName=node, volumes=volumes)).features == features
 
 
-def test_the_resources_that_devices_take_count_for_their_pod():
+def test_extra_node_allocatable_resources_in_the_pod_status_add_to_its_requests():
     extra = [{"containerName": name, "requests": {"cpu": cpu}} for name, cpu in (("main", "1"), ("", "4"))]
     pod = parse_pod(o.pod("pod", status={"extraNodeAllocatableResources": extra}, **o.cpu("2")))
     assert pod.requests == {"cpu": 6000}
 
 
-def test_since_1_38_a_container_without_a_request_counts_in_scores_beside_pod_level_requests():
+def test_since_1_38_a_container_without_requests_is_scored_despite_pod_level_requests():
     containers = [*o.cpu("1")["containers"], {"name": "helper"}]
     pod = parse_pod(
         o.pod("pod", nodeName="node-a", containers=containers, resources={"requests": {"memory": "1"}})

@@ -45,14 +45,14 @@ def shared(key="label", **options):
 
 
 @pytest.mark.parametrize("key", REQUIRED)
-def test_the_only_replica_returns_to_the_device_that_it_has_left(key):
+def test_replacement_pod_returns_to_the_mixed_device_that_its_predecessor_left(key):
     world = shared(key)
     world.delete("chat-0")
     assert world.replica("chat-1") == ["gpu0"]
 
 
 @pytest.mark.parametrize("key", REQUIRED)
-def test_a_replacement_that_comes_first_gets_the_share_when_the_old_pod_has_gone(key):
+def test_early_replacement_gets_the_mixed_device_once_the_old_pod_is_gone(key):
     world = shared(key)
     assert not world.replica("chat-1")
     world.delete("chat-0")
@@ -61,7 +61,7 @@ def test_a_replacement_that_comes_first_gets_the_share_when_the_old_pod_has_gone
 
 
 @pytest.mark.parametrize("key", REQUIRED)
-def test_both_workloads_return_if_they_restart_together(key):
+def test_two_workloads_that_restart_together_both_return_to_their_mixed_device(key):
     world = shared(key)
     world.delete("chat-0")
     world.delete("batch-0")
@@ -69,7 +69,7 @@ def test_both_workloads_return_if_they_restart_together(key):
 
 
 @pytest.mark.parametrize("key", REQUIRED)
-def test_a_clean_device_goes_before_the_mixed_one(key):
+def test_replacement_pod_prefers_a_clean_device_to_its_old_mixed_device(key):
     world = shared(key, devices=("gpu0", "gpu1"))
     world.delete("chat-0")
     assert world.replica("chat-1") == ["gpu1"]
@@ -83,19 +83,19 @@ def test_a_workload_that_has_found_another_place_does_not_mix_its_old_device_aga
     assert not world.replica("chat-3")
 
 
-def test_a_surge_pod_joins_its_workload_but_an_equal_pod_of_another_workload_waits():
+def test_surge_pod_joins_the_mixed_device_of_its_workload_but_another_workload_cannot():
     world = shared(slots="4")
     assert not world.replica("other-0", "chat")
     assert world.replica("chat-1") == ["gpu0"]
 
 
-def test_a_replacement_with_a_new_value_does_not_return():
+def test_replacement_with_a_new_label_value_does_not_return_to_the_mixed_device():
     world = shared()
     world.delete("chat-0")
     assert not world.replica("chat-1", "test")
 
 
-def test_a_replacement_does_not_return_to_a_value_that_has_come_since():
+def test_replacement_does_not_return_to_a_device_that_got_a_new_label_value_since():
     world = shared()
     world.delete("chat-0")
     world.delete("batch-0")
@@ -103,7 +103,7 @@ def test_a_replacement_does_not_return_to_a_value_that_has_come_since():
     assert not world.replica("chat-1")
 
 
-def test_a_replacement_with_another_setting_does_not_return():
+def test_replacement_with_another_subnet_does_not_return_to_the_mixed_device():
     world = Mixed(before=(o.SUBNET,))
     assert world.replica("chat-0", subnet="a") == world.replica("batch-0", subnet="a") == ["gpu0"]
     world.show(o.affinity_driver([o.SUBNET, TIER]))
@@ -113,7 +113,7 @@ def test_a_replacement_with_another_setting_does_not_return():
 
 
 @pytest.mark.parametrize(("subnet", "state"), [("a", "subnet=a"), ("b", "Unreconstructable")])
-def test_a_new_key_of_an_adopted_driver_closes_a_device_only_if_its_holders_differ(subnet, state):
+def test_new_key_makes_a_shared_device_unusable_only_if_its_claims_differ_in_the_key(subnet, state):
     world = Mixed(before=(), slots="4")
     assert world.replica("chat-0", subnet="a") == world.replica("chat-1", subnet=subnet)
     world.show(o.affinity_driver([o.SUBNET]))

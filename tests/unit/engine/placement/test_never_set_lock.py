@@ -29,7 +29,7 @@ def relabel(w, name, **labels):
 
 
 @pytest.mark.parametrize("scoring", [False, True])
-def test_it_joins_a_lock_with_its_values_and_takes_no_clean_device(scoring):
+def test_never_set_lock_claim_joins_a_matching_lock_and_takes_no_clean_device(scoring):
     w = nics(scoring=scoring)
     w.show(o.allocated(o.claim("holder", "A"), "eth2"))
     assert w.place("joiner", "A", **JOINS) == ["eth2"]
@@ -42,7 +42,7 @@ def test_it_joins_a_lock_with_its_values_and_takes_no_clean_device(scoring):
 
 
 @pytest.mark.parametrize("asked", [{"slots": "16"}, {"count": 2}, {"allocationMode": "All"}])
-def test_it_takes_no_clean_device_when_the_locked_ones_are_not_enough(asked):
+def test_never_set_lock_claim_is_refused_when_the_locked_devices_are_not_enough(asked):
     w = nics()
     w.place("holder", "A")
     w.refuse("joiner", "A", requests=[o.request(**asked)], **JOINS)
@@ -50,7 +50,7 @@ def test_it_takes_no_clean_device_when_the_locked_ones_are_not_enough(asked):
 
 
 @pytest.mark.parametrize("scoring", [False, True])
-def test_nodes_with_clean_devices_are_not_searched(scoring, monkeypatch):
+def test_never_set_lock_claim_does_not_search_nodes_that_have_only_clean_devices(scoring, monkeypatch):
     nodes = [raw for n in range(120) for raw in o.equipped(f"node-{n:03}", "eth1")]
     w = World(o.device_class(), *nodes, scoring=scoring)
     w.show(o.allocated(o.claim("holder", "A"), pool="node-077"))
@@ -62,7 +62,7 @@ def test_nodes_with_clean_devices_are_not_searched(scoring, monkeypatch):
     assert len(searched) == 1 + 32, "only for the diagnosis"
 
 
-def test_a_pool_of_several_nodes():
+def test_never_set_lock_claim_waits_for_a_lock_in_a_multi_node_pool_and_then_joins_it():
     pool = o.device_slice(allNodes=True)
     w = World(o.device_class(), o.node(), o.node("node-b"), o.metadata_slice(), pool, scoring=True)
     assert w.refuse("joiner", "A", **JOINS).diagnosis.counts() == {
@@ -73,7 +73,7 @@ def test_a_pool_of_several_nodes():
 
 
 @pytest.mark.parametrize("assumed", [False, True])
-def test_only_a_lock_with_its_values_wakes_the_pod(assumed):
+def test_never_set_lock_pod_is_requeued_only_by_a_lock_with_its_values(assumed):
     w = nics()
     w.add("joiner", "A", **JOINS)
     assert w.turns() == {"joiner"}
@@ -87,7 +87,7 @@ def test_only_a_lock_with_its_values_wakes_the_pod(assumed):
     assert placed(w)["joiner"] == ["eth1"]
 
 
-def test_a_refused_pod_does_not_answer_for_one_without_the_label():
+def test_refusal_of_a_never_set_lock_pod_is_not_reused_for_a_pod_without_the_label():
     w = nics()
     w.add("joiner", "A", **JOINS)
     assert not placed(w)
@@ -97,7 +97,7 @@ def test_a_refused_pod_does_not_answer_for_one_without_the_label():
 
 @pytest.mark.parametrize("changed", ["first", "second"])
 @pytest.mark.parametrize("value", ["NeverSetLock", "typo"])
-def test_removing_the_label_helps_any_of_several_equal_pods(changed, value):
+def test_removing_the_strategy_label_lets_any_of_several_equal_pods_be_placed(changed, value):
     w = nics()
     for name in ("first", "second"):
         w.add(name, "A", labels={LABEL: value})
@@ -106,7 +106,7 @@ def test_removing_the_label_helps_any_of_several_equal_pods(changed, value):
     assert changed in placed(w)
 
 
-def test_a_label_that_is_added_while_the_pod_waits_counts():
+def test_never_set_lock_label_added_to_a_pending_claim_takes_effect():
     w = nics(devices=[o.device()])
     w.place("holder", "B")
     w.add("joiner", "A")
@@ -117,7 +117,7 @@ def test_a_label_that_is_added_while_the_pod_waits_counts():
     assert not placed(w)
 
 
-def test_a_label_that_is_added_opens_the_device_that_the_pod_has_closed():
+def test_adding_never_set_lock_reopens_the_device_that_was_closed_for_the_preemptor():
     w = Preempting("close")
     w.start("holder", "A")
     w.start("pending", "B", 10)
@@ -127,7 +127,7 @@ def test_a_label_that_is_added_opens_the_device_that_the_pod_has_closed():
     assert not w.closed()
 
 
-def test_a_pod_that_was_kept_out_joins_when_the_device_opens():
+def test_never_set_lock_pod_joins_a_device_once_it_is_no_longer_closed_for_a_preemptor():
     w = Preempting("close")
     w.start("holder", "A")
     w.start("pending", "B", 10)
@@ -138,7 +138,7 @@ def test_a_pod_that_was_kept_out_joins_when_the_device_opens():
 
 
 @pytest.mark.parametrize("value", ["neversetlock", "NeverSetLocks", ""])
-def test_an_unknown_strategy_is_refused_by_name(value):
+def test_claim_with_an_unknown_strategy_label_is_refused_and_the_value_is_named(value):
     refusal = nics().refuse("pod", "A", labels={LABEL: value})
     assert (refusal.reason, refusal.claim) == (Reason.UNSUPPORTED, "pod")
     assert f'unknown value "{value}" in its label {LABEL}' in refusal.message
@@ -146,7 +146,7 @@ def test_an_unknown_strategy_is_refused_by_name(value):
 
 @pytest.mark.parametrize("scoring", [False, True])
 @pytest.mark.parametrize("order", [["joiner", "setter"], ["setter", "joiner"]])
-def test_another_claim_of_the_pod_can_set_the_lock(order, scoring):
+def test_never_set_lock_claim_joins_the_lock_set_by_another_claim_of_its_pod(order, scoring):
     w = nics(o.claim("joiner", "A", **JOINS), o.claim("setter", "A"), o.pod("pod", order), scoring=scoring)
     assert devices(w.decide("pod")) == ["eth1", "eth1"]
     w.show(o.claim("setter", "B"))
@@ -155,7 +155,7 @@ def test_another_claim_of_the_pod_can_set_the_lock(order, scoring):
     assert causes(w.decide("pod")) == {Cause.NO_LOCK}
 
 
-def test_a_younger_member_of_the_gang_can_set_the_lock():
+def test_never_set_lock_pod_joins_the_lock_set_by_a_later_member_of_its_gang():
     policy = {"schedulingPolicy": {"gang": {"minCount": 2}}}
     w = nics({"kind": "PodGroup", "metadata": o.meta("gang", "default"), "spec": policy})
     w.show(o.claim("a", "A", **JOINS), o.claim("b", "A"))
@@ -163,7 +163,7 @@ def test_a_younger_member_of_the_gang_can_set_the_lock():
     assert placed(w) == {"a": ["eth1"], "b": ["eth1"]}
 
 
-def test_the_trial_of_a_gang_wakes_nobody():
+def test_simulated_allocation_does_not_requeue_a_never_set_lock_pod():
     w = nics()
     w.add("joiner", "A", **JOINS)
     w.turns()
@@ -175,7 +175,7 @@ def test_the_trial_of_a_gang_wakes_nobody():
     assert w.engine._state.pending.answer(("default", "joiner")) is not None
 
 
-def test_the_claim_of_a_bound_pod_is_repaired_only_by_joining():
+def test_never_set_lock_claim_of_a_bound_pod_is_reallocated_only_on_a_matching_lock():
     w = nics(o.claim("pod", "A", **JOINS))
     bound = {"conditions": [{"type": "PodScheduled", "status": "True"}]}
     w.show(o.pod("pod", nodeName="node-a", status=bound))
@@ -186,7 +186,7 @@ def test_the_claim_of_a_bound_pod_is_repaired_only_by_joining():
     assert placed(w) == {"pod": ["eth2"]}
 
 
-def test_devices_without_keys_and_admin_access_need_no_lock():
+def test_never_set_lock_does_not_restrict_admin_access_or_devices_without_keys():
     gpu = "gpu.example.com"
     w = nics(
         o.device_class("gpu", selectors=[o.cel(f'device.driver == "{gpu}"')]),

@@ -90,13 +90,13 @@ POOLS = {
 
 
 @pytest.mark.parametrize("where", POOLS)
-def test_an_unknown_field_in_the_pool_of_the_other_claim(where):
+def test_pod_is_placed_despite_an_unknown_field_in_the_pool_of_its_ordinary_claim(where):
     slices, request = POOLS[where]
     assert written(decide(*slices, request=request)) == ("node-a", ["nic"])
 
 
 @pytest.mark.parametrize("where", POOLS)
-def test_either_claim_may_ask_for_all_devices(where):
+def test_allocation_mode_all_works_despite_unknown_fields_in_an_ordinary_pool(where):
     slices, request = POOLS[where]
     assert nics(*slices).place("pod", "A", requests=[o.request(allocationMode="All")]) == ["eth1", "eth2"]
     every = {"name": "gpu", "exactly": {**request["exactly"], "allocationMode": "All"}}
@@ -104,13 +104,13 @@ def test_either_claim_may_ask_for_all_devices(where):
 
 
 @pytest.mark.parametrize("kind", ["matchAttribute", "distinctAttribute"])
-def test_a_constraint_on_an_attribute_of_an_unknown_type(kind):
+def test_pod_is_placed_despite_an_ordinary_constraint_on_an_attribute_of_unknown_type(kind):
     slices = gpus(devices=[{"name": name, **FLOAT} for name in ("gpu0", "gpu1")])
     decision = decide(*slices, request=o.request("gpu", "gpu", count=2), constraints=[{kind: f"{GPU}/speed"}])
     assert written(decision) == ("node-a", ["nic"])
 
 
-def test_all_devices_beside_the_withheld_pool_of_another_adopted_driver():
+def test_allocation_mode_all_ignores_the_unsupported_pool_of_another_driver():
     w = nics(o.affinity_driver(driver=GPU), o.fence_rule(GPU), *gpus(device=FLOAT))
     assert [pool.reason for pool in w.engine.lock_table()] == ["Unsupported", "Joined"]
     assert w.place("pod", "A", requests=[o.request(allocationMode="All")]) == ["eth1", "eth2"]
@@ -119,7 +119,7 @@ def test_all_devices_beside_the_withheld_pool_of_another_adopted_driver():
 @pytest.mark.parametrize(
     "spec", [NEW, {"selectors": [NEW]}, {"selectors": [{"cel": NEW}]}, {"config": [NEW]}], ids=str
 )
-def test_an_unknown_field_in_the_class_of_the_other_claim(spec):
+def test_pod_is_placed_despite_an_unknown_field_in_the_class_of_its_ordinary_claim(spec):
     assert written(decide(*gpus(), gpu_class(**spec))) == ("node-a", ["nic"])
 
 
@@ -139,17 +139,17 @@ def test_an_unknown_field_in_the_class_of_the_other_claim(spec):
     ],
     ids=str,
 )
-def test_an_unknown_field_in_the_other_claim(claim):
+def test_pod_is_placed_despite_an_unknown_field_in_its_ordinary_claim(claim):
     assert written(decide(*gpus(), **claim)) == ("node-a", ["nic"])
 
 
-def test_an_unknown_selector_of_a_rule_for_the_other_driver():
+def test_pod_is_placed_despite_an_unknown_selector_in_a_taint_rule_of_another_driver():
     spec = {"deviceSelector": {"driver": GPU, **NEW}, "taint": {"key": "repair", "effect": "NoSchedule"}}
     assert written(decide(*gpus(), {**o.fence_rule("repair"), "spec": spec})) == ("node-a", ["nic"])
 
 
 @pytest.mark.parametrize("share", [None, "share"])
-def test_a_device_in_use_still_sends_the_pod_to_another_node(share):
+def test_used_ordinary_device_with_unknown_fields_sends_the_pod_to_another_node(share):
     device = {"allowMultipleAllocations": bool(share), "capacity": MEMORY, **NEW}
     held = o.allocated(o.claim("held"), "gpu0", driver=GPU, share=share)
     held["status"]["allocation"]["devices"]["results"][0]["consumedCapacity"] = {"memory": "4"}

@@ -15,7 +15,7 @@ def many_nodes(count: int) -> World:
     return World(o.device_class(), *nodes)
 
 
-def test_devices_with_other_locks_are_counted() -> None:
+def test_decision_counts_devices_with_other_locks_as_conflicts() -> None:
     w = nics()
     assert w.assume("a", "A").excluded == Excluded()
     assert w.assume("a2", "A").excluded == Excluded()
@@ -30,7 +30,7 @@ def test_devices_with_the_same_lock_count_as_reused() -> None:
 
 
 @pytest.mark.parametrize("nodes", [1, 40])
-def test_excluded_devices_on_other_nodes_are_counted(nodes: int) -> None:
+def test_refusal_counts_conflicting_devices_on_all_nodes(nodes: int) -> None:
     w = many_nodes(nodes)
     for number in range(2 * nodes):
         w.place(f"p{number}", f"net-{number}")
@@ -38,18 +38,18 @@ def test_excluded_devices_on_other_nodes_are_counted(nodes: int) -> None:
 
 
 @pytest.mark.parametrize("nodes", [1, 40])
-def test_without_a_key_every_device_is_excluded(nodes: int) -> None:
+def test_claim_without_a_key_value_counts_every_device_as_excluded(nodes: int) -> None:
     assert many_nodes(nodes).refuse("keyless").excluded == Excluded(no_keys=2 * nodes)
 
 
-def test_released_devices_are_no_longer_counted() -> None:
+def test_deallocated_device_no_longer_counts_as_a_conflict() -> None:
     w = nics()
     w.place("a", "A")
     w.show(o.claim("a", "A"))
     assert w.assume("b", "B").excluded == Excluded()
 
 
-def test_an_evaluation_is_counted_when_it_is_made() -> None:
+def test_cel_evaluations_are_counted_once_for_each_distinct_config() -> None:
     """Two extractors over one config are two; the same config asked again is none."""
     w = nics(extractors=[o.SUBNET, {"name": "kind", "expression": "object.kind"}])
     counted = []

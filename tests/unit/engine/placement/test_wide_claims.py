@@ -120,7 +120,7 @@ def test_a_search_that_cannot_succeed_ends_early(case, searches):
     assert 0 < max(search.steps for search in searches) < 200
 
 
-def test_requests_of_several_claims_count_together(searches):
+def test_device_search_ends_early_when_several_claims_together_need_too_many_devices(searches):
     w = World(*BASE, *gpus("node-a", range(16)), used("node-a"))
     w.show(*(o.claim(name, requests=[gpu(count=8)]) for name in "ab"), o.pod("pod", "ab"))
     assert causes(w.decide("pod")) == {Cause.IN_USE: 1}
@@ -135,13 +135,13 @@ def test_requests_of_several_claims_count_together(searches):
         (range(19), {"requests": [either(20, 10)]}, range(10)),
     ],
 )
-def test_a_solution_behind_a_dead_end_is_found(roots, claim, taken, searches):
+def test_device_search_finds_a_solution_after_a_dead_end_in_few_steps(roots, claim, taken, searches):
     assert World(*BASE, *gpus("node-a", roots)).place("pod", **claim) == [f"gpu{i}" for i in taken]
     assert searches[-1].steps < 1000
 
 
 @pytest.mark.parametrize(("aligned", "cause"), [(9, Cause.CANNOT_JUDGE), (7, Cause.TOO_FEW)])
-def test_pruning_neither_hides_nor_adds_an_error(aligned, cause):
+def test_pruning_the_device_search_neither_hides_nor_adds_a_selector_error(aligned, cause):
     failing = o.request("b", "gpu", selectors=[o.cel('device.attributes["x.example.com"].missing == 1')])
     requests = [gpu("a", 8), failing, gpu("c", 17)]
     w = World(*BASE, *gpus("node-a", [0] * 7 + [1] * aligned))
@@ -149,7 +149,7 @@ def test_pruning_neither_hides_nor_adds_an_error(aligned, cause):
     assert causes(refusal) == {cause: 1}
 
 
-def test_a_claim_may_join_a_lock_that_the_search_has_not_set_yet():
+def test_never_set_lock_claim_joins_a_lock_that_a_large_claim_of_the_pod_sets():
     w = World(*BASE, *gpus("node-a", [0] * 7 + [1] * 8), *nics("node-a"))
     constraints = [{**SAME, "requests": ["gpu"]}]
     w.show(
@@ -169,14 +169,14 @@ def test_nodes_with_too_few_usable_devices_are_searched_only_for_the_diagnosis(c
 
 
 @pytest.mark.parametrize(("scoring", "nodes"), [(False, 10), (True, 10), (True, 120)])
-def test_only_the_free_node_is_searched(scoring, nodes, searches):
+def test_only_the_node_with_enough_free_devices_is_searched(scoring, nodes, searches):
     claim, equip = SHORT["pairs, NIC locked"]
     w = World(*BASE, *crowd(equip, nodes), *gpus("node-z"), *nics("node-z"), scoring=scoring)
     assert w.try_place("pod", "A", **claim).node == "node-z"
     assert len(searches) == 1
 
 
-def test_a_node_is_ruled_out_once_its_devices_are_taken(searches):
+def test_node_is_not_searched_once_too_many_of_its_devices_are_taken(searches):
     w = World(*BASE, *gpus("node-a"), *gpus("node-b"))
     assert w.try_place("two", requests=[gpu(count=2)]).node == "node-a"
     assert w.try_place("eight", requests=[gpu(count=8)]).node == "node-b"
@@ -193,7 +193,7 @@ def test_a_request_may_take_devices_of_several_pools():
 @pytest.mark.parametrize(
     ("case", "holder"), [("in use", "node-039-gpu0"), ("pairs, NIC locked", "node-039-eth0")]
 )
-def test_a_release_on_a_node_that_was_ruled_out_wakes_the_pod(case, holder):
+def test_deallocation_on_a_node_that_the_index_skipped_requeues_the_pod(case, holder):
     claim, equip = SHORT[case]
     w = World(*BASE, *crowd(equip), scoring=True)
     w.add("pod", "A", **claim)
@@ -203,7 +203,7 @@ def test_a_release_on_a_node_that_was_ruled_out_wakes_the_pod(case, holder):
     assert category(w) == []
 
 
-def test_a_holder_is_evicted_from_a_node_that_was_ruled_out():
+def test_preemption_evicts_a_pod_from_a_node_that_has_too_few_usable_devices():
     w = Preempting("evict", *o.equipped("node-a"))
     w.start("holder", "A")
     w.show(o.claim("pending", "B", requests=[o.request(count=2)]), o.pod("pending", priority=10))
@@ -213,7 +213,7 @@ def test_a_holder_is_evicted_from_a_node_that_was_ruled_out():
     assert w.devices("pending") == ["eth1", "eth2"]
 
 
-def test_a_node_is_planned_only_while_the_existing_one_is_ruled_out():
+def test_new_node_is_planned_only_while_the_existing_node_has_too_few_usable_devices():
     w = Scaling(node_group())
     w.boot("node-a")
     w.wait(10)
@@ -225,19 +225,19 @@ def test_a_node_is_planned_only_while_the_existing_one_is_ruled_out():
     assert w.plan().nodes.total() == 0
 
 
-def test_small_nodes_do_not_hide_a_node_where_waiting_helps():
+def test_refusal_reports_the_busy_large_node_among_many_nodes_that_are_too_small():
     w = World(*BASE, *crowd(lambda n: gpus(n, range(4))), *gpus("node-z"), used("node-z"))
     refusal = w.refuse("pod", requests=[gpu(count=8)])
     assert causes(refusal) == {Cause.IN_USE: 1, Cause.TOO_FEW: DETAIL - 1, Cause.NEVER_ENOUGH: 9}
     assert category(w) == [("shortage", Cause.IN_USE)]
 
 
-def test_a_withheld_pool_is_not_called_too_small():
+def test_refusal_does_not_report_an_incomplete_pool_as_having_too_few_devices():
     w = World(*BASE, *crowd(lambda n: [*nics(n), o.metadata_slice(pool=n, count=3)]))
     assert causes(w.refuse("pod", "A", requests=[o.request(count=2)])).keys() == {Cause.NO_POOL, Cause.CLOSED}
 
 
-def test_the_cache_of_offers_is_bounded(monkeypatch):
+def test_cache_of_usable_devices_per_node_is_bounded(monkeypatch):
     monkeypatch.setattr(sieve, "_ROOM", 2000)
     claim, equip = SHORT["in use"]
     w = World(*BASE, *crowd(equip), *gpus("node-z", range(16)))

@@ -24,7 +24,7 @@ def withdrawn():
     return w
 
 
-def test_the_waiting_pod_is_told_and_gets_the_device_that_returns():
+def test_pending_pod_is_told_of_a_withdrawn_device_and_gets_it_when_it_is_republished():
     w = withdrawn()
     refusal = w.refuse("pending", "B")
     assert (refusal.reason, refusal.finding.cause) == (Reason.NO_NODE, Cause.WITHDRAWN)
@@ -37,7 +37,7 @@ def test_the_waiting_pod_is_told_and_gets_the_device_that_returns():
     assert w.locks() == {"eth1": "subnet=B"}
 
 
-def test_the_pool_stays_usable_and_lists_its_holders():
+def test_pool_with_a_withdrawn_device_stays_usable_and_lists_its_claims():
     (pool,) = withdrawn().restarted().engine.lock_table()
     assert (pool.status, [holder.name for device in pool.devices for holder in device.holders]) == (
         True,
@@ -46,7 +46,7 @@ def test_the_pool_stays_usable_and_lists_its_holders():
 
 
 @pytest.mark.parametrize("adopted", [True, False])
-def test_a_claim_for_a_gpu_and_a_nic_is_told_the_same(adopted):
+def test_claim_for_a_gpu_and_a_withdrawn_nic_is_refused_because_of_the_nic(adopted):
     w = withdrawn()
     w.show(o.device_class("gpu", selectors=[o.cel(f'device.driver == "{GPU}"')]))
     w.show(o.device_slice([{"name": "gpu-0"}], "gpus", driver=GPU))
@@ -65,7 +65,7 @@ def test_a_node_without_devices_does_not_hide_a_wrong_selector():
     assert isinstance(w.try_place("right", "A"), Placed)
 
 
-def test_an_empty_pool_without_the_rule_is_kube_schedulers():
+def test_empty_pool_without_a_taint_rule_is_left_to_kube_scheduler():
     w = World(o.node(), o.device_class(), o.affinity_driver(), published())
     assert (w.try_place("pod", "A").reason, w.engine.affinity_pools()) == (Reason.NOT_OURS, ())
 
@@ -78,7 +78,7 @@ def closest(w):
 SHORTAGE = [(o.DRIVER, Category.SHORTAGE, Cause.WITHDRAWN_DEVICE)]
 
 
-def test_a_node_that_has_withdrawn_all_devices_is_named_beside_the_others():
+def test_refusal_lists_a_node_with_only_withdrawn_devices_beside_the_other_nodes():
     w = withdrawn()
     w.show(o.node("node-b"), o.device_slice([o.device("eth1", fence=False)], pool="node-b"), o.node("node-c"))
     w.place("other", "A")
@@ -90,7 +90,7 @@ def test_a_node_that_has_withdrawn_all_devices_is_named_beside_the_others():
 @pytest.mark.parametrize(
     ("count", "expected"), [(2, SHORTAGE), (3, [(o.DRIVER, Category.USER, Cause.TOO_FEW)])]
 )
-def test_withdrawn_devices_count_for_the_size_of_a_request(count, expected):
+def test_withdrawn_devices_count_when_deciding_if_a_request_is_too_large_or_must_wait(count, expected):
     w = withdrawn()
     w.show(published("eth2"))
     w.refuse("pending", "B", requests=[o.request(count=count)])
@@ -109,7 +109,7 @@ def rooted(name, root):
 
 
 @pytest.mark.parametrize("nics", [[], [rooted("eth2", "far")]], ids=["none published", "one on another root"])
-def test_a_gpu_waits_for_the_nic_on_its_root(nics):
+def test_aligned_gpu_and_nic_claim_waits_for_the_withdrawn_nic_on_the_same_root(nics):
     w = withdrawn()
     w.show(o.device_class("gpu", selectors=[o.cel(f'device.driver == "{GPU}"')]))
     w.show(o.device_slice([rooted("gpu-0", "near")], "gpus", driver=GPU), o.device_slice(nics))
@@ -128,7 +128,7 @@ def test_a_gpu_waits_for_the_nic_on_its_root(nics):
     assert isinstance(w.decide("both"), Placed)
 
 
-def test_many_nodes_with_withdrawn_devices_are_not_called_too_small():
+def test_refusal_does_not_call_nodes_with_withdrawn_devices_too_small():
     w = withdrawn()
     for name in map("n{}".format, range(DETAIL + 5)):
         w.show(o.node(name), o.device_slice([o.device("eth2", fence=False)], pool=name))
@@ -138,7 +138,7 @@ def test_many_nodes_with_withdrawn_devices_are_not_called_too_small():
     assert closest(w) == SHORTAGE
 
 
-def test_an_adopted_driver_stays_ours_without_any_slice():
+def test_operator_keeps_serving_an_adopted_driver_whose_slices_are_all_gone():
     w = withdrawn()
     w.gone("ResourceSlice", "node-a-dev")
     assert "its slices are gone, although devices are in use" in w.refuse("pending", "A").message
@@ -148,14 +148,14 @@ def test_an_adopted_driver_stays_ours_without_any_slice():
     assert isinstance(w.decide("pending"), Placed)
 
 
-def test_a_released_device_no_longer_counts_as_withdrawn():
+def test_deallocated_device_no_longer_counts_as_withdrawn():
     w = withdrawn()
     assert w.refuse("pending", "B").finding.cause is Cause.WITHDRAWN
     w.release("holder")
     assert w.decide("pending").finding.cause is Cause.NO_DEVICES
 
 
-def test_equal_pods_share_the_answer():
+def test_equal_pods_that_wait_for_a_withdrawn_device_are_reported_as_one_group():
     w = withdrawn()
     for name in "abc":
         w.add(name, "B")
@@ -169,7 +169,7 @@ def contested():
     return w
 
 
-def test_nobody_is_evicted_from_a_device_that_may_not_match():
+def test_no_pod_is_preempted_from_a_withdrawn_device():
     w = contested()
     w.show(published())
     w.start("pending", "B", 10)
@@ -177,7 +177,7 @@ def test_nobody_is_evicted_from_a_device_that_may_not_match():
     assert (w.evicted, w.closed(), w.answers["pending"].finding.cause) == ([], {}, Cause.WITHDRAWN)
 
 
-def test_a_device_that_is_withdrawn_after_an_eviction_returns_to_the_waiter():
+def test_device_withdrawn_after_an_eviction_goes_to_the_preemptor_when_republished():
     w = contested()
     w.start("pending", "B", 10)
     w.wait(2)

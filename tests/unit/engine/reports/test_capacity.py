@@ -17,12 +17,12 @@ def counted(world):
     return devices, {use: amount for use, amount in slots.items() if amount}
 
 
-def test_the_rest_of_a_locked_device_is_stranded():
+def test_unused_capacity_of_a_locked_device_counts_as_stranded():
     world = nics(*holder("a", "A", slots="3"), *holder("b", "A", slots="2"))
     assert counted(world) == ({"locked": 1, "clean": 1}, {"used": 5, "stranded": 11, "free": 16})
 
 
-def test_nothing_is_stranded_without_affinity_keys():
+def test_no_capacity_is_stranded_without_affinity_keys():
     world = World(o.node(), o.affinity_driver([]), o.device_slice(), *holder("a", None, slots="3"))
     assert counted(world) == ({"locked": 1, "clean": 1}, {"used": 3, "free": 29})
 
@@ -32,7 +32,7 @@ def test_a_claim_without_a_share_uses_the_whole_device():
     assert counted(world)[1] == {"used": 16, "free": 16}
 
 
-def test_no_part_is_negative_after_a_driver_has_lowered_the_capacity():
+def test_reported_capacity_is_not_negative_after_a_driver_lowers_it_below_the_use():
     assert counted(nics(*holder("a", "A", slots="20")))[1] == {"used": 16, "free": 16}
 
 

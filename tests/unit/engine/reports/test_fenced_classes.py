@@ -54,11 +54,13 @@ NICS = o.device_slice([o.device("eth1"), o.device("eth2", fence=False)])
         (["not CEL"], False),
     ],
 )
-def test_a_class_matches_by_its_selectors(selectors: list[str], matches: bool) -> None:
+def test_device_class_is_reported_only_if_its_selectors_match_a_fenced_device(
+    selectors: list[str], matches: bool
+) -> None:
     assert Fixture(GPU, NICS, selecting("c", *selectors)).found() == ({"c"} if matches else set())
 
 
-def test_the_answer_follows_classes_and_devices() -> None:
+def test_fenced_classes_are_updated_when_classes_or_devices_change() -> None:
     fixture = Fixture(
         GPU, o.device_class("nic"), selecting("gpu", driver("gpu.example.com")), selecting("any")
     )
@@ -75,7 +77,7 @@ def test_the_answer_follows_classes_and_devices() -> None:
     assert fixture.found() == set()
 
 
-def test_a_device_whose_taint_has_another_effect_does_not_count() -> None:
+def test_device_with_a_no_execute_taint_does_not_count_as_fenced() -> None:
     """The effect NoExecute does not fence a device."""
     evicting = {"key": "sharingaffinity.dev/managed", "effect": "NoExecute"}
     assert (

@@ -13,7 +13,7 @@ def entries(world, named=(), before=()):
     return fenced_drivers.in_force(found, before)
 
 
-def test_an_adoption_counts_from_its_rule_on_and_outlasts_it():
+def test_adopted_driver_is_fenced_once_its_taint_rule_exists_and_stays_so_without_it():
     w = World(o.affinity_driver())
     assert entries(w) == []
     assert [len(one.owners) for one in entries(w, before=[o.DRIVER])] == [1]
@@ -21,13 +21,13 @@ def test_an_adoption_counts_from_its_rule_on_and_outlasts_it():
     assert [(one.name, len(one.owners)) for one in entries(w)] == [(o.DRIVER, 2)]
 
 
-def test_a_beta_rule_does_not_count_without_the_flag():
+def test_beta_taint_rule_does_not_fence_a_driver_without_the_flag():
     assert (
         entries(World(o.affinity_driver(), o.fence_rule() | {"apiVersion": "resource.k8s.io/v1beta2"})) == []
     )
 
 
-def test_a_named_driver_has_few_owners_and_ends_with_the_last():
+def test_policy_entry_of_a_self_tainting_driver_has_few_owners_and_ends_with_the_last():
     w = World(*(one for number in range(20) for one in o.equipped(f"node-{number}", "nic")))
     assert entries(w) == []
     stored = policy_parameter.encode((), entries(w, [o.DRIVER, "absent.example.com"]))
@@ -39,12 +39,12 @@ def test_a_named_driver_has_few_owners_and_ends_with_the_last():
     assert policy_parameter.fenced_drivers(stored) == set()
 
 
-def test_a_pool_stays_fenced_while_its_devices_are_away():
+def test_pool_stays_fenced_while_it_publishes_no_devices():
     (entry,) = entries(World(o.metadata_slice()), [o.DRIVER])
     assert entry.open_pools == ()
 
 
-def test_a_driver_with_too_many_open_pools_has_no_entry(monkeypatch):
+def test_driver_with_too_many_unfenced_pools_gets_no_policy_entry(monkeypatch):
     w = World(*o.equipped("node-b", "nic"), o.device_slice(devices=[o.device(fence=False)]))
     assert [one.open_pools for one in entries(w, [o.DRIVER])] == [("node-a",)]
     monkeypatch.setattr(fenced_drivers, "OPEN_POOLS", 5)

@@ -18,7 +18,7 @@ def order(w):
     return [holder.name for holder in w.lock("eth1").holders]
 
 
-def test_every_pod_is_told_without_values_or_claims_of_others():
+def test_each_pod_on_a_mixed_device_is_warned_without_values_or_claims_of_others():
     w = nics(*foreign("one", "secret-a"), *foreign("two", "secret-a"), *foreign("zed", "secret-b"))
     (mixed,) = w.engine.mixed_devices()
     told = {notice.name: notice.message for notice in mixed.notices}
@@ -30,32 +30,32 @@ def test_every_pod_is_told_without_values_or_claims_of_others():
     assert w.engine.mixed_devices() == ()
 
 
-def test_intruders_are_odd_even_if_they_are_the_majority():
+def test_claims_allocated_by_others_are_blamed_for_a_mixed_device_even_as_the_majority():
     w = nics()
     w.place("a", "A")
     w.show(*foreign("b-1", "B"), *foreign("b-2", "B"))
     assert order(w) == order(w.restarted()) == ["b-1", "b-2", "a"]
 
 
-def test_the_advice_counts_the_odd_claims():
+def test_advice_for_a_mixed_device_counts_the_claims_that_violate_the_lock():
     w = nics()
     w.place("a", "A")
     w.show(*foreign("b-1", "B"), *foreign("b-2", "B"))
     assert "the 2 claim(s) that are named first" in mixed_with(w.engine, ("default", "b-1")).advice
 
 
-def test_of_two_foreign_holders_the_later_one_is_odd():
+def test_later_of_two_foreign_allocations_is_blamed_for_a_mixed_device():
     assert order(nics(*foreign("a", "B"), *foreign("b", "A", "2026-01-02T00:00:00Z"))) == ["b", "a"]
 
 
-def test_unknown_keys_come_first_but_raise_no_alarm():
+def test_claim_with_unknown_keys_is_listed_first_but_does_not_make_a_device_mixed():
     w = nics(*foreign("a", "A"), *foreign("legacy", None))
     assert (order(w), w.engine.mixed_devices()) == (["legacy", "a"], ())
     w.show(*foreign("b", "B"))
     assert len(w.engine.mixed_devices()) == 1
 
 
-def test_the_record_of_a_pod_that_has_ended_raises_no_alarm():
+def test_leftover_allocation_record_of_an_ended_pod_does_not_make_a_device_mixed():
     (write,) = nics().assume("ended", "A").writes
     w = nics(announced(o.claim("ended", "A"), write), *foreign("b", "B"))
     assert (w.locks(), w.engine.mixed_devices()) == ({"eth1": "Unreconstructable"}, ())

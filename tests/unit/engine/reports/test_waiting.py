@@ -54,16 +54,18 @@ def claim(subnet="C", **request):
         ([o.device_slice([o.device("eth1", taints=BROKEN)])], claim(), {}, "administrator", "DEVICE_TAINT"),
     ],
 )
-def test_the_closest_node_decides(cluster, wanted, spec, category, cause):
+def test_wait_cause_comes_from_the_node_that_is_closest_to_serving_the_pod(
+    cluster, wanted, spec, category, cause
+):
     assert causes(nics(*cluster, wanted, o.pod("web", **spec))) == [(o.DRIVER, category, cause, 1)]
 
 
-def test_a_mistake_is_no_shortage_among_more_nodes_than_a_refusal_examines():
+def test_missing_key_is_reported_as_a_user_error_and_not_a_shortage_in_a_large_cluster():
     world = nics(*(raw for n in range(40) for raw in o.equipped(f"n{n}")), claim(None), o.pod("web"))
     assert causes(world) == [(o.DRIVER, "user", "NO_KEYS", 1)]
 
 
-def test_a_pod_with_two_drivers_waits_for_the_one_without_a_device():
+def test_pod_with_two_drivers_is_counted_for_the_driver_that_lacks_a_device():
     other = "other.example.com"
     devices = [o.device(f"vf{n}", allowMultipleAllocations=False) for n in range(4)]
     pool = o.device_slice(devices, name="other", driver=other)
@@ -74,12 +76,12 @@ def test_a_pod_with_two_drivers_waits_for_the_one_without_a_device():
     assert causes(world) == [(o.DRIVER, "shortage", "LOCKED", 1)]
 
 
-def test_a_new_fence_is_transient():
+def test_waiting_for_a_new_fence_to_settle_is_reported_as_transient():
     world = nics(claim(), o.pod("web"), fence_settle=100.0)
     assert causes(world) == [(o.DRIVER, "transient", "TAINTED_LATELY", 1)]
 
 
-def test_a_node_group_without_nodes_is_a_shortage():
+def test_waiting_for_a_node_group_without_nodes_is_reported_as_a_shortage():
     group = node_group("nics", deviceClassNames=[o.device_class()["metadata"]["name"]])
     world = World(o.device_class(), {**group, "metadata": o.meta("nics")}, claim(), o.pod("web"))
     assert causes(world) == [("", "shortage", "NO_GROUP_DEVICE", 1)]
@@ -91,18 +93,18 @@ def test_a_node_group_does_not_make_a_wrong_selector_a_shortage():
     assert causes(world) == [(o.DRIVER, "user", "NO_GROUP_DEVICE", 1)]
 
 
-def test_a_pod_without_its_claim_has_no_driver():
+def test_pod_with_a_missing_claim_is_reported_as_a_user_error_without_a_driver():
     assert causes(nics(o.pod("web"))) == [("", "user", "MISSING_CLAIM", 1)]
 
 
-def test_equal_pods_count_together_and_placed_pods_do_not():
+def test_equal_pending_pods_are_counted_as_one_group_without_the_placed_pods():
     world = nics(*FULL)
     for name, subnet in (("c1", "C"), ("c2", "C"), ("fits", "A")):
         world.add(name, subnet)
     assert causes(world) == [(o.DRIVER, "shortage", "LOCKED", 2)]
 
 
-def test_pods_may_go_between_two_steps():
+def test_pods_may_be_deleted_while_the_waiting_pods_are_being_listed():
     world = nics(*FULL)
     for name in "cd":
         world.show(o.claim(name, name), o.pod(name, nodeSelector={"zone": "none"}))

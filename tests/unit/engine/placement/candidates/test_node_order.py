@@ -92,7 +92,7 @@ def test_bound_nominated_and_allocated_pods_use_resources() -> None:
     assert node_of(w.decide("second")) == "node-a"
 
 
-def test_init_containers_sidecars_and_overhead() -> None:
+def test_pod_cpu_request_includes_init_containers_sidecars_and_overhead() -> None:
     def cpu(amount: str, **more: Any) -> JSON:
         return {"name": "c", "resources": {"requests": {"cpu": amount}}, **more}
 
@@ -113,14 +113,14 @@ def test_finished_pods_use_no_resources() -> None:
     assert node_of(decide(w, containers=big)) == "node-a"
 
 
-def test_host_ports() -> None:
+def test_pod_avoids_a_node_whose_host_port_is_taken() -> None:
     ports = [{"name": "c", "ports": [{"containerPort": 80, "hostPort": 8080}]}]
     w = two()
     w.show(o.pod("bound", ["none"], containers=ports, nodeName="node-a"))
     assert node_of(decide(w, containers=ports)) == "node-b"
 
 
-def test_volumes_bind_to_their_nodes() -> None:
+def test_pod_goes_to_the_node_of_its_bound_persistent_volume() -> None:
     term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["node-b"]}]}
     pv = {
         "kind": "PersistentVolume",
@@ -136,7 +136,7 @@ def test_volumes_bind_to_their_nodes() -> None:
     assert node_of(decide(two(pv, pvc), volumes=volumes)) == "node-b"
 
 
-def test_claim_allocated_elsewhere_pins_the_pod() -> None:
+def test_pod_goes_to_the_node_of_its_already_allocated_claim() -> None:
     w = two(o.allocated(o.claim("other", "B"), "nic-b", pool="node-b"))
     w.show(o.claim("mine", "B"), o.pod("pod", ["mine", "other"]))
     assert node_of(w.decide("pod")) == "node-b"
@@ -169,7 +169,7 @@ def test_claims_for_ordinary_devices_have_to_fit_on_the_same_node() -> None:
     assert "other claims of the pod cannot be allocated (gpu)" in refused.message
 
 
-def test_all_claims_of_a_pod_together_or_none() -> None:
+def test_claims_of_a_pod_are_allocated_together_or_not_at_all() -> None:
     w = nics(o.allocated(o.claim("b", "B"), "eth2"), o.claim("one", "A"), o.claim("two", "C"))
     w.show(o.pod("pod", ["one", "two"]))
     refused = w.decide("pod")
@@ -208,7 +208,7 @@ def test_packing_prefers_a_lock_in_another_rack_to_a_clean_device_here(nodes: in
     assert World(*racks, held).place("pod", "A") == ["a1"]
 
 
-def test_packing_compares_racks_with_nodes_of_the_same_class() -> None:
+def test_packing_finds_the_matching_lock_in_a_rack_pool_or_in_a_node_pool() -> None:
     """Whichever of them has the lock."""
     pools = [o.device_class(), *rack("a", "a1"), *o.equipped("z", "z1")]
     for device, pool in (("a1", "a"), ("z1", "z")):
@@ -216,7 +216,7 @@ def test_packing_compares_racks_with_nodes_of_the_same_class() -> None:
         assert World(*pools, held, scoring=True).place("pod", "A") == [device]
 
 
-def test_a_full_lock_in_another_rack_is_not_waited_for() -> None:
+def test_pod_takes_a_clean_device_when_the_locked_device_in_another_rack_is_full() -> None:
     racks = [o.device_class(), *rack("a", "a1"), *rack("b")]
     racks[-1]["spec"]["devices"] = [o.device("b1", slots="1")]
     held = o.allocated(o.claim("held", "A"), "b1", pool="b")
@@ -258,7 +258,9 @@ def test_a_deallocation_by_the_scheduler_excludes_the_node() -> None:
 
 
 @pytest.mark.parametrize("drained", [False, True])
-def test_a_claim_whose_last_pod_ended_stays_on_its_node_for_a_pod_on_the_way_there(drained: bool) -> None:
+def test_deallocated_claim_cannot_change_its_node_during_the_cool_down_unless_the_node_is_drained(
+    drained: bool,
+) -> None:
     """kube-scheduler saw the old allocation, and can take seconds to bind the next pod to that node."""
     big = [{"name": "c", "resources": {"requests": {"cpu": "6"}}}]
     w = two(cool_down=30.0)
@@ -275,7 +277,7 @@ def test_a_claim_whose_last_pod_ended_stays_on_its_node_for_a_pod_on_the_way_the
     assert node_of(w.decide("next")) == "node-b"
 
 
-def test_nominated_node_is_never_excluded() -> None:
+def test_nominated_node_is_used_even_after_a_deallocation_there() -> None:
     w = two()
     w.place("pod", "A")
     raw = w.objects[("ResourceClaim", "default", "pod")]
@@ -284,7 +286,7 @@ def test_nominated_node_is_never_excluded() -> None:
     assert node_of(w.decide("pod")) == "node-a"
 
 
-def test_back_off_visits_another_zone_first() -> None:
+def test_pod_tries_another_zone_first_after_kube_scheduler_refused_its_node() -> None:
     labels = {"topology.kubernetes.io/zone": "z1"}
     w = two(a={"labels": labels}, b={"labels": labels}, cool_down=0.0)
     w.show(*o.equipped("node-c", "nic-c", labels={"topology.kubernetes.io/zone": "z2"}))
@@ -294,7 +296,7 @@ def test_back_off_visits_another_zone_first() -> None:
     assert node_of(w.decide("pod")) == "node-c"
 
 
-def test_pod_anti_affinity_and_spread() -> None:
+def test_required_pod_affinity_anti_affinity_and_topology_spread_choose_the_node() -> None:
     term = {"labelSelector": {"matchLabels": {"app": "first"}}, "topologyKey": "kubernetes.io/hostname"}
     anti = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
     near = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
@@ -364,7 +366,7 @@ def test_all_affinity_terms_have_to_select_the_same_pod() -> None:
     assert node_of(w.decide("pod")) == "node-b"
 
 
-def test_the_first_pod_of_a_group_can_go_anywhere() -> None:
+def test_first_pod_that_matches_its_own_pod_affinity_can_go_to_any_node() -> None:
     w = two(labelled("there", "node-b", tier="web"))
     group = near(({"tier": "web"}, HOST), ({"app": "group"}, HOST))
     w.show(o.claim("pod", "A"))
@@ -381,7 +383,7 @@ def test_spread_by_two_keys_counts_only_nodes_that_have_both() -> None:
     assert node_of(decide(w, topologySpreadConstraints=by)) == "node-a"
 
 
-def test_spread_ignores_pods_on_ignored_nodes() -> None:
+def test_topology_spread_ignores_pods_on_nodes_outside_the_node_selector() -> None:
     w = two(a={"labels": {"zone": "z1", "nics": "yes"}}, b={"labels": {"zone": "z2", "nics": "yes"}})
     w.show(o.node("node-c", {"zone": "z1"}))
     w.show(*(o.pod(f"x{number}", ["none"], nodeName="node-c") for number in range(3)))
@@ -418,7 +420,7 @@ def test_a_pod_with_many_affinity_terms_does_not_delay_others(monkeypatch: pytes
     assert 0 < looked_at < 1000
 
 
-def test_a_pod_without_affinity_is_compared_only_with_anti_affinity_of_others(
+def test_pod_without_affinity_is_placed_without_scanning_all_pods(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """A decision must not look at every pod of the cluster."""
@@ -435,7 +437,7 @@ def test_a_pod_without_affinity_is_compared_only_with_anti_affinity_of_others(
         decide(w, "picky", affinity=anti)
 
 
-def test_anti_affinity_of_running_pods_counts_too() -> None:
+def test_anti_affinity_of_a_running_pod_keeps_a_new_pod_off_its_node() -> None:
     term = {"labelSelector": {"matchLabels": {"app": "pod"}}, "topologyKey": "kubernetes.io/hostname"}
     anti = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
     w = two(o.pod("running", ["none"], nodeName="node-a", affinity=anti))
@@ -512,7 +514,7 @@ def test_pods_are_sorted_by_priority_age_and_name() -> None:
     assert [name for _, name in w.engine.pods()] == ["first", "a", "b", "late"]
 
 
-def test_unknown_fields_of_a_claim_fail_closed() -> None:
+def test_claim_with_an_unknown_field_is_refused_as_unsupported() -> None:
     raw = o.claim("pod", "A", requests=[o.request(future={"a": 1})])
     w = two(raw, o.pod("pod"))
     refused = w.decide("pod")
@@ -521,7 +523,7 @@ def test_unknown_fields_of_a_claim_fail_closed() -> None:
     assert "spec.devices.requests[0].exactly.future" in refused.message
 
 
-def test_missing_device_class_is_named() -> None:
+def test_pod_with_a_missing_device_class_is_refused_by_name_and_placed_once_it_exists() -> None:
     w = nics()
     refused = w.refuse("pod", "A", requests=[o.request("gpu", "gone"), o.request("nic")])
     assert refused.message.startswith("claim pod: DeviceClass gone does not exist; create it")
@@ -543,7 +545,7 @@ def test_messages_do_not_name_claims_of_other_pods() -> None:
     assert "subnet=A" in text
 
 
-def test_writes_wait_for_assumed_claims_of_the_same_pod() -> None:
+def test_allocation_is_written_after_the_unconfirmed_allocation_of_a_shared_claim() -> None:
     w = two(o.claim("shared", "A"), o.claim("own", "A"))
     w.show(o.pod("first", ["shared"]), o.pod("second", ["shared", "own"]))
     first = w.assume_for("first")

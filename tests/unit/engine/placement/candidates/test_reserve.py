@@ -41,7 +41,7 @@ def nodes_of_each(w, workloads, request=None, **spec):
 
 @pytest.mark.parametrize("strategy", [ScoringStrategy.LEAST_STRANDED, ScoringStrategy.LEAST_ALLOCATED])
 @pytest.mark.parametrize("why", APART)
-def test_idle_devices_of_another_team_change_nothing(why, strategy):
+def test_idle_devices_that_the_pod_cannot_use_do_not_count_for_the_clean_reserve(why, strategy):
     node, device, spec = APART[why]
     assert nodes_of_each(cluster(6, 6, node, device, scoring_strategy=strategy), 4, **spec) == [
         3,
@@ -51,7 +51,7 @@ def test_idle_devices_of_another_team_change_nothing(why, strategy):
     ]
 
 
-def test_nor_do_they_for_a_pod_that_selects_many_nodes():
+def test_unselected_nodes_do_not_count_for_the_clean_reserve_when_the_pod_selects_many_nodes():
     w = cluster(102, 102, {}, {}, clean_reserve=0.97)
     assert nodes_of_each(w, 2, nodeSelector=OURS) == [3, 1]
 
@@ -63,13 +63,13 @@ def test_full_devices_of_another_team_do_not_stop_spreading():
     assert nodes_of_each(w, 1) == [3]
 
 
-def test_tolerated_nodes_and_devices_count():
+def test_tolerated_tainted_nodes_and_devices_count_for_the_clean_reserve():
     tolerations = [{"key": "team", "operator": "Exists"}]
     w = cluster(6, 6, {"taints": [TAINT]}, {"taints": [TAINT]})
     assert nodes_of_each(w, 3, o.request(tolerations=tolerations), tolerations=tolerations) == [3, 3, 1]
 
 
-def test_nodes_count_once_their_taint_has_gone():
+def test_nodes_count_for_the_clean_reserve_once_their_taint_is_removed():
     w = cluster(2, 6, {"taints": [TAINT]}, {})
     assert nodes_of_each(w, 1) == [1]
     w.show(*(o.node(f"theirs-{number}") for number in range(6)))

@@ -21,7 +21,7 @@ def cluster(nodes: int) -> World:
     return World(*raws)
 
 
-def test_a_nominated_node_that_the_pod_does_not_select_counts_once() -> None:
+def test_refusal_counts_a_nominated_node_once_when_the_node_selector_excludes_it() -> None:
     w = cluster(2)
     status = {"nominatedNodeName": "node-0"}
     w.show(o.claim("pod", "A"), o.pod("pod", nodeSelector={"kubernetes.io/hostname": "gone"}, status=status))
@@ -29,7 +29,9 @@ def test_a_nominated_node_that_the_pod_does_not_select_counts_once() -> None:
     assert w.decide("pod").message.startswith("0/2 nodes are available: 2 node(s) didn't match")
 
 
-def test_searches_that_are_given_up_leave_other_nodes_their_steps(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_device_searches_that_hit_the_step_limit_do_not_prevent_placement_on_another_node(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(budget, "MAX_STEPS", 300)
     monkeypatch.setattr(budget, "MAX_ALL_STEPS", 500)
     requests = [o.request(f"r{i}", slots=str(9 + i % 8)) for i in range(9)]  # no device holds two
@@ -43,7 +45,7 @@ def test_searches_that_are_given_up_leave_other_nodes_their_steps(monkeypatch: p
     assert w.decide("pod").node == "z"
 
 
-def test_only_pools_that_the_request_could_use_are_named():
+def test_refusal_names_an_unusable_pool_only_if_the_request_could_use_it():
     w = nics(o.device_slice(name="other", driver="aaa.example.com"))
     assert "asks for 3 devices, and 2 match" in w.refuse("many", "A", requests=[o.request(count=3)]).message
     assert w.place("all", "A", requests=[o.request(allocationMode="All")]) == ["eth1", "eth2"]
@@ -52,7 +54,7 @@ def test_only_pools_that_the_request_could_use_are_named():
 
 
 @pytest.mark.parametrize("extractors", [o.metadata_slice, o.affinity_driver])
-def test_a_pool_with_extractors_but_no_fence_is_called_that(extractors):
+def test_refusal_says_that_a_pool_has_extractors_but_no_fence(extractors):
     w = World(o.node(), o.device_class(), extractors(), o.device_slice([o.device(fence=False)]))
     assert f"driver {o.DRIVER}: pool node-a has extractors but no fence" in str(
         w.try_place("pod", "A").finding

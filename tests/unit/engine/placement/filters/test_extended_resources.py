@@ -48,11 +48,11 @@ def test_each_gpu_gets_one_pod_also_before_the_pods_are_bound():
     assert place(w, "third").diagnosis.counts() == {Cause.INSUFFICIENT(resource=GPU): 3}
 
 
-def test_the_name_that_each_class_has_counts_too():
+def test_pod_can_request_a_device_by_the_implicit_resource_name_of_its_device_class():
     assert place(cluster(), "pod", **wanting(resource="deviceclass.resource.kubernetes.io/gpu")) == "c"
 
 
-def test_a_device_plugin_without_a_free_gpu_hides_those_of_a_driver():
+def test_dra_gpus_are_ignored_on_a_node_where_a_device_plugin_offers_the_resource():
     w = cluster(gpus("b", 4))
     assert place(w, "pod", **wanting(2)).reason is Reason.NO_NODE
 
@@ -64,7 +64,7 @@ def test_a_gpu_that_kube_scheduler_has_allocated_before_the_bind_counts_once():
     assert place(w, "second") == "c"
 
 
-def test_a_pod_is_tried_again_when_a_gpu_is_released():
+def test_pod_is_tried_again_when_a_gpu_is_deallocated():
     w = World(o.device_class(), CLASS, *o.equipped("c"), gpus("c"), in_use("old", "c"))
     w.show(o.claim("pod", "A"), o.pod("pod", **wanting()))
     assert (w.turns(), w.engine.assumed()) == ({"pod"}, ())
@@ -72,7 +72,7 @@ def test_a_pod_is_tried_again_when_a_gpu_is_released():
     assert (w.turns(), w.engine.pinned_node(("default", "pod"))) == ({"pod"}, "c")
 
 
-def test_the_newest_class_of_a_resource_counts():
+def test_newest_device_class_wins_when_two_map_the_same_extended_resource():
     nothing = o.device_class("a-newer", selectors=[o.cel("false")], extendedResourceName=GPU)
     nothing["metadata"]["creationTimestamp"] = "2026-01-02T00:00:00Z"
     w = World(o.device_class(), nothing, CLASS, *o.equipped("c"), gpus("c"))
@@ -89,7 +89,7 @@ def test_a_pod_without_claims_is_left_alone_while_a_device_plugin_can_serve_it(s
     assert w.decide("pod").reason is Reason.UNSUPPORTED
 
 
-def test_a_pod_that_can_get_no_gpu_holds_no_nic():
+def test_pod_that_can_get_no_gpu_is_not_allocated_a_nic():
     w = cluster(*ADOPTED)
     assert (
         place(w, "elsewhere", nodeSelector={"kubernetes.io/hostname": "c"}, **wanting()).reason
@@ -99,7 +99,7 @@ def test_a_pod_that_can_get_no_gpu_holds_no_nic():
 
 
 @pytest.mark.parametrize("source", ["plugin", "driver"])
-def test_planned_nodes_have_as_many_gpus_as_their_sample(source):
+def test_planned_new_nodes_have_as_many_gpus_as_the_sampled_node_of_their_group(source):
     w = Scaling(node_group(), CLASS, *([gpus("former", 2)] if source == "driver" else []))
     w.remember(allocatable={GPU: "2"} if source == "plugin" else {})
     w.want(*"aaaaa", **wanting())

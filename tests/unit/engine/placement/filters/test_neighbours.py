@@ -10,7 +10,7 @@ from sharing_affinity.engine import Placed, Unplaced
 OF_TEAM = {"namespaceSelector": {"matchLabels": {"team": "red"}}}
 
 
-def test_a_label_on_a_namespace_wakes_the_pod_that_selects_it():
+def test_labelling_a_namespace_requeues_the_pod_whose_affinity_selects_it():
     w = Zones(3)
     w.show(namespace("other"))
     w.pod("cache", namespace="other", nodeName="n002")
@@ -22,23 +22,23 @@ def test_a_label_on_a_namespace_wakes_the_pod_that_selects_it():
     assert w.engine.pinned_node(("default", name)) == "n002"
 
 
-def test_namespace_labels_exclude_no_node_if_no_namespace_is_known():
+def test_namespace_selector_in_pod_affinity_excludes_no_node_if_no_namespace_is_known():
     assert isinstance(Zones(1).ask("web", **requires_pod("cache", **OF_TEAM)), Placed)
 
 
 @pytest.mark.parametrize(("domains", "answer"), [(3, Placed), (4, Unplaced)])
-def test_missing_domains_count_as_empty(domains, answer):
+def test_topology_spread_counts_domains_missing_for_min_domains_as_empty(domains, answer):
     w = Zones(3)
     w.land("web", 3, **spreads("web"))
     assert isinstance(w.ask("web", **spreads("web", minDomains=domains)), answer)
 
 
-def test_match_label_keys_count_without_an_api_server():
+def test_topology_spread_applies_match_label_keys_without_an_api_server():
     spread = spreads("web", labelSelector={}, matchLabelKeys=["app"])
     assert Zones(3).land("web", 3, **spread) == ["n000", "n001", "n002"]
 
 
-def test_the_second_pod_of_a_zone_waits_for_the_first_of_the_others():
+def test_spread_pod_waits_until_earlier_pods_in_the_other_zones_are_bound():
     w = Zones(3, bind_wait=100.0)
     first = [w.allocate("web", **spreads("web")) for _ in range(3)]
     name = w.pod("web", **spreads("web"))
@@ -50,7 +50,7 @@ def test_the_second_pod_of_a_zone_waits_for_the_first_of_the_others():
     assert w.engine.pinned_node(("default", name)) == "n000"
 
 
-def test_binds_that_come_one_by_one_leave_no_pause_behind():
+def test_pod_waiting_for_earlier_binds_is_retried_at_once_after_each_bind():
     w = Zones(3, bind_wait=100.0)
     first = [w.allocate("web", **spreads("web")) for _ in range(3)]
     name = w.pod("web", **spreads("web"))
@@ -62,7 +62,7 @@ def test_binds_that_come_one_by_one_leave_no_pause_behind():
     assert w.engine.pinned_node(("default", name)) == "n000"
 
 
-def test_a_pod_waits_only_a_while_for_the_pod_that_it_needs():
+def test_pod_waits_for_the_bind_of_its_affinity_target_only_until_a_timeout():
     w = Zones(3, bind_wait=10.0)
     cache = w.allocate("cache")
     name = w.pod("web", **requires_pod("cache"))

@@ -20,7 +20,7 @@ def with_gpus(*pools, **where):
     return w
 
 
-def test_the_gpu_of_a_placed_pod_is_taken_until_the_pod_goes():
+def test_ordinary_gpu_counts_as_taken_by_a_placed_pod_until_that_pod_is_deleted():
     w = with_gpus("n001", "n002")
     placed = [w.allocate("train", claims=[name]) for name in "ab"]
     assert [one.node for one in placed] == ["n001", "n002"]
@@ -33,7 +33,7 @@ def test_the_gpu_of_a_placed_pod_is_taken_until_the_pod_goes():
     assert w.engine.assumed()
 
 
-def test_a_network_device_is_taken_for_all_nodes():
+def test_network_device_needed_by_a_placed_pod_counts_as_taken_on_all_nodes():
     w = with_gpus("fabric", allNodes=True)
     w.allocate("train", claims=["a"])
     assert isinstance(w.ask("train", claims=["b"]), Unplaced)
@@ -45,7 +45,7 @@ def test_pods_that_share_an_ordinary_claim_share_the_node():
     assert [w.allocate("train", subnet=subnet, claims=["a"]).node for subnet in "AB"] == ["n001", "n001"]
 
 
-def test_a_first_choice_is_left_to_kube_scheduler_until_it_is_taken():
+def test_claim_that_prefers_an_ordinary_device_is_left_to_kube_scheduler_until_that_is_taken():
     w = with_gpus("n002")
     name = w.pod("web", claim=EITHER)
     assert w.decide(name).reason is Reason.NOT_OURS
@@ -55,7 +55,7 @@ def test_a_first_choice_is_left_to_kube_scheduler_until_it_is_taken():
     assert isinstance(decided.decision, Placed)
 
 
-def test_the_other_claim_of_the_pod_goes_to_the_node_with_the_first_choice():
+def test_nic_is_allocated_on_the_node_with_the_ordinary_gpu_that_another_claim_prefers():
     w = with_gpus("n002")
     w.show(o.claim("either", "A", **EITHER))
     placed = w.allocate("web", claims=["either"])
@@ -64,14 +64,14 @@ def test_the_other_claim_of_the_pod_goes_to_the_node_with_the_first_choice():
 
 
 @pytest.mark.parametrize(("age", "placed"), [(1, False), (10, True)])
-def test_the_second_choice_is_taken_if_kube_scheduler_keeps_refusing_the_first(age, placed):
+def test_second_alternative_is_allocated_if_kube_scheduler_keeps_refusing_the_first(age, placed):
     w = with_gpus("n002")
     w.now += age
     refused = {"type": "PodScheduled", "status": "False", "message": "cannot allocate all claims"}
     assert isinstance(w.ask("web", claim=EITHER, status={"conditions": [refused]}), Placed) is placed
 
 
-def test_a_constraint_that_ordinary_devices_never_meet_is_named():
+def test_refusal_names_a_constraint_that_ordinary_devices_can_never_meet():
     w = nics(o.device_slice([{"name": "gpu-0"}], "gpus", driver="gpu.example.com"))
     w.show(o.device_class("gpu", selectors=[o.cel('device.driver == "gpu.example.com"')]))
     constraints = [{"matchAttribute": "gpu.example.com/numa"}]

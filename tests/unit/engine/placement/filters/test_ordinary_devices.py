@@ -29,7 +29,7 @@ def test_a_claim_without_keys_is_left_to_kube_scheduler_while_ordinary_devices_a
     assert decision.retry_at > w.now
 
 
-def test_it_is_refused_with_a_reason_once_they_are_in_use() -> None:
+def test_claim_without_keys_is_refused_once_the_ordinary_devices_are_in_use() -> None:
     holder = o.allocated(o.claim("holder"), "eth1", pool="node-b", share=None)
     decision = world(holder, o.claim("plain"), o.pod("plain")).decide("plain")
 
@@ -37,7 +37,7 @@ def test_it_is_refused_with_a_reason_once_they_are_in_use() -> None:
     assert "no value for sharing affinity key subnet" in decision.message
 
 
-def test_it_is_refused_when_the_pod_cannot_run_on_their_nodes() -> None:
+def test_claim_without_keys_is_refused_when_its_pod_cannot_reach_ordinary_devices() -> None:
     pod = o.pod("plain", nodeSelector={"kubernetes.io/hostname": "node-a"})
 
     assert isinstance(world(o.claim("plain"), pod).decide("plain"), Unplaced)
@@ -54,14 +54,14 @@ def test_an_unfenced_pool_is_left_to_kube_scheduler_while_it_has_room() -> None:
     assert "Unfenced" in refused.message
 
 
-def test_an_extractor_that_fails_does_not_alarm_either() -> None:
+def test_claim_is_left_to_kube_scheduler_if_an_extractor_fails_but_ordinary_devices_are_free() -> None:
     """kube-scheduler does not run extractors."""
     w = world(o.claim("odd", configs=[o.config(o.nic(None, subnetID=7))]), o.pod("odd"))
 
     assert isinstance(w.decide("odd"), NotServed)
 
 
-def test_another_claim_that_no_device_matches_is_the_reason() -> None:
+def test_refusal_names_the_second_claim_of_a_pod_when_no_device_matches_it() -> None:
     gpu = o.claim("gpu", requests=[o.request("gpu", "gpu")])
     gpus = o.device_class("gpu", selectors=[o.cel('device.driver == "gpu.example.com"')])
     w = nics(gpus, gpu, o.claim("nic", "A"))

@@ -28,11 +28,11 @@ def full(*priorities):
 
 
 @pytest.mark.parametrize(("worse", "better"), [([5], [4, 4]), ([5, 2], [5, 1]), ([5, -9], [5])])
-def test_the_least_important_victims(worse, better):
+def test_preemption_picks_the_node_with_the_lowest_priority_victims(worse, better):
     assert full(worse, better).ask("web", **URGENT).node == "n001"
 
 
-def test_the_victim_that_started_last():
+def test_preemption_picks_the_node_whose_victim_started_last():
     w = Zones(3)
     for node, day in zip(w.names, "132", strict=True):
         w.pod("old", nodeName=node, status={"startTime": f"2026-01-0{day}T00:00:00Z"}, **o.cpu("1"))
@@ -47,13 +47,13 @@ def test_the_victim_that_started_last():
         (budget("n000", 1, disruptedPods={"n000-0": o.EPOCH}), "n000"),
     ],
 )
-def test_a_budget_counts_before_priorities(protection, node):
+def test_preemption_avoids_violating_a_disruption_budget_before_comparing_priorities(protection, node):
     w = full([1, 1], [9])
     w.show(protection)
     assert w.ask("web", **URGENT).node == node
 
 
-def test_a_budget_is_spared_beyond_the_first_hundred_nodes():
+def test_preemption_searches_beyond_100_nodes_to_avoid_violating_a_disruption_budget():
     w = Zones(120)
     for node in w.names:
         w.pod("batch" if node == "n117" else "database", nodeName=node, **o.cpu("1"))
@@ -61,11 +61,11 @@ def test_a_budget_is_spared_beyond_the_first_hundred_nodes():
     assert w.ask("web", **URGENT).node == "n117"
 
 
-def test_pods_that_still_fit_are_no_victims():
+def test_preemption_spares_the_pods_that_still_fit_beside_the_preemptor():
     assert full([3, 1, 2]).ask("web", priority=100, **o.cpu("4")).victims == (("default", "n000-1"),)
 
 
-def test_the_nominated_node_stays_while_its_victims_end():
+def test_preemptor_keeps_its_nominated_node_although_another_has_cheaper_victims():
     assert full([1], [9]).ask("web", status={"nominatedNodeName": "n001"}, **URGENT).node == "n001"
 
 
@@ -73,7 +73,7 @@ def test_the_nominated_node_stays_while_its_victims_end():
     ("old", "new"),
     [({}, requires_pod("old", "podAntiAffinity")), (requires_pod("web", "podAntiAffinity"), {})],
 )
-def test_anti_affinity_of_either_pod_makes_a_victim(old, new):
+def test_pod_is_preempted_when_its_or_the_preemptors_anti_affinity_conflicts(old, new):
     w = full([0])
     victim = w.pod("old", nodeName="n000", **old)
     assert w.ask("web", priority=1, **new).victims == (("default", victim),)
@@ -81,19 +81,19 @@ def test_anti_affinity_of_either_pod_makes_a_victim(old, new):
     assert isinstance(w.ask("web", **new), Unplaced)
 
 
-def test_required_spread_makes_a_victim():
+def test_pod_is_preempted_to_satisfy_a_required_topology_spread():
     w = Zones(1)
     w.show(o.node("without-nics"))
     victim = w.pod("web", nodeName="n000")
     assert w.ask("web", priority=1, **spreads("web", HOST)).victims == (("default", victim),)
 
 
-def test_pods_of_other_nodes_are_no_victims():
+def test_preemption_does_not_evict_pods_of_other_nodes_to_satisfy_zone_anti_affinity():
     w = full([0])
     w.show(o.node("without-nics", {ZONE: "z0"}))
     w.pod("old", nodeName="without-nics")
     assert isinstance(w.ask("web", priority=1, **requires_pod("old", "podAntiAffinity", key=ZONE)), Unplaced)
 
 
-def test_a_pod_does_not_evict_the_pod_that_it_needs():
+def test_preemptor_does_not_evict_the_pod_that_its_affinity_requires():
     assert isinstance(full([0]).ask("web", **URGENT, **requires_pod("n000")), Unplaced)

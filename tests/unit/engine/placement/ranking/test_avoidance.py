@@ -53,7 +53,7 @@ def stuck(size=4, nodes=("n000",), **options):
 
 @pytest.mark.parametrize("size", [4, 120])
 @pytest.mark.parametrize("replica", [False, True])
-def test_no_new_pod_joins_holders_that_never_started(size, replica):
+def test_new_pods_avoid_a_device_whose_pods_never_started(size, replica):
     w = stuck(size)
     landed = [w.start(replica=replica) for _ in range(8)]
     assert ("n000", "eth1") not in landed
@@ -62,21 +62,21 @@ def test_no_new_pod_joins_holders_that_never_started(size, replica):
 
 
 @pytest.mark.parametrize("size", [4, 120])
-def test_the_clean_device_beside_it_gives_the_node_no_advantage(size):
+def test_node_gains_no_packing_advantage_from_a_device_whose_pods_never_started(size):
     w = Starts(size).hold("n000", **o.cpu("6"))
     w.now += GRACE
     assert w.start()[0] != "n000"
 
 
 @pytest.mark.parametrize("replica", [False, True])
-def test_a_large_cluster_finds_the_one_good_lock_among_many(replica):
+def test_pod_in_a_large_cluster_finds_the_only_locked_device_on_which_pods_start(replica):
     w = Starts(120, spread_devices=1)
     w.hold(*w.names[:40], replica=replica).hold("n077", running=True, replica=replica, **o.cpu("6"))
     w.now += GRACE
     assert {w.start(replica=replica) for _ in range(8)} == {("n077", "eth1")}
 
 
-def test_a_pod_that_is_just_starting_costs_no_advantage():
+def test_device_is_avoided_only_after_its_pod_has_been_starting_for_the_grace_period():
     w = Starts(4).hold("n002")
     w.now += GRACE - 1
     assert w.start() == ("n002", "eth1")
@@ -84,7 +84,7 @@ def test_a_pod_that_is_just_starting_costs_no_advantage():
     assert w.start() != ("n002", "eth1")  # the younger holder does not clear the device
 
 
-def test_the_time_before_the_bind_does_not_count():
+def test_time_before_the_bind_does_not_count_towards_the_start_grace_period():
     w = Starts(4)
     w.now += 10 * GRACE
     assert w.hold("n002").start() == ("n002", "eth1")
@@ -93,26 +93,26 @@ def test_the_time_before_the_bind_does_not_count():
 @pytest.mark.parametrize(
     ("entry", "joins"), [({}, False), ({"status": "True"}, True), ({"device": "eth2"}, True)]
 )
-def test_the_driver_can_say_it_sooner(entry, joins):
+def test_device_is_avoided_at_once_when_its_driver_reports_it_not_ready(entry, joins):
     w = Starts(4).hold("n002")
     w.report(**entry)
     assert (w.start() == ("n002", "eth1")) == joins
 
 
-def test_one_started_holder_keeps_the_advantage():
+def test_device_is_not_avoided_if_one_of_its_pods_has_started():
     w = Starts(4).hold("n002").hold("n002", running=True)
     w.report()
     w.now += GRACE
     assert w.start() == ("n002", "eth1")
 
 
-def test_the_advantage_returns_when_the_holder_starts():
+def test_device_is_no_longer_avoided_when_its_pod_starts():
     w = stuck(nodes=["n002"])
     w.show({**w.objects["Pod", "default", w.last], "status": {"phase": "Running"}})
     assert w.start() == ("n002", "eth1")
 
 
-def test_a_claim_whose_pod_is_not_known_may_have_started():
+def test_device_is_not_avoided_if_a_claim_on_it_belongs_to_an_unknown_pod():
     w = stuck(nodes=["n002"])
     claim = o.allocated(o.claim("extended", "A"), pool="n002")
     claim["status"]["reservedFor"] = [{"resource": "pods", "name": "old", "uid": "old"}]
@@ -131,26 +131,26 @@ def test_a_claim_whose_pod_is_not_known_may_have_started():
     ],
     ids=["packing", "scores alone", "nominated", "preempting", "first fit"],
 )
-def test_another_device_of_the_node_comes_first(options, spec, device):
+def test_pod_takes_another_device_of_the_node_instead_of_one_on_which_no_pod_starts(options, spec, device):
     w = stuck(1, **options)
     w.pod("batch", nodeName="n000", **o.cpu("1"))
     assert w.start(**spec) == ("n000", device)
 
 
-def test_the_device_stays_usable():
+def test_device_on_which_no_pod_starts_is_still_used_if_no_other_fits():
     w = stuck(1)
     assert w.start(subnet="B") == ("n000", "eth2")
     assert w.start() == ("n000", "eth1")
 
 
-def test_what_the_pod_states_still_wins():
+def test_preferred_node_affinity_outranks_avoiding_a_device_on_which_no_pod_starts():
     w = stuck().hold("n001", running=True)
     assert devices(w.ask("web", **prefers_node(HOST, "n000"))) == ["eth2"]
     w.hold("n000", subnet="B")
     assert w.start(**prefers_node(HOST, "n000")) == ("n000", "eth1")
 
 
-def test_the_first_alternative_still_wins():
+def test_first_available_order_outranks_avoiding_a_device_on_which_no_pod_starts():
     w = stuck(1)
     ways = [{"name": name, "deviceClassName": name} for name in ("first", "second")]
     for name, device in (("first", "eth1"), ("second", "eth2")):
@@ -161,7 +161,7 @@ def test_the_first_alternative_still_wins():
 
 
 @pytest.mark.parametrize(("size", "locked"), [(2, 3), (6, 6)])
-def test_a_setting_that_starts_nowhere_leaves_the_clean_reserve(size, locked):
+def test_setting_whose_pods_never_start_does_not_lock_the_reserve_of_clean_devices(size, locked):
     w, landed = Starts(size), set()
     for _ in range(12):
         landed.add(w.start())
@@ -169,20 +169,20 @@ def test_a_setting_that_starts_nowhere_leaves_the_clean_reserve(size, locked):
     assert len(landed) == locked
 
 
-def test_a_restart_changes_nothing():
+def test_same_device_is_avoided_after_an_operator_restart():
     w = stuck()
     name = w.pod("web")
     before, after = w.decide(name), w.restarted().decide(name)
     assert (after.node, devices(after)) == (before.node, devices(before)) != ("n000", ["eth1"])
 
 
-def test_the_ranking_says_why():
+def test_ranking_explains_that_a_device_was_avoided_because_no_pod_starts_on_it():
     ranking = stuck(ranked=True).ask("web").ranking
     assert ranking.why == "packing: no pod starts on the device that it would have shared on n000"
     assert ranking.nodes[0].new_locks == 1
 
 
-def test_other_decisions_check_one_device_and_are_made_once(monkeypatch):
+def test_placement_on_a_healthy_device_checks_only_that_device_and_is_not_repeated(monkeypatch):
     w = Starts(120)
     w.hold(*w.names[:30], running=True)
     checked = []
@@ -206,7 +206,7 @@ def simulated(cli, age, phase="Pending"):
     return {d["device"] for d in cli.answer("simulate", "-f", file)["devices"] if d["state"] == "Locked"}
 
 
-def test_simulate_measures_the_time_in_files_by_their_youngest_pod(cli):
+def test_simulate_takes_the_newest_pod_in_its_files_as_now_to_detect_stuck_pods(cli):
     assert simulated(cli, GRACE) == {"eth1", "eth2"}
     assert simulated(cli, GRACE // 2) == simulated(cli, GRACE, "Running") == {"eth1"}
 
@@ -239,7 +239,7 @@ def init_status(kind, now):
     ],
     ids=str,
 )
-def test_a_pod_joins_a_holder_whose_init_containers_make_progress(containers, joins):
+def test_device_is_not_avoided_while_the_init_containers_of_its_pod_make_progress(containers, joins):
     w = stuck()
     raw = w.objects["Pod", "default", w.last]
     statuses = [init_status(kind, w.now) for kind in containers]

@@ -9,7 +9,7 @@ from harness.engine.warm import Warm
 from sharing_affinity.engine.types import ScoringStrategy
 
 
-def test_the_rank_explains_each_decision_that_scored_all_nodes():
+def test_every_ranking_names_the_rank_field_that_decided():
     fields = set()
     for seed, options in enumerate(
         [{}, {"scoring_strategy": ScoringStrategy.LEAST_ALLOCATED}, {"packing": False}] * 2
@@ -25,7 +25,7 @@ def test_the_rank_explains_each_decision_that_scored_all_nodes():
     assert fields >= {"pod preferences", "crowds replicas", "new locks", "waste", "total score", "name"}
 
 
-def test_a_warm_node_that_lost_is_compared_before_better_ones():
+def test_ranking_shows_a_losing_node_with_the_setting_loaded_as_the_runner_up():
     w = Warm(3, each=4, ranked=True)
     for node in ("n000", "n001"):
         w.start(node, on=node)

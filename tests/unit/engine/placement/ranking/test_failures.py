@@ -35,21 +35,21 @@ def test_two_failures_in_a_row_send_the_next_pod_to_another_device(phases, devic
     assert after(*phases).start("next", "a") == [device]
 
 
-def test_another_namespace_still_gets_the_device():
+def test_device_with_failed_pods_of_one_namespace_is_still_used_by_another():
     assert after("Failed", "Failed").start("next", "a", namespace="other") == ["eth1"]
 
 
-def test_a_pod_gets_the_device_if_no_other_fits():
+def test_pod_gets_a_device_with_repeated_failures_if_no_other_fits():
     assert after("Failed", "Failed", devices=["eth1"]).start("next", "a") == ["eth1"]
 
 
-def test_the_device_is_used_again_after_a_while():
+def test_device_with_repeated_failures_is_used_again_after_15_minutes():
     world = after("Failed", "Failed")
     world.now += 901
     assert world.start("next", "a") == ["eth1"]
 
 
-def test_crashing_containers_count_as_failures():
+def test_two_crash_looping_pods_send_the_next_pod_to_another_device():
     world = after()
     for name in ("first", "second"):
         assert world.start(name, "a") == ["eth1"]
@@ -57,7 +57,7 @@ def test_crashing_containers_count_as_failures():
     assert world.start("next", "a") == ["eth2"]
 
 
-def test_a_pod_that_somebody_deletes_is_not_read():
+def test_deleted_pod_is_not_checked_for_a_failure():
     world = after()
     world.start("deleted", "a", restartPolicy="Never")
     world.change(("default", "deleted"), "metadata", deletionTimestamp="2026-01-01T00:01:00Z")

@@ -31,24 +31,24 @@ STRATEGIES = [{}, {"scoring_strategy": ScoringStrategy.MOST_ALLOCATED}]
 
 @pytest.mark.parametrize("options", STRATEGIES)
 @pytest.mark.parametrize("keys", KEYS)
-def test_four_pods_get_four_devices_on_two_nodes(keys, options):
+def test_spread_policy_gives_four_pods_four_devices_on_two_nodes(keys, options):
     w = Gpus(4, 2, KEYS[keys][0], spec=KEYS[keys][1], **options)
     found = w.start(4, **o.cpu("1"))
     assert (len(set(found)), len(nodes_of(found))) == (4, 2)
 
 
 @pytest.mark.parametrize("spec", [{}, {"allocationPolicy": "Pack"}])
-def test_pack_is_the_default(spec):
+def test_allocation_policy_defaults_to_pack(spec):
     assert Gpus(4, 2, spec=spec).start(4) == ["n000/d0"] * 4
 
 
-def test_a_driver_with_its_own_extractors_spreads_too():
+def test_spread_policy_applies_to_a_driver_that_publishes_its_own_extractors():
     w = Warm(2, each=4, keeps=False)
     w.show(o.affinity_driver([], **SPREAD))
     assert len({w.start("A") for _ in range(4)}) == 4
 
 
-def test_the_policy_changes_under_running_pods():
+def test_changed_allocation_policy_applies_to_new_pods_while_old_pods_run():
     w = Gpus(1, 8, (o.SUBNET,), spec={})
     w.start(8)
     w.show(o.affinity_driver(**SPREAD))
@@ -57,7 +57,7 @@ def test_the_policy_changes_under_running_pods():
     assert w.start(2) == ["n000/d2"] * 2
 
 
-def test_another_value_withholds_the_pools():
+def test_unknown_allocation_policy_makes_the_pools_unusable():
     refusal = Gpus(1, 2, spec={"allocationPolicy": "Balanced"}).ask("job")
     assert isinstance(refusal, Unplaced)
     assert "spec.allocationPolicy: Balanced" in str(refusal.diagnosis)
@@ -76,7 +76,7 @@ HAMI = {"cores": gpus.amount("100", "100", "1"), "memory": gpus.amount("80Gi", "
     ],
     ids=["shares", "unlimited", "memory", "cores and memory"],
 )
-def test_the_device_with_the_fewest_claims_wins(device, requests):
+def test_spread_policy_picks_the_device_with_the_fewest_claims(device, requests):
     w = Gpus(2, 2, device=device)
     for number in range(12):
         w.start(requests=requests[number % len(requests)])
@@ -91,7 +91,7 @@ def test_a_pod_with_several_devices_takes_the_node_where_all_are_idle():
     assert w.start(requests=asks(2)) == ["n029/d0", "n029/d1"]
 
 
-def test_two_requests_of_a_pod_get_two_devices():
+def test_spread_policy_gives_two_requests_of_a_pod_two_devices():
     assert Gpus(1, 2).start(requests=[o.request("a"), o.request("b")]) == ["n000/d0", "n000/d1"]
 
 
@@ -102,7 +102,7 @@ def test_devices_that_all_nodes_reach_are_spread_too():
 
 
 @pytest.mark.parametrize("device", [o.device(slots="4"), o.device(slots=None)], ids=["shares", "unlimited"])
-def test_a_sample_of_a_large_cluster_has_the_least_used_device(device):
+def test_spread_policy_finds_the_least_used_device_in_a_large_cluster(device):
     w = Gpus(110, 1, device=device)
     w.start(110)
     assert w.crowds() == [1] * 110
@@ -113,14 +113,14 @@ def test_a_sample_of_a_large_cluster_has_the_least_used_device(device):
 # --- devices that stay idle ---
 
 
-def test_the_last_idle_device_stays_for_another_value():
+def test_spread_policy_keeps_the_last_idle_device_for_another_key_value():
     w = Gpus(2, 2, (o.SUBNET,))
     w.start(12)
     assert w.crowds() == [4, 4, 4]
     assert w.start(subnet="B") == ["n001/d1"]
 
 
-def test_fewer_devices_stay_idle_as_the_others_fill():
+def test_spread_policy_keeps_fewer_devices_idle_as_the_others_fill():
     w, idle = Gpus(5, 8, (o.SUBNET,)), {}
     for _ in range(120):
         w.start()
@@ -128,7 +128,7 @@ def test_fewer_devices_stay_idle_as_the_others_fill():
     assert idle == {1: 39, 2: 8, 3: 4, 4: 3}
 
 
-def test_without_keys_a_device_stays_idle_only_while_a_claim_has_a_whole_one():
+def test_spread_without_keys_keeps_a_device_idle_only_while_a_claim_uses_a_whole_device():
     w = Gpus(1, 8)
     w.start(requests=WHOLE)
     whole = w.placed.pod[1]
@@ -145,26 +145,26 @@ def test_a_claim_of_all_memory_keeps_no_device_idle_if_others_can_join_it():
     assert w.crowds() == [1] * 8
 
 
-def test_devices_that_the_pod_cannot_use_are_no_reserve():
+def test_devices_that_the_pod_cannot_use_do_not_count_as_idle_reserve():
     w = Gpus(4, 2, (o.SUBNET,))
     assert w.start(2, nodeSelector={HOST: "n001"}) == ["n001/d0"] * 2
 
 
 @pytest.mark.parametrize(("nodes", "count", "used"), [(1, 4, 8), (2, 8, 16), (1, 2, 4)])
-def test_the_reserve_does_not_grow_with_the_size_of_a_pod(nodes, count, used):
+def test_idle_reserve_does_not_stop_pods_with_many_devices_from_spreading(nodes, count, used):
     w = Gpus(nodes, 8, (o.SUBNET,))
     assert len(set(w.start(2, requests=asks(count)))) == used
 
 
 @pytest.mark.parametrize(("reserve", "idle"), [(1, 8), (0.5, 8), (0.1, 4), (0.01, 1), (0, 0)])
-def test_a_clean_reserve_below_a_fifth_bounds_the_reserve(reserve, idle):
+def test_small_clean_reserve_option_caps_the_devices_that_spread_keeps_idle(reserve, idle):
     w = Gpus(5, 8, (o.SUBNET,), clean_reserve=reserve)
     w.start(44)
     assert 40 - len(w.claims) == idle
 
 
 @pytest.mark.parametrize("key", [o.SUBNET, PREFERRED])
-def test_a_key_of_a_config_has_a_reserve_only_while_a_claim_sets_it(key):
+def test_spread_keeps_a_device_idle_for_a_config_key_only_while_a_claim_sets_the_key(key):
     w = Gpus(1, 3, (key | {"default": "none"},))
     assert len(set(w.start(3, subnet=None))) == 3
     w = Gpus(1, 3, (key | {"default": "none"},))
@@ -172,30 +172,30 @@ def test_a_key_of_a_config_has_a_reserve_only_while_a_claim_sets_it(key):
     assert w.start(2, subnet=None) == ["n000/d1"] * 2
 
 
-def test_a_label_has_a_reserve_before_a_pod_sets_it():
+def test_spread_keeps_a_device_idle_for_a_label_key_even_before_a_pod_sets_the_label():
     assert Gpus(1, 2, ({"name": "tier", "podLabel": "tier", "default": "none"},)).start(2) == ["n000/d0"] * 2
 
 
-def test_a_partition_that_overlaps_one_in_use_is_no_reserve():
+def test_partition_that_overlaps_a_used_one_does_not_count_as_idle_reserve():
     w = Cards(2, (o.SUBNET,))
     w.start(requests=CARD)
     assert w.start(2, requests=HALF) == ["n000/d1-a"] * 2
 
 
 @pytest.mark.parametrize("nodes", [1, 8])
-def test_half_of_a_lock_limit_stays_unused(nodes):
+def test_spread_policy_leaves_half_of_a_namespaces_lock_limit_unused(nodes):
     w = Gpus(nodes, 16 // nodes, (o.SUBNET,), spec=SPREAD | {"lockLimits": {"default": 4}})
     w.start(8)
     assert w.crowds() == [4, 4]
 
 
-def test_near_its_lock_limit_a_pod_with_two_devices_takes_only_the_one_that_it_lacks():
+def test_two_device_pod_near_the_lock_limit_locks_only_one_new_device():
     w = Gpus(1, 8, (o.SUBNET,), spec=SPREAD | {"lockLimits": {"default": 3}})
     w.start()
     assert w.start(requests=asks(2)) == ["n000/d0", "n000/d1"]
 
 
-def test_an_empty_node_of_a_group_is_used_like_any_other():
+def test_spread_policy_uses_the_empty_nodes_of_a_node_group():
     w = Gpus(3, 1, labels=POOL)
     w.show(node_group())
     assert nodes_of(w.start(3, replica=True)) == {"n000", "n001", "n002"}
@@ -209,7 +209,7 @@ def test_a_node_that_an_autoscaler_has_marked_comes_last_even_if_the_pod_tolerat
 
 
 @pytest.mark.parametrize(("roles", "node"), [(["block"], "n001"), (["block", "keep"], "n000"), ([], "n000")])
-def test_a_node_that_consolidate_has_released_comes_last(roles, node):
+def test_spread_policy_takes_a_node_released_for_scale_down_last(roles, node):
     w = Gpus(2, 2, labels=POOL)
     w.show(group := node_group(autoscaler="ClusterAutoscaler", consolidate=True))
     w.start(nodeSelector={HOST: "n000"})
@@ -243,13 +243,13 @@ def test_spreading_over_gpus_leaves_a_nic_for_another_subnet():
 # --- what counts more ---
 
 
-def test_a_preference_of_the_pod_comes_first():
+def test_preferred_node_affinity_outranks_the_spread_policy():
     w = Gpus(2, 2)
     assert w.start(4, **prefers_node(HOST, "n001")) == ["n001/d0", "n001/d1"] * 2
 
 
 @pytest.mark.parametrize("nodes", [1, 2])
-def test_a_preferred_key_comes_first(nodes):
+def test_preferred_key_outranks_the_spread_policy(nodes):
     w = Gpus(nodes, 2 // nodes, (PREFERRED,))
     first = w.start(3)
     assert len(set(first)) == 1
@@ -257,7 +257,7 @@ def test_a_preferred_key_comes_first(nodes):
     assert w.start() == first[:1]
 
 
-def test_an_idle_device_wins_over_a_warm_one_in_use_and_a_warm_one_among_the_idle():
+def test_spread_prefers_idle_devices_and_among_them_one_with_the_setting_loaded():
     w = Warm(2, each=4)
     w.show(o.affinity_driver([], **SPREAD))
     used = [w.start(subnet, on="n001") for subnet in "BA"]
@@ -275,19 +275,19 @@ def test_a_pod_that_preempts_gets_an_idle_device_of_that_node():
     assert devices(placed) == ["d1"]
 
 
-def test_without_packing_kube_scheduler_chooses_the_node_and_spread_the_device():
+def test_with_packing_off_scores_choose_the_node_and_the_spread_policy_the_device():
     found = Gpus(2, 2, packing=False).start(4, **o.cpu("1"))
     assert found == ["n000/d0", "n001/d0", "n000/d1", "n001/d1"]
 
 
-def test_only_a_refused_pod_counts_conflicts_because_an_alert_expects_others_to_join_locks():
+def test_spread_policy_counts_lock_conflicts_only_for_a_refused_pod():
     w = Gpus(1, 2, (o.SUBNET,))
     w.start()
     w.start(subnet="B")
     assert (w.placed.excluded.conflicts, w.ask("job", subnet="C").excluded.conflicts) == (0, 2)
 
 
-def test_the_ranking_names_the_policy():
+def test_ranking_names_the_spread_policy_when_it_decided():
     w = Gpus(2, 1, ranked=True)
     w.start(2)
     assert w.placed.ranking.decided_by == "device use"
@@ -295,7 +295,7 @@ def test_the_ranking_names_the_policy():
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_the_policy_admits_and_refuses_nothing_and_its_index_stays_exact(seed):
+def test_spread_admits_the_same_pods_as_pack_and_decides_the_same_after_a_restart(seed):
     random = Random(seed)
     keys = [(), (o.SUBNET,), (PREFERRED,)][seed]
     w, running = Gpus(3, 3, keys, ranked=True), []

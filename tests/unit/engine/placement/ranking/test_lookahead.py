@@ -31,7 +31,7 @@ def refused(w, **pod):
     ],
     ids=["whole", "large", "a node", "two requests", "its node", "other values", "whole, same value"],
 )
-def test_no_device_is_taken_that_a_pending_pod_needs(keys, later):
+def test_spread_policy_takes_no_device_that_a_pending_pod_needs(keys, later):
     w = Gpus(2, 2, keys)
     w.start(nodeSelector={HOST: "n000"})
     names = [*w.queue(3), *(name for one in later for name in w.queue(**one))]
@@ -39,7 +39,7 @@ def test_no_device_is_taken_that_a_pending_pod_needs(keys, later):
 
 
 @pytest.mark.parametrize("later", [{"requests": WHOLE}, {"subnet": "B", "requests": WHOLE}])
-def test_a_long_queue_is_counted_and_not_tried(later, monkeypatch):
+def test_long_queue_of_pending_pods_is_counted_instead_of_simulated(later, monkeypatch):
     trials, place = [], Trials.place
     monkeypatch.setattr(Trials, "place", lambda *given: trials.append(1) or place(*given))
     w = Gpus(10, 8, (o.SUBNET,))
@@ -50,7 +50,7 @@ def test_a_long_queue_is_counted_and_not_tried(later, monkeypatch):
     assert w.waiting_after_all_turns(small + large) == []
 
 
-def test_no_pod_is_tried_while_idle_devices_abound(monkeypatch):
+def test_pending_pods_are_not_simulated_while_many_devices_are_idle(monkeypatch):
     monkeypatch.delattr(Trials, "place")
     w = Gpus(4, 8, (o.SUBNET,))
     assert w.waiting_after_all_turns([*w.queue(4), *w.queue(4, "B", asks(2))]) == []
@@ -69,7 +69,7 @@ def test_the_search_for_idle_devices_skips_nodes_that_have_none(monkeypatch):
 
 
 @pytest.mark.parametrize("count", [8, 40])
-def test_pods_that_could_share_need_no_device_of_their_own(count):
+def test_no_device_stays_idle_for_pending_pods_that_could_share_one(count):
     w = Gpus(count // 4, 2)
     for number in range(count):
         w.show(o.claim("one", f"S{number}", namespace=f"t{number}"), o.pod("one", namespace=f"t{number}"))
@@ -78,7 +78,7 @@ def test_pods_that_could_share_need_no_device_of_their_own(count):
 
 
 @pytest.mark.parametrize(("priority", "used"), [(-1, 3), (0, 1), (1, 1)])
-def test_a_pending_pod_keeps_no_device_against_a_higher_priority(priority, used):
+def test_no_device_stays_idle_for_a_pending_pod_of_lower_priority(priority, used):
     w = Gpus(1, 3)
     w.queue(2, requests=WHOLE, priority=priority)
     assert len(set(w.start(3))) == used
@@ -86,7 +86,7 @@ def test_a_pending_pod_keeps_no_device_against_a_higher_priority(priority, used)
 
 @pytest.mark.parametrize("pod", [o.cpu("9"), {"nodeSelector": {HOST: "other"}}, {"requests": asks(3)}])
 @pytest.mark.parametrize("is_refused", [False, True])
-def test_a_pod_that_can_never_run_keeps_no_device(pod, is_refused):
+def test_no_device_stays_idle_for_a_pending_pod_that_can_never_run(pod, is_refused):
     w = Gpus(2, 2)
     w.start(**JOB)
     (refused if is_refused else Gpus.queue)(w, **{"requests": asks(2, **{o.SLOTS: "4"})} | pod)
@@ -111,7 +111,7 @@ def test_a_pod_leaves_the_cpu_that_a_pending_pod_needs():
 
 
 @pytest.mark.parametrize(("members", "used"), [(2, 2), (4, 4)])
-def test_a_gang_keeps_devices_only_if_enough_of_its_members_get_one(members, used):
+def test_devices_stay_idle_for_a_gang_only_if_enough_members_would_get_one(members, used):
     w = Gpus(1, 4)
     spec = {"schedulingPolicy": {"gang": {"minCount": members}}}
     group = {"apiVersion": "scheduling.k8s.io/v1beta1", "kind": "PodGroup", "spec": spec}
@@ -123,7 +123,7 @@ def test_a_gang_keeps_devices_only_if_enough_of_its_members_get_one(members, use
 # --- pods that fit only later ---
 
 
-def test_a_refused_pod_keeps_the_node_that_is_nearest_to_serving_it():
+def test_new_pods_avoid_the_node_that_is_closest_to_fitting_a_refused_large_pod():
     w = Gpus(3, 4)
     for node, count in (("n000", 3), ("n001", 1), ("n002", 2)):
         w.start(count, nodeSelector={HOST: node}, **JOB)
@@ -131,7 +131,7 @@ def test_a_refused_pod_keeps_the_node_that_is_nearest_to_serving_it():
     assert nodes_of(w.start(12, **JOB)) == {"n000", "n002"}
 
 
-def test_idle_devices_of_other_nodes_do_not_wait_for_it():
+def test_only_one_node_keeps_devices_idle_for_a_refused_large_pod():
     w = Gpus(2, 4)
     for node in ("n000", "n001"):
         w.start(nodeSelector={HOST: node}, **JOB)
@@ -140,7 +140,7 @@ def test_idle_devices_of_other_nodes_do_not_wait_for_it():
     assert (len(nodes_of(found)), w.crowds()) == (1, [2, 2, 2, 2, 1])
 
 
-def test_it_keeps_the_node_whose_holders_end_and_then_runs_there():
+def test_node_whose_jobs_will_end_is_kept_for_a_refused_large_pod_which_then_runs():
     w = Gpus(2, 4)
     w.start(nodeSelector={HOST: "n000"})
     w.start(nodeSelector={HOST: "n001"}, **JOB)
@@ -155,7 +155,7 @@ def test_it_keeps_the_node_whose_holders_end_and_then_runs_there():
     [(JOB, JOB, 1), ({}, JOB, 4), (JOB, {}, 4), (JOB, JOB | {"priority": 1}, 4)],
     ids=["all end", "a service is in its way", "the new pods are in its way anyway", "higher priority"],
 )
-def test_on_the_only_node_devices_stay_idle_only_if_that_helps(holder, new, used):
+def test_single_node_keeps_devices_idle_only_if_the_refused_pod_can_then_run(holder, new, used):
     w = Gpus(1, 4)
     w.start(**holder)
     refused(w, requests=NODE)
@@ -176,14 +176,14 @@ def test_no_device_stays_idle_if_a_long_running_pod_has_the_cpu(other, used):
 # --- partitions ---
 
 
-def test_halves_leave_a_card_to_a_pending_pod():
+def test_pods_for_half_gpus_leave_a_whole_gpu_to_a_pending_pod():
     w = Cards(2)
     names = [*w.queue(3, requests=HALF), *w.queue(requests=CARD)]
     list(w.engine.run_until_settled(w.now, w.new_uuid))
     assert w.waiting_after_all_turns(names) == []
 
 
-def test_a_half_that_overlaps_no_needed_card_does_not_stay_idle():
+def test_half_gpu_is_used_if_it_does_not_overlap_the_gpu_that_a_pending_pod_needs():
     w = Cards(2)
     w.start(requests=HALF)
     w.decide(*w.queue(requests=CARD))
@@ -191,14 +191,14 @@ def test_a_half_that_overlaps_no_needed_card_does_not_stay_idle():
 
 
 @pytest.mark.parametrize(("holder", "device"), [(JOB, "n000/d0-a"), ({}, "n000/d0-b")])
-def test_a_refused_pod_keeps_the_other_half_if_the_first_gets_free(holder, device):
+def test_half_gpu_stays_idle_for_a_refused_pod_if_the_job_on_the_other_half_will_end(holder, device):
     w = Cards(1)
     w.start(requests=HALF, **holder)
     refused(w, requests=CARD)
     assert w.start(requests=HALF, **JOB) == [device]
 
 
-def test_trials_change_nothing_and_the_ranking_names_the_pod():
+def test_simulating_pending_pods_changes_no_state_and_the_ranking_names_the_spared_pod():
     w = Gpus(2, 1, ranked=True)
     w.start()
     (whole,), name = w.queue(requests=WHOLE), w.pod("job")

@@ -28,7 +28,7 @@ def test_packing_wins_over_free_cpu(options, node):
     assert locked_on_first(**options).land("web") == [node]
 
 
-def test_packing_wins_among_nodes_that_the_pod_likes_equally():
+def test_packing_decides_among_nodes_that_the_pod_prefers_equally():
     assert locked_on_first().land("web", **prefers_node(HOST, "n000", "n001")) == ["n000"]
 
 
@@ -47,35 +47,35 @@ def test_with_least_allocated_free_cpu_decides_among_nodes_with_the_lock():
     ],
 )
 @pytest.mark.parametrize(("scoring", "node"), [(True, "n001"), (False, "n000")])
-def test_what_a_pod_states_wins_over_packing_and_the_reserve(stated, scoring, node):
+def test_pod_preferences_outrank_packing_and_the_clean_reserve(stated, scoring, node):
     assert locked_on_first(clean_reserve=1.0, scoring=scoring).land("web", **stated) == [node]
 
 
-def test_a_running_pod_draws_the_pods_that_it_prefers():
+def test_preferred_affinity_of_a_running_pod_attracts_a_new_pod_to_its_node():
     w = locked_on_first()
     w.pod("cache", nodeName="n002", **prefers_pod("web"))
     assert w.land("web") == ["n002"]
 
 
 @pytest.mark.parametrize(("tolerations", "node"), [([], "n001"), ([{"operator": "Exists"}], "n000")])
-def test_a_soft_taint_wins_over_packing(tolerations, node):
+def test_prefer_no_schedule_taint_outranks_packing_unless_tolerated(tolerations, node):
     w = locked_on_first()
     w.show(o.node("n000", taints=SHUNNED))
     assert w.land("web", tolerations=tolerations) == [node]
 
 
 @pytest.mark.parametrize(("reserve", "nodes"), [(0.5, 6), (0.75, 3), (1.0, 1)])
-def test_replicas_spread_while_the_reserve_stays_clean(reserve, nodes):
+def test_replicas_spread_only_while_the_clean_reserve_of_devices_stays_unused(reserve, nodes):
     landed = Zones(6, clean_reserve=reserve, spread_devices=0).land("web", 6, replica=True)
     assert [landed.count(node) for node in set(landed)] == [6 // nodes] * nodes
 
 
-def test_the_reserve_leaves_a_device_for_every_subnet():
+def test_clean_reserve_stops_spreading_so_that_every_subnet_gets_a_device():
     w = Zones(6)
     assert [len(set(w.land(app, 6, subnet=app, replica=True))) for app in "abcdef"] == [3, 3, 1, 1, 1, 1]
 
 
-def test_a_device_with_an_unknown_lock_is_no_reserve():
+def test_device_with_an_unknown_lock_does_not_count_for_the_clean_reserve():
     w = Zones(2)
     w.show(o.allocated(o.claim("legacy"), "eth2", pool="n000"))
     assert w.land("web", 2, replica=True) == ["n000", "n000"]
@@ -107,14 +107,14 @@ def test_replicas_spread_over_few_devices_in_different_zones_and_then_pack(size,
     assert len({w.zones[node] for node in landed}) == min(nodes, 3)
 
 
-def test_another_zone_counts_more_than_free_cpu():
+def test_spreading_replicas_over_zones_outranks_free_cpu():
     w = Zones(6)
     for node in w.names[2:]:
         w.pod("batch", nodeName=node, **o.cpu("8"))
     assert [w.zones[node] for node in w.land("web", 3, replica=True)] == ["z0", "z1", "z2"]
 
 
-def test_a_stated_spread_has_no_limit():
+def test_explicit_topology_spread_is_not_limited_to_a_few_devices():
     assert len(set(Zones(6).land("web", 6, replica=True, **spreads("web", HOST, "ScheduleAnyway")))) == 6
 
 
@@ -150,7 +150,7 @@ def test_spreading_leaves_the_only_device_that_a_pending_pod_can_use(strategy, n
 
 
 @pytest.mark.parametrize("kind", ["equal", "refused", "of another driver"])
-def test_pending_pods_that_need_no_clean_device_leave_spreading_alone(kind):
+def test_pending_pods_that_need_no_clean_device_do_not_limit_spreading(kind):
     w = Zones(6)
     w.show(o.device_class("gpu", selectors=['device.driver == "gpu.example.com"']))
     for number in range(20):

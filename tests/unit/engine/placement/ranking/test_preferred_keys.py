@@ -43,7 +43,7 @@ def conditions(w):
     return {c["type"]: c for c in driver_view(status, rules_served=True)["conditions"]}
 
 
-def test_the_order_of_devices():
+def test_pod_prefers_its_own_key_value_then_no_value_then_a_clean_device():
     w = world(nics=12)
     held = {"eth1": ["silver"], "eth2": [None], "eth3": ["gold", "silver"], "eth4": ["gold", None]}
     for device, tiers in held.items():
@@ -61,7 +61,7 @@ def test_the_order_of_devices():
 
 @pytest.mark.parametrize("policy", ["Pack", "Spread"])
 @pytest.mark.parametrize("nodes", [4, 130])
-def test_a_pod_mixes_only_if_it_must(nodes, policy):
+def test_pod_shares_with_another_preferred_value_only_if_no_better_device_is_left(nodes, policy):
     w = world(nodes, 1, [TIER], {"allocationPolicy": policy})
     for number in range(3, nodes):
         hold(w, "eth0", "gold", "silver", node=f"n{number}")
@@ -74,7 +74,7 @@ def test_a_pod_mixes_only_if_it_must(nodes, policy):
     assert "n0" not in (ask(w, "gold").node, ask(w, "bronze").node)
 
 
-def test_default_spreading_mixes_no_device():
+def test_default_spreading_does_not_put_a_replica_beside_another_preferred_value():
     w = world(2, 1, [TIER], clean_reserve=0.0)
     hold(w, "eth0", "silver", node="n1")
     for name in "one", "two":
@@ -93,14 +93,14 @@ def test_default_spreading_mixes_no_device():
 
 @pytest.mark.parametrize(("nodes", "nics"), [(1, 4), (4, 1)])
 @pytest.mark.parametrize(("reserve", "used"), [(0.5, 2), (0.0, 3), (1.0, 1)])
-def test_a_preference_takes_clean_devices_only_down_to_the_reserve(nodes, nics, reserve, used):
+def test_preferred_key_takes_clean_devices_only_down_to_the_clean_reserve(nodes, nics, reserve, used):
     w = world(nodes, nics, clean_reserve=reserve)
     for tier in ("gold", "silver", "bronze"):
         w.place(tier, **wants(tier))
     assert sum(bool(row.holders) for table in w.engine.lock_table() for row in table.devices) == used
 
 
-def test_it_is_no_part_of_the_lock_or_the_record_and_survives_a_restart():
+def test_preferred_key_is_not_stored_in_the_lock_but_still_applies_after_a_restart():
     w = world()
     first = w.try_place("gold", **wants("gold"))
     assert first.writes[0].record.results[0].keys == (("subnet", "A"),)
@@ -111,7 +111,7 @@ def test_it_is_no_part_of_the_lock_or_the_record_and_survives_a_restart():
     assert [devices(ask(w, tier)) for tier in ("silver", "gold")] == [["eth1"], ["eth0"]]
 
 
-def test_several_keys_add_up():
+def test_device_that_matches_more_preferred_keys_wins():
     w = world(extractors=(o.SUBNET, TIER, QUEUE))
     hold(w, "eth0", "silver", queue="2")
     hold(w, "eth1", "gold", queue="2")
@@ -120,14 +120,14 @@ def test_several_keys_add_up():
     assert devices(ask(w, "gold", queue="3")) == ["eth1"]
 
 
-def test_the_claims_of_one_pod_count_for_each_other():
+def test_claims_of_one_pod_are_grouped_by_their_preferred_value():
     w = world(nics=8)
     w.show(*(o.claim(f"c{i}", **wants(tier)) for i, tier in enumerate(("gold", "silver", "silver"))))
     w.show(o.pod("pod", ["c0", "c1", "c2"]))
     assert devices(w.decide("pod")) == ["eth0", "eth1", "eth1"]
 
 
-def test_a_driver_with_only_preferred_keys():
+def test_driver_with_only_preferred_keys_groups_pods_and_sets_no_lock():
     w = world(nics=2, extractors=[TIER])
     tiers = ("gold", "silver", "silver", "bronze")
     assert [w.place(f"p{i}", **wants(t))[0] for i, t in enumerate(tiers)] == ["eth0", "eth1", "eth1", "eth0"]
@@ -135,7 +135,7 @@ def test_a_driver_with_only_preferred_keys():
     assert not any(row.keys for row in w.engine.lock_table()[0].devices)
 
 
-def test_default_and_precedence():
+def test_preferred_key_honours_its_default_and_the_config_precedence():
     w = world(extractors=(o.SUBNET, {**TIER, "default": "gold"}), spec={"configPrecedence": "Last"})
     hold(w, "eth0", "silver")
     hold(w, "eth1", None)
@@ -156,7 +156,7 @@ def test_default_and_precedence():
         ('parameters.a.all(x, parameters.a.all(y, x == y)) ? "" : ""', [o.nic("A", a=[1])], ""),
     ],
 )
-def test_nothing_about_a_preferred_key_refuses_a_claim(expression, configs, failure, options):
+def test_failing_or_conflicting_preferred_key_never_refuses_a_claim(expression, configs, failure, options):
     w = world(nics=1, extractors=(o.SUBNET, {**TIER, "expression": expression}), **options)
     for name in ("first", "second"):
         assert w.place(name, configs=list(map(o.config, configs))) == ["eth0"]
@@ -168,7 +168,7 @@ def test_nothing_about_a_preferred_key_refuses_a_claim(expression, configs, fail
     assert conditions(w)["ExtractorsHealthy"]["status"] == "True"
 
 
-def test_adding_changing_and_removing_a_key_closes_nothing_even_for_a_moment():
+def test_adding_changing_or_removing_a_preferred_key_keeps_all_locks_usable():
     w = world(extractors=[o.SUBNET])
     w.place("first", **wants("silver", queue="gold"), requests=[o.request(slots="15")])
     w.place("second", **wants("gold", queue="silver"), requests=[o.request(slots="15")])
@@ -180,7 +180,7 @@ def test_adding_changing_and_removing_a_key_closes_nothing_even_for_a_moment():
 
 
 @pytest.mark.parametrize("nodes", [6, 150])
-def test_it_chooses_between_nodes(nodes):
+def test_pod_goes_to_the_node_with_its_preferred_key_value(nodes):
     w = world(nodes, 1, ranked=True)
     for n in range(nodes):
         hold(w, "eth0", "gold" if n == 5 else "silver", node=f"n{n}")
@@ -189,7 +189,7 @@ def test_it_chooses_between_nodes(nodes):
     assert found.ranking.why.startswith("preferred keys")
 
 
-def test_it_chooses_between_the_pools_of_racks():
+def test_pod_goes_to_the_rack_with_its_preferred_key_value():
     w = world(0)
     for n in range(150):
         w.show(o.node(f"n{n}", {"rack": f"r{n // 3}"}))
@@ -200,7 +200,7 @@ def test_it_chooses_between_the_pools_of_racks():
     assert ask(w, "gold").node in ("n93", "n94", "n95")
 
 
-def test_what_the_pod_states_wins():
+def test_preferred_node_affinity_outranks_a_preferred_key():
     w = world(2, 1)
     hold(w, "eth0", "gold")
     hold(w, "eth0", "silver", node="n1")
@@ -214,7 +214,7 @@ def test_what_the_pod_states_wins():
     ("options", "place"),
     [({}, ("n1", "eth0")), ({"packing": False}, ("n0", "eth1")), ({"scoring": False}, ("n0", "eth0"))],
 )
-def test_the_settings_of_packing_and_scoring(options, place):
+def test_preferred_key_picks_the_node_only_with_packing_and_the_device_only_with_scoring(options, place):
     w = world(2, 2, **options)
     hold(w, "eth0", "silver")
     hold(w, "eth1", "gold", "silver")
@@ -224,7 +224,7 @@ def test_the_settings_of_packing_and_scoring(options, place):
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_the_same_claims_fit_with_and_without_the_key_and_those_that_only_join_set_no_lock(seed):
+def test_preferred_key_changes_neither_which_claims_fit_nor_never_set_lock(seed):
     rng, w = random.Random(seed), world(3, 2)
     for number in range(25):
         name, joins = f"p{number}", rng.random() < 0.3
@@ -252,7 +252,7 @@ def test_the_same_claims_fit_with_and_without_the_key_and_those_that_only_join_s
 @pytest.mark.parametrize(
     "last", [["gold", "silver"], ["gold", "gold"], []], ids=["mixed", "own value", "clean"]
 )
-def test_a_mixed_cluster_is_not_searched_node_by_node(policy, requests, last):
+def test_cluster_with_mixed_preferred_values_needs_few_device_searches(policy, requests, last):
     w = world(90, 1, [TIER], {"allocationPolicy": policy})
     for number in range(89):
         hold(w, "eth0", "gold", "silver", node=f"n{number}")

@@ -56,7 +56,7 @@ def is_last_node_kept(w):
 
 
 @pytest.mark.parametrize("spec", [{}, *NEVER.values()], ids=["control", *NEVER])
-def test_a_pod_that_cannot_run_neither_makes_room_short_nor_is_remembered(w, spec):
+def test_no_node_is_kept_free_for_a_large_pod_that_can_never_run(w, spec):
     large = add_large(w, **spec)
     assert is_room_short(w) == (not spec)
     w.gone("Pod", large, "default")
@@ -64,13 +64,13 @@ def test_a_pod_that_cannot_run_neither_makes_room_short_nor_is_remembered(w, spe
     assert is_last_node_kept(w) == (not spec)
 
 
-def test_a_pod_counts_if_only_other_pods_are_in_its_way(w):
+def test_node_is_kept_free_for_a_large_pod_that_only_other_pods_block(w):
     w.start("service", on="n000", **o.cpu("6"))
     add_large(w, nodeSelector={HOST: "n000"}, **o.cpu("6"), **requires_pod("job", "podAntiAffinity"))
     assert is_room_short(w)
 
 
-def test_a_pod_counts_only_while_it_tolerates_the_taints_of_its_node_and_devices(w):
+def test_node_is_kept_free_for_a_large_pod_only_while_no_taint_excludes_the_pod(w):
     add_large(w, nodeSelector={HOST: "n002"})
     w.publish("n002")
     for taints in ([TAINT], [], [TAINT], []):
@@ -80,14 +80,14 @@ def test_a_pod_counts_only_while_it_tolerates_the_taints_of_its_node_and_devices
     assert not is_room_short(w)
 
 
-def test_a_pod_counts_once_its_gate_is_removed(w):
+def test_node_is_kept_free_for_a_large_pod_once_its_scheduling_gate_is_removed(w):
     raw = w.objects["Pod", "default", add_large(w, **NEVER["gated"])]
     assert not is_room_short(w)
     w.show({**raw, "spec": {**raw["spec"], "schedulingGates": []}})
     assert is_room_short(w)
 
 
-def test_a_pod_counts_when_it_is_retried_with_its_volume(w):
+def test_node_is_kept_free_for_a_large_pod_once_its_volume_exists(w):
     large = add_large(w, volumes=volumes.mounts("data"))
     assert not is_room_short(w)
     w.show(volumes.storage_class(), volumes.volume("disk"), volumes.claim("data"))
@@ -96,13 +96,13 @@ def test_a_pod_counts_when_it_is_retried_with_its_volume(w):
 
 
 @pytest.mark.parametrize("limit", [3, 4])
-def test_a_pod_above_the_lock_limit_does_not_count(w, limit):
+def test_no_node_is_kept_free_for_a_large_pod_above_its_lock_limit(w, limit):
     w.show(o.affinity_driver((), lockLimits={"default": limit}))
     add_large(w)
     assert is_room_short(w) == (limit == 4)
 
 
-def test_equal_pods_are_checked_once_for_many_decisions(w, monkeypatch):
+def test_equal_large_pods_are_checked_against_empty_nodes_only_once(w, monkeypatch):
     for _ in range(5):
         add_large(w, **NEVER["cpu"])
     nodes, fits = [], Attempt.fits_if_empty

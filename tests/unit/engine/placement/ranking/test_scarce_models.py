@@ -71,19 +71,19 @@ def pressure(world, *nodes):
 
 @pytest.mark.parametrize("attribute", ["model", "family"])
 @pytest.mark.parametrize("plenty", [3, 120])
-def test_a_pod_for_any_device_leaves_a_selected_model_alone(attribute, plenty):
+def test_pod_that_accepts_any_gpu_avoids_the_model_that_other_pods_select(attribute, plenty):
     w = Fleet(attribute, T4=1, V100=plenty)
     t4 = selects("T4", attribute=attribute)
     assert w.run(t4) + w.run(count=4) + w.run(t4, 3) == ["T4", *["V100"] * 4, *["T4"] * 3]
 
 
-def test_the_sample_finds_the_few_nodes_that_nobody_selects():
+def test_sample_finds_the_few_nodes_whose_gpu_model_no_pod_selects():
     w = Fleet("family", T4=150, V100=2)
     w.run(selects("T4", attribute="family"), 2)
     assert w.run(count=3) == ["V100"] * 3
 
 
-def test_a_selector_in_a_device_class_counts_and_may_change():
+def test_gpu_model_scarcity_follows_the_current_selector_of_a_device_class():
     w = Fleet(T4=1, V100=3)
     w.show(o.device_class("small", selectors=[is_one_of("T4")]))
     w.run(o.request(device_class="small", slots="16"))
@@ -96,7 +96,7 @@ def test_a_selector_in_a_device_class_counts_and_may_change():
     assert w.pressure() is None
 
 
-def test_a_selector_for_a_capacity_counts():
+def test_selector_on_a_capacity_makes_the_matching_devices_scarce():
     w = Fleet(T4=3)
     w.equip("large-000", "T4")
     w.show(o.device_slice([o.device(f"gpu{number}", "17") for number in range(4)], pool="large-000"))
@@ -111,7 +111,7 @@ def requires(key, value):
 
 
 @pytest.mark.parametrize("spec", [{"nodeSelector": {LABEL: "T4"}}, requires(LABEL, "T4")])
-def test_a_node_selector_for_a_model_counts(spec):
+def test_node_selector_for_a_gpu_model_makes_that_model_scarce(spec):
     w = Fleet(T4=2, V100=20)
     assert w.run(**spec) + w.run() == ["T4", "V100"]
 
@@ -136,7 +136,7 @@ def test_a_node_selector_for_a_model_counts(spec):
     ],
     ids=["zone", "host", "affinity for a host", "all models", "one device", "second choice"],
 )
-def test_holders_that_need_no_model_make_none_scarce(spec):
+def test_running_pods_that_need_no_specific_gpu_model_make_none_scarce(spec):
     w = Fleet(T4=1, V100=70)
     w.run(**spec)
     assert w.pressure() is None
@@ -144,7 +144,7 @@ def test_holders_that_need_no_model_make_none_scarce(spec):
     assert w.pressure("T4-000", "V100-000") == [35.5, 0]
 
 
-def test_a_node_with_several_models_is_accepted_if_one_of_them_is():
+def test_selector_makes_no_model_scarce_if_every_node_has_a_matching_device():
     w = Fleet(T4=2, V100=1)
     devices = [o.device(name.lower(), attributes={"model": {"string": name}}) for name in ("V100", "T4")]
     w.show(o.device_slice(devices, pool="V100-000"))
@@ -152,7 +152,7 @@ def test_a_node_with_several_models_is_accepted_if_one_of_them_is():
     assert w.pressure() is None
 
 
-def test_a_supposed_end_of_a_holder_counts_until_it_is_taken_back():
+def test_simulated_deallocation_lowers_model_scarcity_only_during_the_simulation():
     w = Fleet(T4=1, V100=3)
     placed = w.allocate("job", **w.spec(selects("T4")))
     with WhatIf(w.engine._state) as what_if:
@@ -168,7 +168,7 @@ def test_pending_pods_make_no_model_scarce():
     assert w.run() == ["T4"]
 
 
-def test_pressure_is_the_share_of_the_demand_by_the_share_of_the_devices():
+def test_model_scarcity_is_its_share_of_demand_divided_by_its_share_of_devices():
     w = Fleet(T4=1, P100=1, V100=8)
     w.run(o.request(slots="8", selectors=[is_one_of("T4")]))
     w.run(selects("T4", "P100"))
@@ -177,7 +177,7 @@ def test_pressure_is_the_share_of_the_demand_by_the_share_of_the_devices():
     assert w.pressure("T4-000", "P100-000", "V100-000") == [2, 1, 0]
 
 
-def test_the_model_with_less_pressure_goes_first_and_a_scarce_one_is_not_kept_idle():
+def test_pods_use_the_least_scarce_gpu_model_first_and_scarce_ones_when_it_is_full():
     w = Fleet(T4=1, P100=1, V100=1)
     w.run(selects("T4"), 2)
     w.run(selects("P100"))
@@ -185,7 +185,7 @@ def test_the_model_with_less_pressure_goes_first_and_a_scarce_one_is_not_kept_id
     assert w.run(count=8) == ["V100"] * 3 + ["P100"] * 3 + ["T4"] * 2
 
 
-def test_what_a_pod_states_and_a_lock_count_more():
+def test_node_preference_and_a_matching_lock_outrank_gpu_model_scarcity():
     w = Fleet(T4=1, V100=3)
     w.run(selects("T4"))
     w.run(o.request(slots="4", selectors=[is_one_of("T4")]))
@@ -221,7 +221,7 @@ def test_a_down_node_makes_its_model_scarcer():
     assert w.pressure("T4-000") == [3]
 
 
-def test_pods_fill_their_nodes_when_selecting_pods_have_used_up_the_other_types():
+def test_pods_still_share_a_node_after_selecting_pods_used_up_the_other_node_types():
     """The last type always has the largest share of whole nodes, which alone makes its nodes cheap."""
     w = Fleet(T4=1, V100=40)
     w.run(selects("T4"), 4, cpu=12)
@@ -243,7 +243,7 @@ def test_the_first_decision_after_a_restart_knows_the_scarce_models():
     assert [node for node in nodes if node] == ["V100-000"]
 
 
-def test_a_decision_evaluates_no_selector_of_a_holder():
+def test_decision_evaluates_no_selector_of_an_allocated_claim():
     w = Fleet(T4=1, V100=3)
     w.run()
     w.show(o.allocated(o.claim("old", "A", requests=[selects("T4")]), "gpu3", pool="T4-000", slots="16"))
@@ -262,13 +262,13 @@ def hold(w, name, selector, node, device="gpu0", slots="1"):
 
 
 @pytest.mark.parametrize("text", ["device.attributes[", f'device.attributes["{o.DRIVER}"].missing == 1'])
-def test_a_selector_that_fails_does_not_hide_the_others(text):
+def test_failing_selector_of_one_claim_does_not_disable_model_scarcity(text):
     w = Fleet(T4=1, V100=3)
     hold(w, "broken", o.cel(text), "T4-000")
     assert w.run(selects("T4")) + w.run() == ["T4", "V100"]
 
 
-def test_many_selectors_add_up_and_only_some_are_evaluated():
+def test_many_distinct_selectors_make_a_model_scarce_with_a_bounded_number_of_evaluations():
     def evaluations(count):
         w = Fleet(T4=4, V100=12)
         for number in range(count):
@@ -281,7 +281,7 @@ def test_many_selectors_add_up_and_only_some_are_evaluated():
     assert evaluations(200) == evaluations(50)
 
 
-def test_expensive_selectors_of_holders_do_not_hold_up_a_pod():
+def test_expensive_selectors_of_allocated_claims_do_not_delay_a_new_pod():
     w, numbers = Fleet(T4=1, V100=1), list(range(60))
     slow = f"{numbers}.all(a, {numbers}.all(b, {numbers}.all(c, a + b + c >= 0)))"
     for number in range(3):
@@ -298,7 +298,7 @@ def test_expensive_selectors_of_holders_do_not_hold_up_a_pod():
     assert w.engine._state.scarcity.waiting
 
 
-def test_a_decision_does_not_look_at_more_nodes_in_a_larger_cluster(monkeypatch):
+def test_scarcity_is_looked_up_for_no_more_nodes_in_a_larger_cluster(monkeypatch):
     def looks(size):
         w = Fleet(T4=size // 10, V100=size)
         w.run(selects("T4"))
@@ -317,7 +317,7 @@ def test_a_decision_does_not_look_at_more_nodes_in_a_larger_cluster(monkeypatch)
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_pressures_after_any_history_equal_those_after_a_restart(seed):
+def test_model_scarcity_after_random_changes_equals_that_after_a_restart(seed):
     w, random, models = Fleet(T4=3, P100=3, V100=6), Random(seed), ["T4", "P100", "V100"]
     nodes, seen = [key[2] for key in w.objects if key[0] == "Node"], Counter()
     for _ in range(40):
@@ -359,7 +359,7 @@ def test_the_ranking_says_that_a_model_is_scarce(capsys):
 
 
 @pytest.mark.parametrize("plenty", [3, 105])
-def test_a_last_setting_draws_no_pod_to_a_scarce_model(plenty):
+def test_loaded_setting_does_not_attract_a_pod_to_a_scarce_gpu_model(plenty):
     w = Fleet(options={"ranked": True}, T4=2, V100=plenty)
     w.show(o.affinity_driver((), keepsSetting=True))
 

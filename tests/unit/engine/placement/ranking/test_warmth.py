@@ -43,21 +43,21 @@ def test_a_pod_gets_the_device_that_had_its_setting(size, exclusive, options):
 
 
 @pytest.mark.parametrize("size", SIZES)
-def test_a_lock_comes_before_a_warm_device(size):
+def test_device_with_a_matching_lock_outranks_an_idle_device_with_the_setting_loaded(size):
     w = Warm(size)
     w.end(w.start("A", on="n001"), w.start("A", on="n002"))
     assert w.start("A", on="n001") == w.start("A")
     assert (w.placed.warm, w.placed.cold) == (0, 0)
 
 
-def test_unused_devices_are_packed_before_a_setting_is_replaced():
+def test_never_used_devices_are_taken_before_a_loaded_setting_is_replaced():
     w = Warm(3)
     first = [w.use(subnet) for subnet in "ABCDEF"]
     assert first == [f"n00{node}/d{device}" for node in range(3) for device in range(2)]
     assert [w.use(subnet) for subnet in "GH"] == first[:2]
 
 
-def test_a_setting_that_was_asked_for_more_often_outlasts_newer_ones_but_not_for_ever():
+def test_frequently_used_setting_stays_loaded_longer_than_newer_ones_but_not_forever():
     w = Warm(2, each=1)
     (often,) = {w.use("A") for _ in range(20)}
     assert [w.use(f"once-{number}") == often for number in range(6)] == [False] * 4 + [True, False]
@@ -79,7 +79,7 @@ def test_a_pod_with_several_devices_gets_the_node_with_the_most_warm_ones(size):
     assert (w.start("A", count=3)[:4], w.placed.warm, w.placed.cold) == ("n002", 2, 1)
 
 
-def test_one_request_leaves_the_warm_device_of_another():
+def test_request_does_not_take_the_warm_device_that_another_request_of_the_pod_needs():
     w = Warm(1)
     w.use("B")
     w.use("C")
@@ -107,7 +107,7 @@ def test_a_warm_device_of_a_rack_draws_the_pod_to_that_rack(size):
 
 @pytest.mark.parametrize("options", STRATEGIES)
 @pytest.mark.parametrize("size", SIZES)
-def test_what_a_pod_states_comes_first(size, options):
+def test_pod_preferences_outrank_a_device_with_the_setting_loaded(size, options):
     w = Warm(size, exclusive=True, **options)
     w.use("A", on="n000")
     assert w.use("A", **prefers_node(HOST, "n002")) == "n002/d0"
@@ -124,7 +124,7 @@ def test_a_pod_gets_a_warm_device_of_the_zone_that_it_prefers():
 
 
 @pytest.mark.parametrize("options", STRATEGIES)
-def test_default_spreading_costs_no_change_of_setting(options):
+def test_default_spreading_uses_only_devices_that_have_the_setting_loaded(options):
     w = Warm(6, **options)
     w.end(w.start("A", on="n001"), w.start("A", on="n005"))
     assert {w.start("A", app="web", replica=True) for _ in range(4)} == {"n001/d0", "n005/d0"}
@@ -135,25 +135,25 @@ def test_replicas_that_all_start_cold_are_still_spread():
     assert len({w.start("A", app="web", replica=True)[:4] for _ in range(3)}) == 3
 
 
-def test_the_reserve_keeps_replicas_from_a_further_warm_device():
+def test_clean_reserve_keeps_replicas_from_taking_a_second_warm_device():
     w = Warm(2, each=1)
     w.end(w.start("A", on="n000"), w.start("A", on="n001"))
     assert len({w.start("A", app="web", replica=True) for _ in range(3)}) == 1
 
 
-def test_a_lock_limit_keeps_a_pod_from_a_warm_device():
+def test_lock_limit_keeps_replicas_from_taking_a_second_warm_device():
     w = Warm(6)
     w.end(w.start("A", on="n001"), w.start("A", on="n005"))
     w.show(o.affinity_driver((), lockLimits={"default": 1}))
     assert len({w.start("A", app="web", replica=True) for _ in range(3)}) == 1
 
 
-def test_without_packing_only_the_device_on_the_node_is_chosen_by_its_setting():
+def test_with_packing_off_the_loaded_setting_chooses_the_device_but_not_the_node():
     w = seasoned(3, packing=False)
     assert (w.use("s0-1"), w.use("s2-1")) == ("n000/d1", "n000/d0")
 
 
-def test_without_scoring_the_first_device_wins():
+def test_without_scoring_the_first_device_wins_over_one_with_the_setting_loaded():
     assert seasoned(3, scoring=False).use("s2-1") == "n000/d0"
 
 
@@ -161,7 +161,7 @@ def test_without_scoring_the_first_device_wins():
 
 
 @pytest.mark.parametrize("size", [12, 105])
-def test_warm_devices_that_the_pod_cannot_get_hide_no_other(size):
+def test_pod_finds_a_usable_warm_device_among_many_tainted_or_unreachable_ones(size):
     w = Warm(size, exclusive=True)
     w.end(*[w.start("A", on=f"n{number:03}") for number in range(10)])
     for node in ("n009", "n008", "n007"):
@@ -174,7 +174,7 @@ def test_warm_devices_that_the_pod_cannot_get_hide_no_other(size):
 
 
 @pytest.mark.parametrize("size", SIZES)
-def test_an_unused_device_with_a_taint_does_not_cost_its_neighbour_the_setting(size):
+def test_tainted_unused_device_does_not_make_its_node_the_choice_for_a_cold_start(size):
     w = seasoned(size, each=1)
     w.publish("n000", generation=2, names=["d0", "d1"], taints={"d1": [BROKEN]})
     assert w.start("new") == f"n{size - 1:03}/d0"
@@ -191,7 +191,7 @@ def test_a_warm_device_that_is_too_small_does_not_draw_the_pod(size):
 # --- whole nodes ---
 
 
-def test_a_cold_start_leaves_the_last_whole_node_of_many():
+def test_cold_start_avoids_the_last_empty_node_of_a_large_cluster():
     w = seasoned(16)
     for node in range(15):
         w.start(f"s{node}-0")
@@ -200,7 +200,7 @@ def test_a_cold_start_leaves_the_last_whole_node_of_many():
 
 
 @pytest.mark.parametrize("size", [2, 3, 6])
-def test_settings_do_not_replace_each_other_beside_an_idle_node(size):
+def test_small_cluster_uses_its_idle_node_instead_of_reloading_settings(size):
     w = Warm(size)
     for node in range(size - 1):
         w.start(f"service-{node}", on=f"n{node:03}")
@@ -210,7 +210,7 @@ def test_settings_do_not_replace_each_other_beside_an_idle_node(size):
     )
 
 
-def test_the_last_whole_node_is_kept_for_a_day_after_a_larger_pod():
+def test_last_empty_node_is_kept_free_for_a_day_after_a_multi_device_pod_ran():
     w = Warm(2)
     w.start("service")
     w.use("nightly", count=2)
@@ -223,7 +223,7 @@ def test_the_last_whole_node_is_kept_for_a_day_after_a_larger_pod():
 @pytest.mark.parametrize(
     "claim", [{"count": 4}, {"allocationMode": "All"}, None], ids=["count", "all", "claims"]
 )
-def test_a_warm_start_leaves_whole_nodes_while_room_is_short(claim, options):
+def test_pod_skips_a_warm_device_on_an_empty_node_while_larger_pods_lack_nodes(claim, options):
     w = seasoned(4, each=4, exclusive=True, **options)
     w.start("s0-0")
     w.show(*[o.claim(f"part-{index}", "big") for index in range(3)])
@@ -236,7 +236,7 @@ def test_a_warm_start_leaves_whole_nodes_while_room_is_short(claim, options):
     assert w.use("s1-2") == "n001/d2"
 
 
-def test_room_is_not_short_with_more_than_two_whole_nodes_for_each_larger_pod():
+def test_warm_device_on_an_empty_node_is_used_while_each_larger_pod_has_over_two_empty_nodes():
     w = seasoned(5, each=4)
     w.start("s0-0")
     w.start("big", on="n004", count=4)
@@ -244,7 +244,7 @@ def test_room_is_not_short_with_more_than_two_whole_nodes_for_each_larger_pod():
     assert w.start("s2-1")[:4] in ("n000", "n001")
 
 
-def test_a_waiting_pod_counts_unless_no_node_is_large_enough():
+def test_empty_nodes_are_kept_for_a_pending_large_pod_unless_no_node_is_large_enough():
     w = seasoned(3, each=4)
     w.start("s0-0")
     w.pod("huge", claim={"requests": [o.request(count=5)]})
@@ -254,7 +254,7 @@ def test_a_waiting_pod_counts_unless_no_node_is_large_enough():
 
 
 @pytest.mark.parametrize(("cores", "node"), [("8", "n001"), ("100", "n000")])
-def test_while_room_is_short_a_warm_device_counts_unless_the_largest_pod_needs_its_node(cores, node):
+def test_pod_takes_its_warm_device_unless_the_largest_pod_needs_the_cpu_of_that_node(cores, node):
     w = seasoned(3, each=4)
     w.show(*[o.node(f"n00{n}", allocatable={"cpu": cpu}) for n, cpu in enumerate(("64", "128", "128"))])
     for subnet in ("s0-0", "s0-1", "s1-0"):
@@ -263,7 +263,7 @@ def test_while_room_is_short_a_warm_device_counts_unless_the_largest_pod_needs_i
     assert w.use("s1-1")[:4] == node
 
 
-def test_pods_of_one_size_do_not_restrain_each_other():
+def test_pods_of_equal_size_each_get_the_node_with_their_setting_loaded():
     w = Warm(4, each=4, exclusive=True)
     w.end(*[w.start(subnet, count=4) for subnet in "ABCD"])
     assert [w.start(subnet, count=4)[:4] for subnet in "CDBA"] == ["n002", "n003", "n001", "n000"]
@@ -274,14 +274,14 @@ def test_two_settings_of_pods_that_need_whole_nodes_stay_loaded_on_two_nodes():
     assert [w.use(subnet, count=4) and w.placed.cold for subnet in "ABABAB"] == [4, 4, 0, 0, 0, 0]
 
 
-def test_while_room_is_short_waste_chooses_the_type_of_node_for_a_large_pod():
+def test_large_pod_gets_the_least_wasteful_node_type_while_empty_nodes_are_scarce():
     w = seasoned(3, each=4)
     w.show(*[o.node(f"n00{n}", allocatable={"cpu": cpu}) for n, cpu in enumerate(("96", "128", "96"))])
     w.start("s0-0", **o.cpu("8"))
     assert w.start("big", count=4, **o.cpu("8"))[:4] == "n001"
 
 
-def test_while_room_is_short_a_pod_takes_a_small_node():
+def test_small_pod_takes_a_small_node_while_larger_pods_lack_empty_nodes():
     w = Warm(3, each=4)
     for name in (f"small-{number}" for number in range(8)):
         w.show(o.node(name))
@@ -306,14 +306,14 @@ def test_while_room_is_short_a_pod_takes_a_small_node():
         ("new", "replaced setting", "on n001, a setting that is more likely to be needed would be lost"),
     ],
 )
-def test_the_ranking_says_when_warmth_decided(subnet, field, why):
+def test_ranking_explains_when_a_loaded_setting_decided(subnet, field, why):
     w = seasoned(3, ranked=True)
     w.start("s0-0")
     ranking = w.ask("job", subnet=subnet).ranking
     assert (ranking.decided_by, ranking.why) == (field, f"warm devices: {why}")
 
 
-def test_the_ranking_says_when_a_whole_node_counted_more():
+def test_ranking_explains_when_keeping_a_node_empty_outranked_a_loaded_setting():
     w = seasoned(2, each=4, ranked=True)
     w.start("s0-0")
     w.use("s1-0", count=2, on="n001")
@@ -326,7 +326,7 @@ def test_the_ranking_says_when_a_whole_node_counted_more():
 # --- through the index ---
 
 
-def test_a_decision_looks_at_no_more_nodes_in_a_larger_cluster(monkeypatch):
+def test_search_for_warm_devices_filters_no_more_nodes_in_a_larger_cluster(monkeypatch):
     def looked_at(size):
         w, nodes, fits = seasoned(size, each=1), [], Attempt.fits
         with monkeypatch.context() as patch:
@@ -338,7 +338,7 @@ def test_a_decision_looks_at_no_more_nodes_in_a_larger_cluster(monkeypatch):
 
 
 @pytest.mark.parametrize(("size", "seed"), [(3, 0), (5, 1), (105, 2)])
-def test_no_pod_starts_cold_beside_a_warm_device(size, seed):
+def test_pod_always_gets_an_idle_device_with_its_setting_loaded_if_one_exists(size, seed):
     w, random, last, held = Warm(size, exclusive=True), Random(seed), {}, set()
     for _ in range(120):
         if held and (len(held) == 2 * size or random.random() < 0.45):

@@ -13,7 +13,7 @@ class Adopted(Warm):
 
 
 @pytest.mark.parametrize("nodes", [1, 3, 150])
-def test_a_pod_with_another_label_starts_warm(nodes):
+def test_pod_with_another_label_value_reuses_the_device_with_its_setting_loaded(nodes):
     w, node = Adopted(nodes, each=3), f"n{nodes - 1:03}"
     devices = {subnet: w.use(subnet, app="online", on=node) for subnet in "AB"}
     for subnet in "BA":
@@ -21,7 +21,7 @@ def test_a_pod_with_another_label_starts_warm(nodes):
         assert (w.placed.warm, w.placed.cold) == (1, 0)
 
 
-def test_pods_with_different_labels_make_one_setting_popular():
+def test_pods_with_different_labels_count_towards_the_retention_of_the_same_setting():
     worlds = Adopted(1), Adopted(1)
     for w, apps in zip(worlds, ("xxxxxx", "xyzxyz"), strict=True):
         for app in apps:

@@ -44,7 +44,7 @@ def test_small_pods_fill_a_node_before_they_use_the_next(size):
     assert list(Counter(Gpus(equal(size)).run(20)).values()) == [8, 8, 4]
 
 
-def test_mixed_pods_leave_a_node_for_a_pod_with_all_its_devices():
+def test_small_pods_of_varied_sizes_leave_one_node_empty_for_an_eight_gpu_pod():
     w, random = Gpus(equal(4)), Random(1)
     for _ in range(20):
         w.run(cpu=random.choice([3, 8, 11, 18]), slots=random.choice([8, 13, 16]))
@@ -52,7 +52,7 @@ def test_mixed_pods_leave_a_node_for_a_pod_with_all_its_devices():
 
 
 @pytest.mark.parametrize("size", [4, 120])
-def test_the_node_in_use_is_found_whatever_its_name(size):
+def test_pod_goes_to_the_partly_used_node_whatever_its_name(size):
     w = Gpus(equal(size))
     assert w.run(on=f"n{size - 2:03}") == w.run(subnet="B")
 
@@ -60,13 +60,13 @@ def test_the_node_in_use_is_found_whatever_its_name(size):
 @pytest.mark.parametrize(
     "options", [{"scoring_strategy": ScoringStrategy.LEAST_ALLOCATED}, {"packing": False}]
 )
-def test_other_settings_take_the_emptiest_node(options):
+def test_least_allocated_or_packing_off_take_the_emptiest_node(options):
     assert Gpus(equal(4), **options).run(4) == ["n000", "n001", "n002", "n003"]
 
 
 @pytest.mark.parametrize("names", ["ab", "ba"])
 @pytest.mark.parametrize("large", [{"cpu": 24}, {"memory": 120}])
-def test_a_large_pod_does_not_take_what_the_free_devices_of_a_node_need(names, large):
+def test_large_pod_avoids_a_node_whose_free_devices_would_lack_cpu_or_memory(names, large):
     poor, rich = names
     w = Gpus({poor: (4, 32), rich: (4, 96)})
     for name in names:
@@ -75,14 +75,14 @@ def test_a_large_pod_does_not_take_what_the_free_devices_of_a_node_need(names, l
     assert w.run(cpu=2, memory=2) == [poor]
 
 
-def test_a_whole_node_is_used_rather_than_stranding_several_devices():
+def test_pod_takes_an_empty_node_rather_than_leaving_several_devices_without_cpu():
     w = Gpus({"a": (8, 64), "b": (2, 96), "c": (2, 96)})
     w.run(4, on="a")
     assert w.run(cpu=32) == ["b"]
 
 
 @pytest.mark.parametrize("names", ["ab", "ba"])
-def test_a_small_pod_leaves_the_last_large_node_whole(names):
+def test_small_pod_leaves_the_last_large_node_empty(names):
     """Small nodes are being used up faster, which alone would send the pod to the large one."""
     large, small = names
     w = Gpus({large: (8, 96), small: (2, 24), "full": (2, 24)})
@@ -92,7 +92,7 @@ def test_a_small_pod_leaves_the_last_large_node_whole(names):
 
 
 @pytest.mark.parametrize("names", ["ab", "ba"])
-def test_all_requests_of_a_pod_count(names):
+def test_waste_of_a_node_counts_all_device_requests_of_a_pod(names):
     """Four devices are all that the first node has left. On the other, three stay without CPU."""
     exact, larger = names
     w = Gpus({exact: (5, 48), larger: (8, 56)})
@@ -116,7 +116,7 @@ def test_a_pod_leaves_cpu_for_the_devices_of_another_driver(names):
 
 
 @pytest.mark.parametrize("size", [3, 120])
-def test_a_share_takes_the_smallest_rest_that_fits(size):
+def test_shared_request_takes_the_fullest_device_on_which_it_fits(size):
     w = Gpus(equal(size))
     for name, slots in zip(("n000", "n001", "n002"), (8, 11, 14), strict=True):
         w.run(slots=slots, on=name)
@@ -142,13 +142,13 @@ def test_small_and_large_nodes_are_used_alike_whatever_their_names():
         spreads("job", HOST, "ScheduleAnyway"),
     ],
 )
-def test_what_a_pod_states_wins_over_a_whole_node(stated):
+def test_pod_preferences_outrank_keeping_a_node_empty(stated):
     w = Gpus(equal(2))
     assert w.run() + w.run(**stated) == ["n000", "n001"]
 
 
 @pytest.mark.parametrize("size", [12, 120])
-def test_a_workload_gets_three_zones_on_nodes_that_are_in_use(size):
+def test_replicas_spread_over_three_zones_on_nodes_that_are_already_in_use(size):
     w = Gpus(equal(size), zones=3)
     in_use = [w.run(on=name)[0] for name in ("n006", "n010", "n005", "n009")]
     landed = w.run(12, app="web", replica=True)
@@ -156,7 +156,7 @@ def test_a_workload_gets_three_zones_on_nodes_that_are_in_use(size):
     assert set(landed) <= set(in_use)
 
 
-def test_a_zone_without_a_node_in_use_gets_one():
+def test_replicas_take_an_empty_node_in_a_zone_that_has_no_node_in_use():
     w = Gpus(equal(12), zones=3)
     w.run(on="n003")
     landed = w.run(12, app="web", replica=True)
@@ -164,7 +164,7 @@ def test_a_zone_without_a_node_in_use_gets_one():
     assert "n003" in landed
 
 
-def test_a_node_is_whole_again_when_its_last_holder_has_gone():
+def test_node_counts_as_empty_again_when_its_last_claim_is_deleted():
     w = Gpus(equal(3))
     w.run(on="n001")
     w.run(on="n002")
@@ -175,7 +175,7 @@ def test_a_node_is_whole_again_when_its_last_holder_has_gone():
 
 @pytest.mark.parametrize("spec", [{}, {"replica": True}, {"slots": None}])
 @pytest.mark.parametrize("strategy", [ScoringStrategy.LEAST_STRANDED, ScoringStrategy.LEAST_ALLOCATED])
-def test_small_rests_are_not_looked_at(monkeypatch, spec, strategy):
+def test_devices_with_too_little_free_capacity_are_not_checked_one_by_one(monkeypatch, spec, strategy):
     def looks(nodes):
         w = Gpus(equal(nodes, devices=1), scoring_strategy=strategy)
         for name in list(w.zones)[:-1]:
@@ -197,7 +197,7 @@ def test_small_rests_are_not_looked_at(monkeypatch, spec, strategy):
 
 
 @pytest.mark.parametrize("size", [3, 120])
-def test_an_agent_with_another_device_on_every_node_leaves_them_whole(size):
+def test_node_counts_as_empty_although_an_agent_uses_a_device_of_another_driver(size):
     w = Gpus(equal(size, 4, 48))
     w.show(o.affinity_driver(driver=OTHER), o.fence_rule(OTHER))
     for name in w.zones:
@@ -207,7 +207,7 @@ def test_an_agent_with_another_device_on_every_node_leaves_them_whole(size):
 
 
 @pytest.mark.parametrize("rare", ["a", "z"])
-def test_a_node_of_each_model_stays_whole_whatever_the_names(rare):
+def test_one_node_of_each_gpu_model_stays_empty_whatever_the_node_names(rare):
     models = {f"{rare}1": "A100", f"{rare}2": "A100", "m1": "T4", "m2": "T4", "m3": "T4"}
     w = Gpus(dict.fromkeys(models, (4, 48)))
     for name, model in models.items():
@@ -216,7 +216,7 @@ def test_a_node_of_each_model_stays_whole_whatever_the_names(rare):
     assert [models[name] for name in dict.fromkeys(w.run(12))] == ["T4", "A100", "T4"]
 
 
-def test_a_node_that_is_down_does_not_count_as_whole():
+def test_node_that_is_down_does_not_count_as_an_empty_node():
     w = Gpus(equal(2))
     fill = w.engine._state.fill
     for found, whole in ((taints(), ["n001"]), ([], ["n000", "n001"])):

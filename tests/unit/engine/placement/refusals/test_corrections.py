@@ -36,7 +36,7 @@ def with_policy(**policy):
     [[], [o.config(o.nic())], [o.config(o.nic("A", kind="NicConfig"))], [o.config(o.nic("A"), driver="a.b")]],
     ids=["no config", "no field", "other kind", "other driver"],
 )
-def test_a_missing_value_names_driver_kind_and_field(configs):
+def test_refusal_for_a_missing_key_value_names_the_driver_config_kind_and_field(configs):
     assert WHERE in reading(GUARDED).refuse("pod", configs=configs).message
 
 
@@ -51,14 +51,14 @@ def test_a_missing_value_names_driver_kind_and_field(configs):
         ({"apiVersion": "v1"}, "API group in apiVersion"),
     ],
 )
-def test_a_config_that_no_extractor_reads_is_pointed_out(wrong, says):
+def test_refusal_points_out_a_config_that_no_extractor_reads(wrong, says):
     w = reading(GUARDED)
     message = w.refuse("pod", configs=[o.config(o.nic("A", **wrong))]).message
     assert message.endswith(f"its config has another {says}.")
     assert "another" not in w.refuse("no-field", configs=[o.config(o.nic())]).message
 
 
-def test_a_request_above_the_whole_lock_limit_is_told_the_count_that_fits():
+def test_refusal_of_a_request_above_the_lock_limit_suggests_the_count_that_fits():
     w = World(o.device_class(), *o.equipped("node-a", "eth1", "eth2", "eth3", "eth4"), bounded(2))
     message = w.refuse("pod", "A", requests=[o.request(count=3)]).message
     assert "asks for 3 devices, which is more than the whole lock limit: ask for at most 2" in message
@@ -70,19 +70,21 @@ def test_a_request_above_the_whole_lock_limit_is_told_the_count_that_fits():
 @pytest.mark.parametrize(
     ("expression", "reason"), [(GUARDED, Reason.NO_NODE), ("parameters.subnetID", Reason.SLICE_ERROR)]
 )
-def test_a_misspelt_field_keeps_its_failure_class_and_gets_the_spelling(expression, reason, typo):
+def test_refusal_for_a_misspelt_config_field_keeps_its_reason_and_suggests_the_spelling(
+    expression, reason, typo
+):
     refused = reading(expression).refuse("pod", configs=[o.config(o.nic(**{typo: "secret"}))])
     assert refused.reason is reason
     assert f'{WHERE}: field "{typo}" is not read; did you mean "subnetID"?' in refused.message
     assert "secret" not in refused.message
 
 
-def test_another_error_of_an_extractor_is_the_drivers_alone():
+def test_extractor_error_other_than_a_missing_field_suggests_no_change_to_the_claim():
     refused = reading("string(int(parameters.subnetID))").refuse("pod", "A")
     assert (refused.reason, refused.corrections, refused.claim) == (Reason.SLICE_ERROR, (), "")
 
 
-def test_the_mistake_of_a_second_claim_is_found():
+def test_correction_names_the_second_claim_of_a_pod_when_that_has_the_mistake():
     w = reading(GUARDED)
     w.show(o.claim("good", "A"), o.claim("bad"), o.pod("pod", ["good", "bad"]))
     (correction,) = w.decide("pod").corrections
@@ -101,7 +103,7 @@ def test_the_mistake_of_a_second_claim_is_found():
         ({"default": "1", "validValues": ["1", "4", "16"]}, 1, 5, "had 15 free"),
     ],
 )
-def test_the_advised_amount_is_the_largest_that_fits(policy, held, asked, says):
+def test_refusal_suggests_the_largest_capacity_amount_that_fits(policy, held, asked, says):
     w = with_policy(**policy)
     if held:
         w.place("holder", "A", **asking(held))
@@ -115,7 +117,7 @@ def test_the_advised_amount_is_the_largest_that_fits(policy, held, asked, says):
 @pytest.mark.parametrize(
     ("name", "says"), [("slot", f'did you mean "{o.SLOTS}"?'), ("memory", f"the devices have {o.SLOTS}")]
 )
-def test_an_unknown_capacity_gets_the_spelling(name, says):
+def test_refusal_for_an_unknown_capacity_suggests_the_right_name(name, says):
     message = (
         with_policy().refuse("pod", "A", requests=[o.request(capacity={"requests": {name: "1"}})]).message
     )
@@ -123,7 +125,7 @@ def test_an_unknown_capacity_gets_the_spelling(name, says):
     assert "policy" not in message
 
 
-def test_amounts_do_not_split_the_reasons_and_omit_devices_with_other_locks():
+def test_refusal_gives_one_free_amount_and_ignores_devices_with_other_locks():
     w = World(o.device_class(), *(raw for n in range(4) for raw in o.equipped(f"n{n}", "eth1")))
     w.place("other", "B")
     for slots in (9, 10, 11):
@@ -133,7 +135,7 @@ def test_amounts_do_not_split_the_reasons_and_omit_devices_with_other_locks():
     assert re.findall(r"had (\d+) free", refused.message) == ["7"]
 
 
-def test_free_amounts_alone_change_a_message_only_every_five_minutes():
+def test_free_amount_in_a_refusal_message_is_updated_only_every_five_minutes():
     w = with_policy(default="1", validRange={"min": "1"})
     for number in range(8):
         w.place(f"holder-{number}", "A")
@@ -152,7 +154,7 @@ def test_free_amounts_alone_change_a_message_only_every_five_minutes():
     assert told(durations.MAX_IN_UNSCHEDULABLE) == {"13"}
 
 
-def test_only_a_refusal_for_a_request_computes_corrections(monkeypatch):
+def test_corrections_are_not_computed_for_placed_pods_or_lock_conflicts(monkeypatch):
     w, calls = reading(GUARDED), []
     monkeypatch.setattr(corrections, "_subject", lambda *given: calls.append(given))
     w.place("first", "A", **asking(9))

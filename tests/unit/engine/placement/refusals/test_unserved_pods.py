@@ -24,7 +24,7 @@ def fenced(*more):
     ("spec", "says"),
     [(OTHER, "scheduler other places the pod"), ({"nodeName": "node-a"}, "spec.nodeName is set")],
 )
-def test_it_is_told_and_gets_no_device(spec, says):
+def test_pod_with_another_scheduler_or_a_node_name_gets_a_message_and_no_device(spec, says):
     w = fenced(o.pod("pod", **spec))
     message = told(w)["pod"]
     assert says in message
@@ -32,11 +32,11 @@ def test_it_is_told_and_gets_no_device(spec, says):
     assert w.engine.assumed() == ()
 
 
-def test_it_is_not_told_if_an_ordinary_pool_can_serve_it():
+def test_pod_of_another_scheduler_gets_no_message_if_an_ordinary_pool_can_serve_it():
     assert told(fenced(o.node("node-b"), ORDINARY, o.pod("pod", **OTHER))) == {"pod": ""}
 
 
-def test_it_is_told_when_the_last_ordinary_pool_is_fenced():
+def test_pod_of_another_scheduler_gets_a_message_when_the_last_ordinary_pool_is_fenced():
     w = World(o.device_class(), o.node("node-b"), ORDINARY, o.claim("pod", "A"), o.pod("pod", **OTHER))
     assert (told(w), w.engine.pending()) == ({"pod": ""}, 0)
     w.show(o.affinity_driver(), o.fence_rule())
@@ -44,12 +44,12 @@ def test_it_is_told_when_the_last_ordinary_pool_is_fenced():
     assert w.engine.pending() == 1
 
 
-def test_it_is_not_told_if_its_scheduler_may_allocate_the_device():
+def test_pod_of_another_scheduler_gets_no_message_if_its_request_tolerates_the_fence():
     admin = o.request(adminAccess=True, tolerations=[{"operator": "Exists"}])
     assert told(fenced(o.claim("admin", requests=[admin]), o.pod("admin", **OTHER))) == {"admin": ""}
 
 
-def test_it_is_told_of_an_extended_resource():
+def test_pod_of_another_scheduler_gets_a_message_for_a_fenced_extended_resource():
     raw = o.pod(
         "pod", containers=[{"name": "c", "resources": {"requests": {"example.com/nic": "1"}}}], **OTHER
     )
@@ -60,6 +60,6 @@ def test_it_is_told_of_an_extended_resource():
     )
 
 
-def test_the_profile_of_gke_is_served():
+def test_pod_with_the_gke_optimize_utilization_scheduler_is_placed():
     w = fenced(o.pod("pod", schedulerName="gke.io/optimize-utilization-scheduler"))
     assert isinstance(w.decide("pod"), Placed)
