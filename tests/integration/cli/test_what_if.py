@@ -75,7 +75,7 @@ class Stage(Site):
         assert {method for _, method, _, _ in proxy.log} == {"GET"}
         return json.loads(done.stdout), done.stderr
 
-    def play(self, *manifests):
+    def predict_and_apply(self, *manifests):
         """Predict, apply, and wait until the cluster stays as predicted.
 
         Returns the new and pending pods by workload and whether they have a node, the locks, and warnings.
@@ -143,7 +143,7 @@ def test_pods_follow_each_other_and_a_pod_without_claims(stage):
 
     stage.publish(node := stage.node("a"), ["eth1"])
     plain = {"resourceClaims": [], "nodeSelector": {"kubernetes.io/hostname": node}}
-    pods, locks, warnings = stage.play(
+    pods, locks, warnings = stage.predict_and_apply(
         *stage.templates("blue"),
         workload("Deployment", "api", "blue", beside("cache"), replicas=2),
         workload("Deployment", "cache", "blue", beside("store")),
@@ -161,9 +161,9 @@ def test_a_check_counts_only_the_pending_pods_of_the_files(stage):
 
     stage.publish(stage.node("a"), ["eth1"])
     web, db = workload("Deployment", "web", "blue"), workload("Deployment", "db", "red")
-    stage.play(*stage.templates("blue", "red"), web)
+    stage.predict_and_apply(*stage.templates("blue", "red"), web)
     assert (check(web), check(db)) == (0, 1)
-    assert stage.play(db)[0] == {("db", False): 1}
+    assert stage.predict_and_apply(db)[0] == {("db", False): 1}
     assert (check(web), check(db)) == (0, 1)
 
 
@@ -202,7 +202,7 @@ def test_a_new_driver_and_all_kinds_of_workloads(stage):
     eventually("the fence", lambda: rule in stage.cluster.kubectl("get", "devicetaintrules"))
     assert stage.predict(driver, *manifests) == predicted
 
-    pods, locks, warnings = stage.play(driver, *manifests)
+    pods, locks, warnings = stage.predict_and_apply(driver, *manifests)
 
     counts = {"web": 3, "set": 1, "db": 2, "agent": 2, "batch": 2}
     assert (pods, locks) == ({(name, True): n for name, n in counts.items()}, ["blue", "blue"])
@@ -213,8 +213,8 @@ def test_a_new_driver_and_all_kinds_of_workloads(stage):
     made = offline.build(read([str(stage.file), str(nodes)]), Options()).every_pod.values()
     assert sorted(map(likeness, made)) == sorted(likeness(parse_pod(pod)) for pod in stage.pods())
 
-    assert stage.play(driver, *manifests) == ({}, locks, warnings)
-    assert stage.play(workload("Job", "other", "red"))[0] == {("other", False): 1}
+    assert stage.predict_and_apply(driver, *manifests) == ({}, locks, warnings)
+    assert stage.predict_and_apply(workload("Job", "other", "red"))[0] == {("other", False): 1}
 
     dump = stage.folder / "dump.yaml"
     kinds = (
@@ -245,9 +245,11 @@ def likeness(pod):
 )
 def test_a_rollout_to_another_subnet(stage, kind, strategy, devices, pods, locks):
     stage.publish(stage.node("a"), [f"eth{n}" for n in range(devices)])
-    stage.play(*stage.templates("blue", "red"), workload(kind, "web", "blue", replicas=3, **strategy))
+    stage.predict_and_apply(
+        *stage.templates("blue", "red"), workload(kind, "web", "blue", replicas=3, **strategy)
+    )
 
-    found = stage.play(workload(kind, "web", "red", replicas=3, **strategy))
+    found = stage.predict_and_apply(workload(kind, "web", "red", replicas=3, **strategy))
 
     assert found[:2] == (pods, locks)
     assert ("the rollout stops" in found[2]) == (locks == ["blue"])
@@ -261,20 +263,20 @@ def test_what_apply_keeps(stage):
     picky = workload(
         "Deployment", "picky", "blue", {"nodeSelector": {"no": "where"}}, strategy={"type": "Recreate"}
     )
-    stage.play(claim, *stage.templates("blue"), workload("Deployment", "web", "", shared), picky)
+    stage.predict_and_apply(claim, *stage.templates("blue"), workload("Deployment", "web", "", shared), picky)
     stage.cluster.kubectl("scale", "-n", stage.namespace, "deploy/web", "--replicas=2")
     eventually("the replica", lambda: stage.new_pods(set())["web", True] == 2)
     del picky["spec"]["template"]["spec"]["nodeSelector"]
 
     # The allocation and the replicas stay. The field that the manifest no longer has goes.
-    assert stage.play(claim, workload("Deployment", "web", "", shared), picky) == (
+    assert stage.predict_and_apply(claim, workload("Deployment", "web", "", shared), picky) == (
         {("picky", True): 1},
         ["blue"],
         "",
     )
 
     changed = template("blue", stage.claim_spec("red"))
-    pods, locks, warnings = stage.play(changed, workload("Job", "job", "blue"))
+    pods, locks, warnings = stage.predict_and_apply(changed, workload("Job", "job", "blue"))
     assert (pods, locks) == ({("job", True): 1}, ["blue"])
     assert f"ResourceClaimTemplate {stage.namespace}/blue: spec: cannot be changed" in warnings
 
@@ -282,7 +284,7 @@ def test_what_apply_keeps(stage):
         workload("Deployment", "web", "", shared, replicas=0),
         {**picky, "spec": {**picky["spec"], "replicas": 0}},
     ]
-    assert stage.play(*none, workload("Job", "job", "blue", suspend=True))[:2] == ({}, [])
+    assert stage.predict_and_apply(*none, workload("Job", "job", "blue", suspend=True))[:2] == ({}, [])
 
 
 def test_a_caller_with_few_rights_gets_an_answer_and_what_it_lacks(stage):
@@ -311,7 +313,7 @@ def test_a_caller_with_few_rights_gets_an_answer_and_what_it_lacks(stage):
 
 def test_the_table_has_only_what_the_pending_pods_use_and_the_flag_sets_the_namespace(stage):
     stage.publish(stage.node("a"))
-    stage.play(*stage.templates("blue", "red"), workload("Job", "old", "blue"))
+    stage.predict_and_apply(*stage.templates("blue", "red"), workload("Job", "old", "blue"))
     stage.file.write_text(yaml.safe_dump(workload("Job", "new", "red")))
 
     done = command(
@@ -336,10 +338,10 @@ def test_a_runtime_class_of_the_cluster(stage):
     cpu = stage.cluster.request("GET", f"/api/v1/nodes/{chosen}")["status"]["allocatable"]["cpu"]
     scheduling = {"nodeSelector": sandbox, "tolerations": [{"key": "sandbox", "operator": "Exists"}]}
     kata = runtime_class(stage, scheduling=scheduling, overhead={"podFixed": {"cpu": f"{int(cpu) * 400}m"}})
-    stage.play(kata, *stage.templates("blue"))
+    stage.predict_and_apply(kata, *stage.templates("blue"))
     use = {"runtimeClassName": stage.namespace}
 
-    pods, _, warnings = stage.play(
+    pods, _, warnings = stage.predict_and_apply(
         workload("Deployment", "web", "blue", use, replicas=3),
         workload("DaemonSet", "agent", "blue", use),
         workload("Job", "conflict", "blue", {**use, "nodeSelector": {"sandbox": "no"}}),
@@ -368,13 +370,13 @@ def test_a_runtime_class_of_the_cluster(stage):
 )
 def test_a_rollout_to_pods_that_are_refused(stage, kind, spec, left):
     stage.publish(stage.node("a"), ["eth1"])
-    stage.play(*stage.templates("blue"), workload(kind, "web", "blue", **spec))
+    stage.predict_and_apply(*stage.templates("blue"), workload(kind, "web", "blue", **spec))
     changed = workload(kind, "web", "blue", {"runtimeClassName": "unknown"}, **spec)
 
     content, _ = stage.predict(changed)
 
     assert sum(claim["namespace"] == stage.namespace for claim in content["claims"]) == left
-    assert stage.play(changed)[0] == {}
+    assert stage.predict_and_apply(changed)[0] == {}
     eventually("the old pods", lambda: len(stage.pods()) == left)
 
 
@@ -388,7 +390,7 @@ def test_the_bounds_of_autoscalers(stage):
         workload("StatefulSet", "many", "blue", replicas=3),
         *(autoscaler(kind, name, 2, 3) for name, kind in {**bounds, "off": "Deployment"}.items()),
     ]
-    pods, _, warnings = stage.play(*stage.templates("blue"), *manifests)
+    pods, _, warnings = stage.predict_and_apply(*stage.templates("blue"), *manifests)
     counts = {"web": 2, "db": 2, "set": 2, "late": 1, "many": 3}
     assert (pods, warnings) == ({(name, True): count for name, count in counts.items()}, "")
 
@@ -396,11 +398,15 @@ def test_the_bounds_of_autoscalers(stage):
     scaling = [autoscaler("Deployment", "late", 3, 4), autoscaler("StatefulSet", "many", 1, 1)]
     content, _ = stage.predict(*scaling)
     assert sum(c["namespace"] == stage.namespace and "many-" in c["name"] for c in content["claims"]) == 1
-    assert stage.play(*scaling) == ({("late", True): 2}, ["blue"], "")
+    assert stage.predict_and_apply(*scaling) == ({("late", True): 2}, ["blue"], "")
     eventually("one pod", lambda: sum("many-" in pod["metadata"]["name"] for pod in stage.pods()) == 1)
 
     # The autoscaler is only in the cluster.
-    assert stage.play(workload("Deployment", "off", "blue", replicas=1)) == ({("off", True): 2}, ["blue"], "")
+    assert stage.predict_and_apply(workload("Deployment", "off", "blue", replicas=1)) == (
+        {("off", True): 2},
+        ["blue"],
+        "",
+    )
     for role, listed in (("view", False), ("admin", True)):
         caller = stage.limited(role)
         _, warnings = stage.predict(workload("Deployment", "off", "blue"), caller=caller)

@@ -76,10 +76,10 @@ def test_pods_with_a_gpu_and_a_shared_nic_go_straight_to_the_free_gpus(operator,
         site.run(pod, containers=containers(**{resource: "1"}))
     # Any of them may be left over: a new pod overtakes one that came before the operator saw the last pool.
     eventually("two binds", lambda: sum(bool(site.node_of(pod)) for pod in pods) >= 2)
-    waiter, *bound = sorted(pods, key=site.node_of)
+    pending_pod, *bound = sorted(pods, key=site.node_of)
     assert list(map(site.node_of, bound)) == equipped
-    eventually("the refusal", lambda: f"4 Insufficient {resource}" in str(site.condition_of(waiter)))
-    assert site.allocation(waiter) is None
+    eventually("the refusal", lambda: f"4 Insufficient {resource}" in str(site.condition_of(pending_pod)))
+    assert site.allocation(pending_pod) is None
 
     site.delete_pod(bound[0])
-    site.until_bound(waiter)
+    site.until_bound(pending_pod)

@@ -1,4 +1,4 @@
-"""`sharing-affinity verify` with the operator and kube-scheduler. A thread plays kubelet and driver."""
+"""`sharing-affinity verify` with the operator and kube-scheduler. A thread simulates kubelet and driver."""
 
 import asyncio
 import json
@@ -76,11 +76,11 @@ class Kubelet(threading.Thread):
 
 @pytest.fixture
 def kubelet(site):
-    played = Kubelet(site.cluster, site.node("n1"))
-    played.start()
-    yield played
-    played.ended.set()
-    played.join()
+    thread = Kubelet(site.cluster, site.node("n1"))
+    thread.start()
+    yield thread
+    thread.ended.set()
+    thread.join()
 
 
 def adopt(site, node, devices, counters=(), extractors=(SUBNET,), **spec):
@@ -158,7 +158,7 @@ def test_a_pod_that_ends_is_no_fault_and_no_success(site, kubelet, tmp_path):
     assert "has ended" in finding["found"]
 
 
-def play(site, force=False, kind=trial.Trial):
+def run_trial(site, force=False, kind=trial.Trial):
     """The last finding of the steps alone, in the site's namespace: to delete one takes several seconds."""
 
     async def run():
@@ -175,7 +175,7 @@ def play(site, force=False, kind=trial.Trial):
 def test_forty_partitions_that_overlap(site, kubelet):
     counters, devices = gpus.partitioned(8)
     adopt(site, kubelet.node, devices, counters)
-    assert play(site) == ("refuse", "unknown", "not tested: does the driver refuse other settings?")
+    assert run_trial(site) == ("refuse", "unknown", "not tested: does the driver refuse other settings?")
 
 
 def retrying(site, *answers):
@@ -197,7 +197,7 @@ def test_a_driver_that_keeps_refusing_equal_settings_is_wrong(site, kubelet, mon
     monkeypatch.setattr(trial, "RECOVERY", 0)
     site.publish(kubelet.node)
     kubelet.instead["second"] = kubelet.refuse
-    found = play(site, kind=retrying(site, kubelet.refuse))
+    found = run_trial(site, kind=retrying(site, kubelet.refuse))
     assert found == ("share", "wrong", "pod second: the driver refuses it: in use")
 
 
@@ -205,14 +205,16 @@ def test_a_driver_may_refuse_settings_that_it_has_never_accepted(site, kubelet, 
     monkeypatch.setattr(trial, "RECOVERY", 0)
     site.publish(kubelet.node)
     kubelet.instead["other"] = kubelet.refuse
-    found = play(site, kind=retrying(site, kubelet.refuse))
+    found = run_trial(site, kind=retrying(site, kubelet.refuse))
     assert found == ("take over", "unknown", "pod other: the driver refuses it: in use")
 
 
 def test_refusals_that_pass_are_no_fault(site, kubelet):
     site.publish(kubelet.node)
     kubelet.instead["second"] = kubelet.refuse
-    assert play(site, kind=retrying(site, kubelet.refuse, kubelet.refuse, kubelet.prepare))[0] == "refuse"
+    assert (
+        run_trial(site, kind=retrying(site, kubelet.refuse, kubelet.refuse, kubelet.prepare))[0] == "refuse"
+    )
 
 
 def test_other_settings_on_the_device_are_wrong(site, kubelet):
@@ -228,7 +230,7 @@ def test_other_settings_on_the_device_are_wrong(site, kubelet):
             site.cluster.request("PUT", site.path("claim", name, "status"), claim)
             return site.pod(name)
 
-    assert play(site, kind=Breached)[:2] == ("separate", "wrong")
+    assert run_trial(site, kind=Breached)[:2] == ("separate", "wrong")
 
 
 def test_a_rival_takes_the_device(site, kubelet, namespace):
@@ -246,7 +248,7 @@ def test_a_rival_takes_the_device(site, kubelet, namespace):
         kubelet.prepare(pod)
 
     kubelet.instead["second"] = join
-    assert play(site) == ("take over", "unknown", "pod other: somebody else's pod uses the devices")
+    assert run_trial(site) == ("take over", "unknown", "pod other: somebody else's pod uses the devices")
 
 
 def test_a_pod_gets_another_device_when_the_driver_publishes_one(site, kubelet):
@@ -261,7 +263,7 @@ def test_a_pod_gets_another_device_when_the_driver_publishes_one(site, kubelet):
         kubelet.prepare(pod)
 
     kubelet.instead["second"] = publish
-    assert play(site) == ("separate", "unknown", "pod other: it got other devices")
+    assert run_trial(site) == ("separate", "unknown", "pod other: it got other devices")
 
 
 def test_the_forced_pod_finds_the_device_free(site, kubelet):
@@ -272,7 +274,7 @@ def test_the_forced_pod_finds_the_device_free(site, kubelet):
         kubelet.prepare(pod)
 
     kubelet.instead["forced"] = evict_and_prepare
-    assert play(site, force=True) == ("refuse", "unknown", "pod forced: pod other has ended")
+    assert run_trial(site, force=True) == ("refuse", "unknown", "pod forced: pod other has ended")
 
 
 def test_admission_refuses_the_pods(site, kubelet):
@@ -281,6 +283,6 @@ def test_admission_refuses_the_pods(site, kubelet):
     site.cluster.request("POST", f"/api/v1/namespaces/{site.namespace}/limitranges", policy)
     pods = site.path("pod")
     eventually("the limit", lambda: not admits(site.cluster, "POST", pods, PLAIN_POD, "minimum cpu usage"))
-    check, verdict, found = play(site)
+    check, verdict, found = run_trial(site)
     assert (check, verdict) == ("start", "unknown")
     assert "minimum cpu usage per Pod" in found

@@ -18,8 +18,8 @@ def holder(name, phase="Pending", since=LONG_AGO, device="eth1", slots="1", **re
 
 
 def cluster(cli, *raws, subnet="B", devices=("eth1",)):
-    waiter = o.claim("waiter", subnet), o.pod("waiter")
-    return cli.file(o.device_class(), *o.equipped("node-a", *devices), *raws, *waiter)
+    pending_pod = o.claim("waiter", subnet), o.pod("waiter")
+    return cli.file(o.device_class(), *o.equipped("node-a", *devices), *raws, *pending_pod)
 
 
 def marked(cli, file):

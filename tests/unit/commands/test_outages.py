@@ -33,8 +33,8 @@ def outages(engine, driver=o.DRIVER, lacks=()):
 
 
 def objects(*raws, now=NOW, spec=None, **node):
-    waiter = o.claim("waiter", "B"), o.pod("waiter", created=now, **(spec or {}))
-    return [o.device_class(), *o.equipped("node-a", "eth1", **node), *raws, *waiter]
+    pending_pod = o.claim("waiter", "B"), o.pod("waiter", created=now, **(spec or {}))
+    return [o.device_class(), *o.equipped("node-a", "eth1", **node), *raws, *pending_pod]
 
 
 def in_locks(cli, file):

@@ -45,7 +45,7 @@ def running(nodes=("n0", "n1", "n2"), annotations=None, **spec):
     yield from makers
 
 
-def waiter(**spec):
+def pending_pod(**spec):
     return [o.claim("waiter", "W"), o.pod("waiter", **spec)]
 
 
@@ -61,7 +61,7 @@ def test_deployments_that_are_applied_together_run_as_densely_as_packed_ones(cli
 
 
 def test_simulate_plays_repacking(cli):
-    file = cli.file(*machines(3), *running(), *waiter(nodeSelector={HOST: "n1"}))
+    file = cli.file(*machines(3), *running(), *pending_pod(nodeSelector={HOST: "n1"}))
     assert placed(cli.answer("simulate", "-f", file)) == {}
     content = cli.answer("simulate", "-f", file, "--repack=true")
     assert placed(content) == {"waiter": "n1", "web-1": "n0"}
@@ -83,7 +83,7 @@ def test_no_pod_moves_to_a_device_on_which_no_pod_starts(cli):
     def moved_to(phase):
         status = {"phase": phase, "startTime": "2025-01-01T00:00:00Z"}
         other = o.pod("other", nodeName="n0", status=status), o.allocated(o.claim("other", "A"), pool="n0")
-        file = cli.file(*machines(2), *other, *running(["n1"]), *waiter(nodeSelector={HOST: "n1"}))
+        file = cli.file(*machines(2), *other, *running(["n1"]), *pending_pod(nodeSelector={HOST: "n1"}))
         return [
             move["newNode"] for move in cli.answer("simulate", "-f", file, "--repack=true").get("moves", [])
         ]
@@ -92,7 +92,7 @@ def test_no_pod_moves_to_a_device_on_which_no_pod_starts(cli):
 
 
 def test_simulate_makes_all_moves_of_a_plan(cli):
-    file = cli.file(*machines(3), *running(("n0", "n1", "n2") * 2), *waiter())
+    file = cli.file(*machines(3), *running(("n0", "n1", "n2") * 2), *pending_pod())
     content = cli.answer("simulate", "-f", file, "--repack=true")
     assert (len(content["moves"]), len(placed(content))) == (2, 3)
 
@@ -111,14 +111,14 @@ def test_simulate_makes_all_moves_of_a_plan(cli):
     ],
 )
 def test_repacking_respects_what_pods_state(cli, holders, moves):
-    file = cli.file(*machines(3), *running(**holders), *waiter(nodeSelector={HOST: "n1"}))
+    file = cli.file(*machines(3), *running(**holders), *pending_pod(nodeSelector={HOST: "n1"}))
     assert len(cli.answer("simulate", "-f", file, "--repack=true")["moves"]) == moves
 
 
 def test_a_budget_in_the_files_holds(cli):
     spec = {"minAvailable": 3, "selector": {"matchLabels": {"app": "web"}}}
     budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "web"}}
-    file = cli.file(*machines(3), *running(), *waiter(), {**budget, "spec": spec})
+    file = cli.file(*machines(3), *running(), *pending_pod(), {**budget, "spec": spec})
     assert cli.answer("simulate", "-f", file, "--repack=true")["moves"] == []
 
 
@@ -130,7 +130,7 @@ def test_a_budget_in_the_files_holds(cli):
     ],
 )
 def test_explain_says_that_spreading_holds_devices_and_whether_repacking_helps(cli, nodes, cause, text):
-    file = cli.file(*machines(nodes), *running(("n0", "n1", "n2")[:nodes]), *waiter())
+    file = cli.file(*machines(nodes), *running(("n0", "n1", "n2")[:nodes]), *pending_pod())
     suggestion = cli.answer("explain", "pod", "waiter", "-f", file, code=1)["suggestion"]
     assert suggestion["cause"] == cause
     assert text in suggestion["reason"]

@@ -40,7 +40,7 @@ class Dump:
         self.objects = [self.device_class, self.target, *pool, *o.equipped("a", "eth1")]
         self.objects += [self.claim, self.pod, self.controller, self.template]
         self.objects += holder("anchor", "A", "b/eth1", controller=False)
-        self.waiters = [o.claim("waiter", "W"), o.pod("waiter")]
+        self.pending = [o.claim("waiter", "W"), o.pod("waiter")]
         if kind == "Deployment":
             self.top = {**deepcopy(self.controller), "kind": kind, "metadata": o.meta("web", "default")}
             self.top["spec"]["template"]["spec"] = self.spec
@@ -52,7 +52,7 @@ class Dump:
 
     def outcome(self, cli):
         """The number of moves, and of suggested drains."""
-        self.file = cli.file(*self.objects, *self.waiters)
+        self.file = cli.file(*self.objects, *self.pending)
         simulated, capacity = (
             json.loads(cli.run(*one, "-f", self.file, "-o", "json")[1]) for one in COMMANDS
         )
@@ -234,7 +234,7 @@ def test_the_next_pod_has_the_label_of_its_template_whatever_the_running_one_has
 def test_a_label_that_only_the_pod_has_comes_again_only_from_its_controller(cli, kind, label, key, moving):
     dump = Dump(kind)
     dump.objects = [raw for raw in dump.objects if raw["kind"] != names.SLICE_KIND]
-    for raw in (*dump.objects, *dump.waiters):
+    for raw in (*dump.objects, *dump.pending):
         if raw["kind"] == "ResourceSlice":
             raw["spec"]["pool"]["resourceSliceCount"] = 1
         elif raw["kind"] == "Pod":
@@ -363,8 +363,8 @@ def test_a_pod_from_before_the_conversion_moves_if_it_gets_an_equal_claim(cli, n
 
 def test_a_pod_from_before_the_conversion_is_a_victim(cli):
     dump = from_before_the_conversion()
-    dump.target["spec"], dump.waiters[1]["spec"]["priority"] = {"taints": [TAINT]}, 100
-    found = cli.answer("simulate", "--lock-preemption=evict", "-f", cli.file(*dump.objects, *dump.waiters))
+    dump.target["spec"], dump.pending[1]["spec"]["priority"] = {"taints": [TAINT]}, 100
+    found = cli.answer("simulate", "--lock-preemption=evict", "-f", cli.file(*dump.objects, *dump.pending))
     assert [victim["name"] for victim in found["pods"][0]["plan"]["victims"]] == ["web-0"]
 
 
@@ -386,7 +386,7 @@ def test_pods_move_for_a_rollout_only_if_it_cannot_go_on_by_itself(cli, unavaila
         pod["metadata"]["labels"] = {"app": "api", HASH: str(revision)}
     del new[0]["status"], new[1]["spec"]["nodeName"]
     api = workload("Deployment", "api", "api", strategy={"rollingUpdate": {"maxUnavailable": unavailable}})
-    dump.waiters = [*o.equipped("c", "eth1"), *old, *new, api | {"metadata": o.meta("api", "default")}]
+    dump.pending = [*o.equipped("c", "eth1"), *old, *new, api | {"metadata": o.meta("api", "default")}]
     assert dump.outcome(cli)[0] == moves
 
 
@@ -400,7 +400,7 @@ def test_nothing_moves_for_an_old_pod_that_its_rollout_is_about_to_remove(cli, i
     del waiting[0]["status"], waiting[1]["spec"]["nodeName"]
     served[1]["status"] |= {"conditions": [{"type": "Ready", "status": "False"}], "startTime": started}
     api = workload("Deployment", "api", "api") | {"metadata": o.meta("api", "default")}
-    dump.waiters = [*o.equipped("c", "eth1"), *served, *waiting, api]
+    dump.pending = [*o.equipped("c", "eth1"), *served, *waiting, api]
     for (claim, pod), old in ((served, not is_old), (waiting, is_old)):
         replica_set, _ = makers_of(pod, claim)
         replica_set["metadata"]["ownerReferences"] = [
@@ -409,7 +409,7 @@ def test_nothing_moves_for_an_old_pod_that_its_rollout_is_about_to_remove(cli, i
         pod["metadata"]["labels"] = {"app": "api", HASH: pod["metadata"]["ownerReferences"][0]["name"][-1]}
         if not old:
             api["spec"]["template"] = replica_set["spec"]["template"]
-        dump.waiters.append(replica_set)
+        dump.pending.append(replica_set)
     assert dump.outcome(cli)[0] == moves
 
 
@@ -420,14 +420,14 @@ def test_pods_of_a_manifest_have_the_annotations_of_their_template(cli, kind, an
     web["spec"]["template"]["metadata"]["annotations"] = annotations
     anchor = o.claim("anchor", "A"), o.pod("anchor", nodeSelector={"kubernetes.io/hostname": "b"})
     nodes = *o.equipped("a", "eth1"), *o.equipped("b", "eth1"), o.device_class()
-    waiter = o.claim("waiter", "W"), o.pod("waiter")
-    file = cli.file(*nodes, web, template("a", anchor[0]["spec"]), *anchor, *waiter)
+    pending_pod = o.claim("waiter", "W"), o.pod("waiter")
+    file = cli.file(*nodes, web, template("a", anchor[0]["spec"]), *anchor, *pending_pod)
     assert len(cli.answer("simulate", "-f", file, "--repack=true")["moves"]) == moves
 
 
 @pytest.mark.parametrize("command", COMMANDS)
 def test_a_command_names_the_objects_that_its_files_lack(cli, command):
     dump = Dump("StatefulSet")
-    assert cli.run(*command, "-f", cli.file(*dump.objects, *dump.waiters))[2] == ""
+    assert cli.run(*command, "-f", cli.file(*dump.objects, *dump.pending))[2] == ""
     lose_controller(dump)
-    assert "StatefulSet default/web" in cli.run(*command, "-f", cli.file(*dump.objects, *dump.waiters))[2]
+    assert "StatefulSet default/web" in cli.run(*command, "-f", cli.file(*dump.objects, *dump.pending))[2]

@@ -76,7 +76,7 @@ async def drain(client: Client, name: str, driver: str | None, options: Options)
     async with Client(client.login) as without_retries:
         run = _Drain(rules, device, options, Evictor(without_retries, options.grace_period), present)
         if cordon is None or options.dry_run != "none":
-            await run.rehearse()
+            await run.show_dry_run()
             announce(device, "drained", options.dry_run)
             return
         try:
@@ -110,7 +110,7 @@ class _Drain:
         self._evicted: dict[str, User] = {}
         self.cordoned = True
 
-    async def rehearse(self) -> None:
+    async def show_dry_run(self) -> None:
         """Show the evictions. The server judges each one alone, so a budget may still refuse their sum."""
         for user in (await self._first_survey()).victims:
             if self._options.dry_run == "server":

@@ -92,8 +92,8 @@ async def replaced_templates(client: Client, simulation: Simulation, pods: Itera
     A pod keeps its claim. `kubectl rollout restart` replaces no pending pod of a StatefulSet or a Job.
     """
     waiting: dict[tuple[str, str], dict[str, JSON]] = {}
-    waiters = {pod.key: pod for pod in pods}
-    for pod in waiters.values():
+    pending_pods = {pod.key: pod for pod in pods}
+    for pod in pending_pods.values():
         for entry in pod.claims:
             claim = simulation.claims.get((pod.meta.namespace, entry.claim))
             if entry.template and claim and not (claim.get("status") or {}).get("allocation"):
@@ -103,7 +103,7 @@ async def replaced_templates(client: Client, simulation: Simulation, pods: Itera
         for template in await listed(client, TEMPLATES, namespace) or ():
             claims = waiting.get((namespace, name := template["metadata"]["name"]), {})
             if behind := sorted(owner for owner, claim in claims.items() if _is_outdated(claim, template)):
-                cost = _cost([waiters[namespace, one] for one in behind])
+                cost = _cost([pending_pods[namespace, one] for one in behind])
                 found.append(
                     f"ResourceClaimTemplate {namespace}/{name} has changed, but pods keep their old claims; "
                     f"to use it, delete or recreate pod {some(behind)} ({cost})"

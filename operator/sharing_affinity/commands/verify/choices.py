@@ -28,7 +28,7 @@ class Obstacle(IntEnum):
     MATCH = auto()
     ROOM = auto()
     IN_USE = auto()
-    REHEARSAL = auto()
+    SIMULATION = auto()
 
 
 class Choice(NamedTuple):

@@ -30,7 +30,7 @@ JSON = dict[str, Any]
 
 LIFETIME: Final = 900
 """Seconds after which a pod ends and frees its devices, even if this command was killed."""
-REHEARSALS: Final = 50
+MAX_SIMULATIONS: Final = 50
 """The most choices of a device that the engine plays. Each evaluates a new selector on every device."""
 OTHER_NAMESPACE: Final = "-other"
 """The suffix of the second namespace, for a test of ``shareWithin``."""
@@ -137,14 +137,14 @@ def plan(
     engine, _ = load(objects, options, offline.EPOCH)
     choices = Choices(engine, driver)
     found = choices.find([as_sample(config) for config in configs], device_class or "")
-    for choice in islice(found, REHEARSALS):
-        if isinstance(test := _rehearsed(engine, driver, choice), VerificationPlan):
+    for choice in islice(found, MAX_SIMULATIONS):
+        if isinstance(test := _simulate(engine, driver, choice), VerificationPlan):
             return test
-        choices.note(Obstacle.REHEARSAL, f"node {choice.node} cannot run the test: {test}")
+        choices.note(Obstacle.SIMULATION, f"node {choice.node} cannot run the test: {test}")
     raise choices.refusal
 
 
-def _rehearsed(engine: Engine, driver: str, choice: Choice) -> VerificationPlan | str:
+def _simulate(engine: Engine, driver: str, choice: Choice) -> VerificationPlan | str:
     """Play the test in the engine. Returns its plan, or the reason why it would fail."""
     # Of overlapping partitions, only some fit together.
     for count in range(min(choice.devices, names.MAX_RESULTS_PER_CLAIM), 0, -1):

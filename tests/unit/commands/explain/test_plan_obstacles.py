@@ -28,7 +28,7 @@ def replicas(count, **spec):
     yield from makers
 
 
-def waiter(name="waiter", priority=100, **spec):
+def pending_pod(name="waiter", priority=100, **spec):
     return o.claim(name, "W"), o.pod(name, priority=priority, **spec)
 
 
@@ -38,31 +38,32 @@ def suggestion(cli, raws, *flags):
 
 @pytest.mark.parametrize("flag", [EVICT, REPACK, "--lock-preemption=close"])
 def test_a_gang_gets_no_plan(cli, flag):
-    raws = [*replicas(3), gang(2), *waiter(**MEMBER), *waiter("second", **MEMBER)]
+    raws = [*replicas(3), gang(2), *pending_pod(**MEMBER), *pending_pod("second", **MEMBER)]
     assert "because it is in PodGroup train" in suggestion(cli, raws, flag)["reason"]
     assert suggestion(cli, raws) == {}
 
 
 def test_a_gang_that_lacks_no_device_is_not_blamed(cli):
-    raws = [*replicas(1), gang(1), *waiter(nodeSelector={"zone": "none"}, **MEMBER)]
+    raws = [*replicas(1), gang(1), *pending_pod(nodeSelector={"zone": "none"}, **MEMBER)]
     assert suggestion(cli, raws, EVICT) == {}
 
 
 def test_the_advice_to_delete_a_gang_counts_its_pods(cli):
-    raws = [*replicas(2, **MEMBER), gang(2), *waiter()]
+    raws = [*replicas(2, **MEMBER), gang(2), *pending_pod()]
     assert "delete the 2 pod(s) of the group" in str(suggestion(cli, raws, EVICT))
 
 
 def test_a_gang_is_not_evicted(cli):
     holders = [*replicas(1, **MEMBER), gang(1)]
     assert (
-        "evicts no pod of PodGroup default/train" in suggestion(cli, [*holders, *waiter()], EVICT)["reason"]
+        "evicts no pod of PodGroup default/train"
+        in suggestion(cli, [*holders, *pending_pod()], EVICT)["reason"]
     )
-    assert suggestion(cli, [*holders, *waiter(priority=0)], EVICT) == {}
+    assert suggestion(cli, [*holders, *pending_pod(priority=0)], EVICT) == {}
 
 
 def test_a_gang_is_not_moved(cli):
-    raws = [*replicas(3, **MEMBER), gang(3), *waiter()]
+    raws = [*replicas(3, **MEMBER), gang(3), *pending_pod()]
     assert "stays because it is in PodGroup default/train" in suggestion(cli, raws, REPACK)["reason"]
 
 
@@ -71,7 +72,7 @@ def test_a_budget_stops_repacking(cli, flags):
     def with_budget(available):
         head = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "web"}}
         spec = {"minAvailable": available, "selector": {"matchLabels": {"app": "web"}}}
-        return [*replicas(3), *waiter(), {**head, "spec": spec}]
+        return [*replicas(3), *pending_pod(), {**head, "spec": spec}]
 
     reason = suggestion(cli, with_budget(3), REPACK, *flags)["reason"]
     assert "moving 1 pod(s) would free device" in reason

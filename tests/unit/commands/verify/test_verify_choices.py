@@ -166,7 +166,7 @@ def test_the_flag_replaces_a_class_without_devices(plan):
 
 
 def test_a_full_node_does_not_use_up_the_attempts(plan):
-    objects = adopted(gpus.by_memory(planning.REHEARSALS), node=o.node(allocatable={"pods": "1"}))
+    objects = adopted(gpus.by_memory(planning.MAX_SIMULATIONS), node=o.node(allocatable={"pods": "1"}))
     assert plan([*objects, o.node("node-b"), *gpus.slices(nics("eth1"), pool="node-b")]).node == "node-b"
 
 
