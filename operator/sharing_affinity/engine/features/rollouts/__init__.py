@@ -4,5 +4,5 @@
 
 :mod:`stalls` observes the workloads with waiting pods, and asks for a :mod:`verdict`. That needs the
 :mod:`course` of each rollout, and names :mod:`remedies`, with which a :mod:`play` has finished. All of them
-suppose changes in a :mod:`rehearsal`.
+suppose changes in a :mod:`simulation`.
 """

@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.features.rollouts.course import Rollout
-from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.features.rollouts.simulation import RolloutSimulation
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.types import PodKey
@@ -55,8 +55,8 @@ def rivals_of(
     equal = equal_pending_pods(state, without={rollout.workload for rollout in rollouts})
 
     def fits(pod: Pod) -> bool:
-        with Rehearsal(state, pod, now) as rehearsal:
-            return rehearsal.arrive(patient=True) is not None
+        with RolloutSimulation(state, pod, now) as simulation:
+            return simulation.arrive(patient=True) is not None
 
     def node_for(pod: Pod) -> Node | None:
         unpinned = replace(pod, node_affinity=None) if pod.controller.startswith("DaemonSet/") else pod
@@ -71,10 +71,10 @@ def need_on(state: Handle, pod: Pod, node: Node, copies: int, now: float) -> Nee
     """Place copies of a pod on the emptied node, as if it did not have to spread."""
     used: set[DeviceId] = set()
     counts, values = list[int](), frozenset[Hashable]()
-    with Rehearsal(state, replace(pod, spread=()), now) as rehearsal:
-        rehearsal.limit(None)
-        rehearsal.clean(node, of_pods=True)
-        while len(counts) < copies and (move := rehearsal.arrive(node)):
+    with RolloutSimulation(state, replace(pod, spread=()), now) as simulation:
+        simulation.limit(None)
+        simulation.clean(node, of_pods=True)
+        while len(counts) < copies and (move := simulation.arrive(node)):
             used |= {device for device, _ in move.holds}
             counts.append(len(used))
             values = frozenset((device[0], hold.keys) for device, hold in move.holds)
@@ -85,24 +85,26 @@ def need_on(state: Handle, pod: Pod, node: Node, copies: int, now: float) -> Nee
 
 
 class CleanDevices:
-    """Devices like those of ``node``, for the first of ``rollouts``. Methods raise what `Rehearsal` does."""
+    """Devices like those of ``node``, for the first of ``rollouts``. Methods raise as a simulation does."""
 
     def __init__(
         self, state: Handle, rollouts: Sequence[Rollout], node: Node, now: float, rivals: list[list[Pod]]
     ) -> None:
         self._state, self._node, self._now = state, node, now
         self._rivals = rivals
-        self._waiter, self._needs = rollouts[0].waiters[0], dict[PodKey, Need | None]()
-        self._pods = sum(max(one.missing, len(one.waiters)) for one in rollouts) + sum(map(len, self._rivals))
+        self._pending_pod, self._needs = rollouts[0].pending_pods[0], dict[PodKey, Need | None]()
+        self._pods = sum(max(one.missing, len(one.pending_pods)) for one in rollouts) + sum(
+            map(len, self._rivals)
+        )
 
     @cached_property
     def own(self) -> Need | None:
-        return self._measure(self._waiter)
+        return self._measure(self._pending_pod)
 
     def need_of(self, pod: Pod) -> Need | None:
         """None: the pod cannot use these devices."""
         if pod.key not in self._needs:
-            need = self.own if pod is self._waiter else self._measure(pod)
+            need = self.own if pod is self._pending_pod else self._measure(pod)
             competes = need and self.own and not need.drivers.isdisjoint(self.own.drivers)
             self._needs[pod.key] = need if competes else None
         return self._needs[pod.key]
@@ -172,11 +174,11 @@ def higher_limits(
 def are_there(state: Handle, pod: Pod, devices: int, now: float) -> bool:
     """Whether copies of a pod would find so many clean devices, if it had no limit."""
     before = set(state.ledger.devices())
-    with Rehearsal(state, pod, now) as rehearsal:
-        rehearsal.limit(None)
-        rehearsal.closed |= before
-        while len(rehearsal.closed) < len(before) + devices:
-            if (move := rehearsal.arrive()) is None or not move.holds:
+    with RolloutSimulation(state, pod, now) as simulation:
+        simulation.limit(None)
+        simulation.closed |= before
+        while len(simulation.closed) < len(before) + devices:
+            if (move := simulation.arrive()) is None or not move.holds:
                 return False
-            rehearsal.closed |= {device for device, _ in move.holds}
+            simulation.closed |= {device for device, _ in move.holds}
     return True

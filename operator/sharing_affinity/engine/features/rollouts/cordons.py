@@ -1,4 +1,4 @@
-"""Lets a :mod:`rehearsal` suppose that cordons are gone. Its pods tolerate all, and keep off the others."""
+"""Lets a :mod:`simulation` suppose that cordons are gone. Its pods tolerate all, and keep off the others."""
 
 from __future__ import annotations
 

@@ -31,14 +31,14 @@ class Course(Enum):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Rollout:
-    """``waiters`` are new pods, or old ones if it is held.
+    """``pending_pods`` are new pods, or old ones if it is held.
 
     The fields after ``ending`` mean nothing if it goes on or is held.
     """
 
     workload: Ref
     course: Course
-    waiters: Sequence[Pod]
+    pending_pods: Sequence[Pod]
     old: Sequence[Pod]
     ending: Sequence[Pod]
     missing: int = 0
@@ -67,7 +67,7 @@ class Rollout:
     @property
     def nodes(self) -> set[str]:
         """The nodes on which a DaemonSet still needs a new pod."""
-        return targets(self.waiters) | {pod.node_name for pod in self.old}
+        return targets(self.pending_pods) | {pod.node_name for pod in self.old}
 
     @property
     def title(self) -> str:
@@ -113,10 +113,12 @@ class Courses:
             old = [pod for pod in old if ordinal(pod) >= top.partition]
         if not old:
             return None
-        waiters = sorted((pod for pod in new if waits(self._state, pod)), key=lambda pod: pod.key)
-        rollout = Rollout(workload, Course.GOES_ON, waiters, old, [pod for pod in pods if pod.meta.deleting])
+        pending_pods = sorted((pod for pod in new if waits(self._state, pod)), key=lambda pod: pod.key)
+        rollout = Rollout(
+            workload, Course.GOES_ON, pending_pods, old, [pod for pod in pods if pod.meta.deleting]
+        )
         # Without a rule, the worst one is assumed: each old pod stays until a further new one runs.
-        slowest = replace(rollout, missing=len(old) + len(waiters), unavailable=len(waiters))
+        slowest = replace(rollout, missing=len(old) + len(pending_pods), unavailable=len(pending_pods))
         if top is None or top.kind not in ("Deployment", "StatefulSet", "DaemonSet"):
             return replace(slowest, course=Course.UNKNOWN)
         if not top.rolls and top.kind != "Deployment" and not (top.stateful and top.stateful.updated):
@@ -124,8 +126,8 @@ class Courses:
             return replace(slowest, course=Course.ON_DELETE, down_at_most=top.replicas - staying)
         outdated = sorted((pod for pod in old if waits(self._state, pod)), key=lambda pod: pod.key)
         if top.stateful and top.rolls and not top.parallel and outdated:
-            return replace(rollout, course=Course.HELD, waiters=outdated)
-        if not (top.replicas and top.observed and (top.paused or (top.rolls and waiters))):
+            return replace(rollout, course=Course.HELD, pending_pods=outdated)
+        if not (top.replicas and top.observed and (top.paused or (top.rolls and pending_pods))):
             return rollout
         available = {pod.key for pod in live if self._is_available(pod, top)}
         wanted = top.replicas
@@ -137,7 +139,7 @@ class Courses:
         staying = len(available - {pod.key for pod in old})
         rollout = replace(rollout, down=max(wanted - len(available), 0), down_at_most=wanted - staying)
         if top.kind == "Deployment":
-            return self._of_deployment(rollout, top, len(new) - len(waiters))
+            return self._of_deployment(rollout, top, len(new) - len(pending_pods))
         return (
             self._of_stateful_set(rollout, top, live)
             if top.stateful
@@ -170,14 +172,14 @@ class Courses:
         return replace(
             rollout,
             course=Course.GOES_ON if goes_on else Course.STANDS,
-            missing=max(top.replicas - placed, len(rollout.old) + len(rollout.waiters)),
+            missing=max(top.replicas - placed, len(rollout.old) + len(rollout.pending_pods)),
             unavailable=limit or 1,
             is_adjustable=top.parallel and limit is not None,
             in_batches=not top.parallel,
         )
 
     def _surges(self, rollout: Rollout) -> bool:
-        return not targets(rollout.waiters).isdisjoint(pod.node_name for pod in rollout.old)
+        return not targets(rollout.pending_pods).isdisjoint(pod.node_name for pod in rollout.old)
 
     def _is_available(self, pod: Pod, top: Controller) -> bool:
         since = parse_time(pod.replica.ready_since) or 0.0

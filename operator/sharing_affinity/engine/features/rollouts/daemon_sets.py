@@ -13,23 +13,23 @@ from sharing_affinity.engine.features.rollouts import wording
 from sharing_affinity.engine.features.rollouts.clean_devices import CleanDevices, higher_limits, rivals_of
 from sharing_affinity.engine.features.rollouts.cordons import Uncordoned
 from sharing_affinity.engine.features.rollouts.course import Rollout, targets
-from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.features.rollouts.simulation import RolloutSimulation
 from sharing_affinity.engine.features.rollouts.wording import Remedy
 from sharing_affinity.engine.handle import Handle
 
 
 class DaemonSetRemedies:
-    """Methods raise what `Rehearsal` raises."""
+    """Methods raise what `RolloutSimulation` raises."""
 
     def __init__(self, state: Handle, rollout: Rollout, now: float) -> None:
         self._state, self._rollout, self._now = state, rollout, now
-        self._waiter = rollout.waiters[0]
+        self._pending_pod = rollout.pending_pods[0]
 
     def find(self) -> Steps[list[Remedy]]:
         """With a surge, the old pod stays until the new one runs."""
         state, rollout = self._state, self._rollout
         nodes = {name: state.nodes[name] for name in sorted(rollout.nodes & state.nodes.keys())}
-        old, waiting = {pod.node_name: pod for pod in rollout.old}, targets(rollout.waiters)
+        old, waiting = {pod.node_name: pod for pod in rollout.old}, targets(rollout.pending_pods)
         surges = not waiting.isdisjoint(old)
         rivals = rivals_of(state, [rollout], [*nodes.values()], self._now)
         stopped: dict[str, set[DeviceId]] = {}
@@ -40,18 +40,18 @@ class DaemonSetRemedies:
             yield
             if name not in state.nodes or name in state.down_nodes:
                 continue
-            with self._rehearsal(None) as rehearsal:
-                if surges and rehearsal.arrive(node, patient=True):
+            with self._simulation(None) as simulation:
+                if surges and simulation.arrive(node, patient=True):
                     continue
-                rehearsal.leave(filter(None, [old.get(name)]))
-                fits = rehearsal.arrive(node, patient=True) is not None
+                simulation.leave(filter(None, [old.get(name)]))
+                fits = simulation.arrive(node, patient=True) is not None
             fit_alone &= fits
             if surges or not fits:
                 leaving = None if surges else old.get(name)
                 stopped[name] = devices = self._devices_on(node, leaving, cleaned=True)
                 supply = CleanDevices(state, [rollout], node, self._now, rivals).with_rivals()
                 has_rivals = bool(supply.count)
-                supply.add(self._waiter, 1)
+                supply.add(self._pending_pod, 1)
                 more = supply.held_by(rollout.workload.namespace) - len(devices) if state.lock_limits else 0
                 for_rivals = max(for_rivals, more)
                 if more > 0 or not self._devices_on(node, leaving, cleaned=False):
@@ -64,7 +64,7 @@ class DaemonSetRemedies:
         if all(stopped.values()):
             needed = [device[0] for devices in stopped.values() for device in devices]
             add = f"add {sum(lacking.values())} clean device(s) on node(s) {some([*lacking], 8)}"
-            limits = higher_limits(state, self._waiter, len(needed) + for_rivals, set(needed), self._now)
+            limits = higher_limits(state, self._pending_pod, len(needed) + for_rivals, set(needed), self._now)
             steps: list[str] = []
             if lacking:
                 steps.append(add)
@@ -77,22 +77,22 @@ class DaemonSetRemedies:
         return found
 
     @contextmanager
-    def _rehearsal(self, leaving: Pod | None) -> Iterator[Rehearsal]:
-        with Rehearsal(self._state, self._waiter, self._now) as rehearsal:
-            rehearsal.leave((*self._rollout.ending, *filter(None, [leaving])))
-            yield rehearsal
+    def _simulation(self, leaving: Pod | None) -> Iterator[RolloutSimulation]:
+        with RolloutSimulation(self._state, self._pending_pod, self._now) as simulation:
+            simulation.leave((*self._rollout.ending, *filter(None, [leaving])))
+            yield simulation
 
     def _devices_on(self, node: Node, leaving: Pod | None, *, cleaned: bool) -> set[DeviceId]:
         """What a new pod would get on a node without a lock limit."""
-        with self._rehearsal(leaving) as rehearsal:
-            rehearsal.limit(None)
+        with self._simulation(leaving) as simulation:
+            simulation.limit(None)
             if cleaned:
-                rehearsal.clean(node, of_pods=False)
-            move = rehearsal.arrive(node)
+                simulation.clean(node, of_pods=False)
+            move = simulation.arrive(node)
         return {device for device, _ in move.holds} if move is not None else set()
 
     def _uncordon(self, node: Node, leaving: Pod | None, uncordoned: Uncordoned) -> bool:
         """Add the cordons that keep a new pod off a node. A lock limit would count for all nodes together."""
-        with self._rehearsal(leaving) as rehearsal:
-            rehearsal.uncordoned = uncordoned
-            return not rehearsal.is_limited and rehearsal.uncordon_for(self._waiter, node)
+        with self._simulation(leaving) as simulation:
+            simulation.uncordoned = uncordoned
+            return not simulation.is_limited and simulation.uncordon_for(self._pending_pod, node)

@@ -36,7 +36,7 @@ class Rollouts(Feature):
         self.stalls.follow(before, pod, now)
 
     def claim_releasing(self, claim: Claim, now: float) -> None:
-        self.restarts.releasing(claim, now)
+        self.restarts.deallocating(claim, now)
 
     def new_leader(self, now: float) -> None:
         if is_new := now < self._watching_since + durations.TAKEOVER_AFTER_START:

@@ -1,7 +1,7 @@
-"""Plays rollouts to their end in a `Rehearsal`, and finds the least relief with which they get there.
+"""Plays rollouts to their end in a `RolloutSimulation`, and finds the least adjustment for that.
 
-Whenever nothing moves, the play gets a little more of one `Relief`. Where chance decides which old pod leaves
-next, the worst one does.
+Whenever nothing moves, the play gets a little more of one `Adjustment`. Where chance decides which old pod
+leaves next, the worst one does.
 
 Several rollouts race for room, so they are played in several orders. Two things are certain in each: the pods
 that wait now come first, and a workload gets the shares back that its pods leave (:mod:`restarts`).
@@ -22,7 +22,7 @@ from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.rollouts.costs import cost_of, device_of
 from sharing_affinity.engine.features.rollouts.course import Rollout, ordinal
-from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.features.rollouts.simulation import RolloutSimulation
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.removal_order import removal_key
 
@@ -40,7 +40,7 @@ class Old(NamedTuple):
 
 
 @dataclass(slots=True, eq=False)
-class Part:
+class SimulatedRollout:
     """One rollout in a play. ``old`` has its remaining old pods, the next one last."""
 
     rollout: Rollout
@@ -54,61 +54,61 @@ class Part:
     """The shares that its old pods have left, by node."""
 
     @property
-    def waiter(self) -> Pod:
-        return self.rollout.waiters[0]
+    def pending_pod(self) -> Pod:
+        return self.rollout.pending_pods[0]
 
     @property
     def down(self) -> int:
         return self.unplaced - len(self.old)
 
 
-class Relief:
+class Adjustment:
     """What a remedy gives to rollouts. This one gives nothing. It lasts for all orders of a play."""
 
-    def begin(self, rehearsal: Rehearsal, parts: Sequence[Part]) -> None:
+    def begin(self, simulation: RolloutSimulation, parts: Sequence[SimulatedRollout]) -> None:
         """Give what earlier orders have needed."""
 
-    def grow(self, rehearsal: Rehearsal, stopped: Sequence[Part]) -> bool:
+    def grow(self, simulation: RolloutSimulation, stopped: Sequence[SimulatedRollout]) -> bool:
         """Give a little more to these rollouts. Returns whether that was possible."""
         return False
 
-    def place(self, part: Part) -> bool:
+    def place(self, part: SimulatedRollout) -> bool:
         """Find room for a new pod outside of the cluster."""
         return False
 
 
 @dataclass(slots=True)
-class _Stage:
+class _Run:
     """The steps of one order. ``queue`` has a part for each pod that waits now, the first one first."""
 
     state: Handle
-    rehearsal: Rehearsal
-    relief: Relief
-    parts: Sequence[Part]
-    queue: list[Part]
+    simulation: RolloutSimulation
+    adjustment: Adjustment
+    parts: Sequence[SimulatedRollout]
+    queue: list[SimulatedRollout]
     holders: Counter[tuple[DeviceId, ...]]
     """The old pods of all parts by their devices. It is empty if there is only one part."""
 
-    def step(self, part: Part) -> bool:
+    def step(self, part: SimulatedRollout) -> bool:
         """Place a new pod, or else let old pods leave. Returns whether either was possible."""
         if first := next(filter(self._place, dict.fromkeys(self.queue)), None):
             self.queue.remove(first)
             return True
         return self._place(part) or self._leave(part)
 
-    def _place(self, part: Part) -> bool:
-        if not (part.unplaced and (self.relief.place(part) or self._arrive(part))):
+    def _place(self, part: SimulatedRollout) -> bool:
+        if not (part.unplaced and (self.adjustment.place(part) or self._arrive(part))):
             return False
-        part.unplaced = 0 if self.rehearsal.shares_claim(part.waiter) else part.unplaced - 1
+        part.unplaced = 0 if self.simulation.shares_claim(part.pending_pod) else part.unplaced - 1
         return True
 
-    def _arrive(self, part: Part) -> bool:
+    def _arrive(self, part: SimulatedRollout) -> bool:
         others = (other for other in self.parts if other is not part and other.unplaced)
         kept = {name for other in others for name in other.kept if name not in part.kept}
         for name in [name for name in part.has_room if name not in kept]:
             node = self.state.nodes.get(name)
             if (node or name == ANY_NODE) and (
-                move := self.rehearsal.arrive(node, like=part.waiter, without=kept)
+                move := self.simulation.arrive(node, like=part.pending_pod, without=kept)
             ):
                 part.kept -= Counter([move.node])
                 return True
@@ -117,21 +117,21 @@ class _Stage:
                 part.has_room |= dict.fromkeys(sorted(kept))
         return False
 
-    def _leave(self, part: Part) -> bool:
+    def _leave(self, part: SimulatedRollout) -> bool:
         if part.in_batches:
             count = part.unavailable if part.down <= 0 else 0
         else:
             count = 1 if part.down < part.unavailable else 0
         leaving = [self._next_old(part) for _ in range(min(count, len(part.old)))]
-        self.rehearsal.leave(leaving)
+        self.simulation.leave(leaving)
         part.kept.update(pod.node_name for pod in leaving if pod.node_name)
         # Only their nodes have more room. A lock limit, or at the end rules between pods, may open others.
-        anywhere = self.rehearsal.is_limited or not (part.old or self.rehearsal.is_local)
+        anywhere = self.simulation.is_limited or not (part.old or self.simulation.is_local)
         for other in self.parts:
             other.has_room |= {ANY_NODE if anywhere else pod.node_name: None for pod in leaving}
         return bool(leaving)
 
-    def _next_old(self, part: Part) -> Pod:
+    def _next_old(self, part: SimulatedRollout) -> Pod:
         """Of the pods that the controller may take next, take one from the fullest devices of all parts."""
         old = part.old
         if self.holders:
@@ -144,7 +144,7 @@ class _Stage:
 class Play:
     """``rollouts`` have to finish, and ``rivals`` only compete for the room that is not kept.
 
-    ``by_device``: as if all old pods asked for deletion costs. Methods raise what `Rehearsal` raises.
+    ``by_device``: as if all old pods asked for deletion costs. Methods raise what `RolloutSimulation` raises.
     """
 
     def __init__(
@@ -160,19 +160,19 @@ class Play:
         self.rollouts, self._all = rollouts, [*rollouts, *rivals]
         self.closed: Collection[DeviceId] = ()
         """The devices that no new pod gets."""
-        self.played = 0
+        self.simulated_pods = 0
         """How many pods have left or arrived, as a measure of the cost."""
         self._orders: dict[Ref, list[Old]] = {}
 
     @contextmanager
-    def rehearsal(self) -> Iterator[Rehearsal]:
-        first, *others = (one.waiters[0] for one in self._all)
-        with Rehearsal(self._state, first, self._now, others) as rehearsal:
-            rehearsal.closed.update(self.closed)
-            rehearsal.leave(pod for one in self._all for pod in one.ending)
-            yield rehearsal
+    def rehearsal(self) -> Iterator[RolloutSimulation]:
+        first, *others = (one.pending_pods[0] for one in self._all)
+        with RolloutSimulation(self._state, first, self._now, others) as simulation:
+            simulation.closed.update(self.closed)
+            simulation.leave(pod for one in self._all for pod in one.ending)
+            yield simulation
 
-    def finishes(self, relief: Relief) -> Steps[bool]:
+    def finishes(self, adjustment: Adjustment) -> Steps[bool]:
         """Let the relief grow until it is enough in every order."""
         count = len(self._all)
         orders = [(first, False) for first in range(count)]
@@ -181,44 +181,48 @@ class Play:
         enough = 0
         for order in orders * ROUNDS:
             yield
-            if (grown := (yield from self._once(relief, *order))) is None:
+            if (grown := (yield from self._once(adjustment, *order))) is None:
                 return False
             enough = 0 if grown and count > 1 else enough + 1
             if enough == len(orders):
                 return True
         return False
 
-    def _once(self, relief: Relief, first: int, in_turns: bool) -> Steps[bool | None]:
+    def _once(self, adjustment: Adjustment, first: int, in_turns: bool) -> Steps[bool | None]:
         """Returns whether the relief has grown, or None if it cannot grow enough."""
-        with self.rehearsal() as rehearsal:
+        with self.rehearsal() as simulation:
             parts = [
-                Part(one, self._in_order(rehearsal, one), one.missing, one.unavailable, one.in_batches)
+                SimulatedRollout(
+                    one, self._in_order(simulation, one), one.missing, one.unavailable, one.in_batches
+                )
                 for one in self._all
             ]
-            relief.begin(rehearsal, parts)
+            adjustment.begin(simulation, parts)
             needed, grown = parts[: len(self.rollouts)], False
-            waiting = [(pod, part) for part in parts for pod in part.rollout.waiters] if parts[1:] else []
+            waiting = (
+                [(pod, part) for part in parts for pod in part.rollout.pending_pods] if parts[1:] else []
+            )
             waiting.sort(key=lambda one: (-one[0].priority, one[0].meta.created, one[0].key))
             holders = Counter(one.devices for part in parts for one in part.old if parts[1:])
-            stage = _Stage(self._state, rehearsal, relief, parts, [part for _, part in waiting], holders)
+            run = _Run(self._state, simulation, adjustment, parts, [part for _, part in waiting], holders)
             while stopped := [part for part in needed if part.unplaced]:
                 moved = False
                 for part in parts[first:] + parts[:first]:
-                    while (part.unplaced or parts[1:]) and stage.step(part):
-                        moved, self.played = True, self.played + 1
-                        yield from rehearsal.pause()
+                    while (part.unplaced or parts[1:]) and run.step(part):
+                        moved, self.simulated_pods = True, self.simulated_pods + 1
+                        yield from simulation.pause()
                         if in_turns:
                             break
                 if not moved:
-                    if not relief.grow(rehearsal, stopped):
+                    if not adjustment.grow(simulation, stopped):
                         return None
                     grown = True
         return grown
 
-    def _in_order(self, rehearsal: Rehearsal, rollout: Rollout) -> list[Old]:
+    def _in_order(self, simulation: RolloutSimulation, rollout: Rollout) -> list[Old]:
         """List the old pods, the one that leaves first at the end. The last pods of all devices go last."""
         if rollout.workload not in self._orders:
-            rank, seen = self._ranking(rehearsal, rollout), Counter[tuple[DeviceId, ...]]()
+            rank, seen = self._ranking(simulation, rollout), Counter[tuple[DeviceId, ...]]()
 
             def turn(one: Old) -> tuple[object, ...]:
                 seen[one.devices] += 1
@@ -228,12 +232,15 @@ class Play:
             self._orders[rollout.workload] = sorted(old, key=turn)[::-1]
         return list(self._orders[rollout.workload])
 
-    def _ranking(self, rehearsal: Rehearsal, rollout: Rollout) -> Callable[[Pod], tuple[object, ...]]:
+    def _ranking(
+        self, simulation: RolloutSimulation, rollout: Rollout
+    ) -> Callable[[Pod], tuple[object, ...]]:
         if rollout.kind == "StatefulSet":
             return lambda pod: (-ordinal(pod),)
         state, ledger = self._state, self._state.ledger
         usable = {
-            node.name for node in rehearsal.may_use((p.node_name for p in rollout.old), rollout.waiters[0])
+            node.name
+            for node in simulation.may_use((p.node_name for p in rollout.old), rollout.pending_pods[0])
         }
         leaving = {
             c.meta.uid for one in (rollout, *self.rollouts) for p in one.old for c in state.claims_of(p)

@@ -26,6 +26,12 @@ from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.engine.evaluations import Steps, coarser
 from sharing_affinity.engine.features.rollouts import wording
+from sharing_affinity.engine.features.rollouts.adjustments import (
+    HigherLimits,
+    MoreDevices,
+    MoreUnavailable,
+    NoCordon,
+)
 from sharing_affinity.engine.features.rollouts.clean_devices import (
     CleanDevices,
     are_there,
@@ -36,17 +42,11 @@ from sharing_affinity.engine.features.rollouts.clean_devices import (
 from sharing_affinity.engine.features.rollouts.course import Course, Rollout
 from sharing_affinity.engine.features.rollouts.daemon_sets import DaemonSetRemedies
 from sharing_affinity.engine.features.rollouts.play import Play
-from sharing_affinity.engine.features.rollouts.rehearsal import STEP, Rehearsal
-from sharing_affinity.engine.features.rollouts.reliefs import (
-    HigherLimits,
-    MoreDevices,
-    MoreUnavailable,
-    NoCordon,
-)
+from sharing_affinity.engine.features.rollouts.simulation import STEP, RolloutSimulation
 from sharing_affinity.engine.features.rollouts.wording import Remedy
 from sharing_affinity.engine.handle import Handle
 
-PLAYED: Final = 8
+MAX_SIMULATED: Final = 8
 """The most other rollouts in a play. Of further ones, only the pending pods count."""
 
 
@@ -59,24 +59,24 @@ class _Found:
 
 
 class Remedies:
-    """``others`` are stopped too. Methods raise what `Rehearsal` raises."""
+    """``others`` are stopped too. Methods raise what `RolloutSimulation` raises."""
 
     def __init__(self, state: Handle, own: Rollout, others: Sequence[Rollout], now: float) -> None:
         self._state, self._own, self._now = state, own, now
-        self._waiter = own.waiters[0]
+        self._pending_pod = own.pending_pods[0]
         self._held = {one.workload: self._devices_of(one) for one in (own, *others)}
         self.sharers = self._sharers(others)
         others = sorted(others, key=lambda one: one.workload.namespace != own.workload.namespace)
-        played = [one for one in (*self.sharers, *others) if one.kind != "DaemonSet" and one.old]
-        played = list({one.workload: one for one in played}.values())[:PLAYED]
-        self._release = [own, *(one for one in played if one in self.sharers)]
-        self._rivals = [one for one in played if one not in self.sharers]
-        self._plays: list[Play] = []
+        simulated = [one for one in (*self.sharers, *others) if one.kind != "DaemonSet" and one.old]
+        simulated = list({one.workload: one for one in simulated}.values())[:MAX_SIMULATED]
+        self._together = [own, *(one for one in simulated if one in self.sharers)]
+        self._rivals = [one for one in simulated if one not in self.sharers]
+        self._forecasts: list[Play] = []
         self._outranked = False
 
     @property
-    def played(self) -> int:
-        return len(self._own.old) + sum(play.played for play in self._plays)
+    def simulated_pods(self) -> int:
+        return len(self._own.old) + sum(forecast.simulated_pods for forecast in self._forecasts)
 
     def find(self) -> Steps[str]:
         """Returns the advice, or "" if nothing helps."""
@@ -92,7 +92,7 @@ class Remedies:
         if self._own.kind == "StatefulSet" and self._has_stuck_pod(self._own):
             return ""  # that member does not return, with whatever devices
         found = yield from self._find(by_device=False)
-        if lacking := [one for one in self._release if self._may_gain_from_costs(one)]:
+        if lacking := [one for one in self._together if self._may_gain_from_costs(one)]:
             cheaper = yield from self._find(by_device=True)
             costs = (cheaper.devices, cheaper.down), (found.devices, found.down)
             if costs[0] != costs[1] and all(new <= old for new, old in zip(*costs, strict=True)):
@@ -100,25 +100,25 @@ class Remedies:
         return wording.advice(found.remedies)
 
     def _find(self, *, by_device: bool) -> Steps[_Found]:
-        found, release = _Found(), self._play(self._release, self._rivals, by_device)
-        yield from self._uncordon(release, found)
-        yield from self._add_devices(release, found)
+        found, together = _Found(), self._forecast(self._together, self._rivals, by_device)
+        yield from self._uncordon(together, found)
+        yield from self._add_devices(together, found)
         if self._own.course is Course.UNKNOWN:
             return found
         rivals = [*self._rivals, *self._joining]
-        alone = self._play([self._own], [*self._release[1:], *rivals], by_device)
-        if not (yield from self._end_pods(alone, found)) and len(self._release) > 1:
-            yield from self._end_pods(self._play(self._release, rivals, by_device), found)
+        alone = self._forecast([self._own], [*self._together[1:], *rivals], by_device)
+        if not (yield from self._end_pods(alone, found)) and len(self._together) > 1:
+            yield from self._end_pods(self._forecast(self._together, rivals, by_device), found)
         return found
 
-    def _play(self, rollouts: Sequence[Rollout], rivals: Sequence[Rollout], by_device: bool) -> Play:
-        play = Play(self._state, rollouts, rivals, self._now, by_device=by_device)
-        self._plays.append(play)
+    def _forecast(self, rollouts: Sequence[Rollout], rivals: Sequence[Rollout], by_device: bool) -> Play:
+        forecast = Play(self._state, rollouts, rivals, self._now, by_device=by_device)
+        self._forecasts.append(forecast)
         if len(rollouts) > 1 and self._values_differ:
             # Each gets its shares back, and the first to return locks the device against the others.
             holders = Counter(device for one in rollouts for device in self._held[one.workload])
-            play.closed = {device for device, count in holders.items() if count > 1}
-        return play
+            forecast.closed = {device for device, count in holders.items() if count > 1}
+        return forecast
 
     # --- the rollouts ---
 
@@ -143,72 +143,78 @@ class Remedies:
     @cached_property
     def _values_differ(self) -> bool:
         clean = self._clean
-        needs = [clean.need_of(one.waiters[0]) for one in self._release] if clean else [None]
+        needs = [clean.need_of(one.pending_pods[0]) for one in self._together] if clean else [None]
         return not all(needs) or len({need.values for need in needs if need}) > 1
 
     # --- remedies that end no further pod ---
 
     @cached_property
-    def _pending(self) -> list[list[Pod]]:
-        return rivals_of(self._state, (*self._release, *self._rivals), self._models[:3], self._now)
+    def _pending_rivals(self) -> list[list[Pod]]:
+        return rivals_of(self._state, (*self._together, *self._rivals), self._models[:3], self._now)
 
     @cached_property
     def _models(self) -> list[Node]:
         """The nodes that new pods could use if they were empty, those of the old pods first."""
-        with Rehearsal(self._state, self._waiter, self._now) as rehearsal:
-            matching = rehearsal.matching_nodes()
+        with RolloutSimulation(self._state, self._pending_pod, self._now) as simulation:
+            matching = simulation.matching_nodes()
             used = (pod.node_name for pod in self._own.old if pod.node_name in matching)
-            return rehearsal.may_use((*used, *sorted(matching)))
+            return simulation.may_use((*used, *sorted(matching)))
 
     @cached_property
     def _clean(self) -> CleanDevices | None:
-        rollouts = (*self._release, *self._rivals)
-        like = (CleanDevices(self._state, rollouts, n, self._now, self._pending) for n in self._models[:3])
+        rollouts = (*self._together, *self._rivals)
+        like = (
+            CleanDevices(self._state, rollouts, n, self._now, self._pending_rivals) for n in self._models[:3]
+        )
         return next((one for one in like if one.own), None)
 
-    def _uncordon(self, play: Play, found: _Found) -> Steps[None]:
+    def _uncordon(self, forecast: Play, found: _Found) -> Steps[None]:
         # Devices on which a namespace is exempt from its lock limit would count again.
         if self._own.workload.namespace not in self._state.reservations.exemptions:
-            relief = NoCordon(self._pending)
-            if (yield from play.finishes(relief)) and (text := wording.uncordon(relief.uncordoned)):
+            adjustment = NoCordon(self._pending_rivals)
+            if (yield from forecast.finishes(adjustment)) and (
+                text := wording.uncordon(adjustment.uncordoned)
+            ):
                 found.remedies.append(Remedy(text))
 
-    def _add_devices(self, play: Play, found: _Found) -> Steps[None]:
+    def _add_devices(self, forecast: Play, found: _Found) -> Steps[None]:
         yield
         if (clean := self._clean) is None or (need := clean.own) is None:
             return
-        state, relief = self._state, MoreDevices(clean, self._waiter)
-        if not (yield from play.finishes(relief)) or not relief.locked:
+        state, adjustment = self._state, MoreDevices(clean, self._pending_pod)
+        if not (yield from forecast.finishes(adjustment)) or not adjustment.locked:
             return
-        with play.rehearsal() as rehearsal:
-            has_room = yield from rehearsal.has_room(self._models, relief.pods)
-        if self._waiter.spread:
-            text, found.devices = self._in_each_domain(clean, relief)
+        with forecast.rehearsal() as simulation:
+            has_room = yield from simulation.has_room(self._models, adjustment.pods)
+        if self._pending_pod.spread:
+            text, found.devices = self._in_each_domain(clean, adjustment)
             if not has_room:
                 text += ", on new nodes"
         else:
-            text, found.devices = f"add {relief.count} clean device(s)", relief.count
+            text, found.devices = f"add {adjustment.count} clean device(s)", adjustment.count
             if not has_room:
-                text += f" on {-(-relief.pods // need.per_node)} new node(s)"
-        locked = relief.locked + int(found.devices) - relief.count
-        if limits := higher_limits(state, self._waiter, locked, need.drivers, self._now):
-            enough = not relief.has_rivals or are_there(state, self._waiter, locked, self._now)
-            enough = enough and (yield from play.finishes(HigherLimits(limits)))
+                text += f" on {-(-adjustment.pods // need.per_node)} new node(s)"
+        locked = adjustment.locked + int(found.devices) - adjustment.count
+        if limits := higher_limits(state, self._pending_pod, locked, need.drivers, self._now):
+            enough = not adjustment.has_rivals or are_there(state, self._pending_pod, locked, self._now)
+            enough = enough and (yield from forecast.finishes(HigherLimits(limits)))
             text = wording.raise_limits(limits) if enough else f"{text} and {wording.raise_limits(limits)}"
         found.remedies.append(Remedy(text))
 
-    def _in_each_domain(self, clean: CleanDevices, relief: MoreDevices) -> tuple[str, int]:
+    def _in_each_domain(self, clean: CleanDevices, adjustment: MoreDevices) -> tuple[str, int]:
         """Divide the devices by the topology key with the most values. Returns the remedy, and their sum."""
 
         def devices_for(pods: int) -> int:
             supply = clean.with_rivals()
-            supply.add(self._waiter, pods)
+            supply.add(self._pending_pod, pods)
             return supply.count
 
-        keys = (constraint.topology_key for constraint in self._waiter.spread)
+        keys = (constraint.topology_key for constraint in self._pending_pod.spread)
         domains, key = max((len({node.labels.get(key) for node in self._models}), key) for key in keys)
         # Other pods may take their devices in any of the domains.
-        each = devices_for(-(-relief.pods // domains)) + max(relief.count - devices_for(relief.pods), 0)
+        each = devices_for(-(-adjustment.pods // domains)) + max(
+            adjustment.count - devices_for(adjustment.pods), 0
+        )
         return f"add {each} clean device(s) for each value of node label {key}", each * domains
 
     # --- remedies that end pods ---
@@ -219,42 +225,44 @@ class Remedies:
         if (clean := self._clean) is None or (own := clean.own) is None:
             return []
         equal = [
-            pods for pods in self._pending if (need := clean.need_of(pods[0])) and need.values == own.values
+            pods
+            for pods in self._pending_rivals
+            if (need := clean.need_of(pods[0])) and need.values == own.values
         ]
         return [
             Rollout(Ref("Pod", *pods[0].key), Course.STANDS, pods, (), (), len(pods))
-            for pods in equal[:PLAYED]
+            for pods in equal[:MAX_SIMULATED]
         ]
 
     def _is_outranked(self, rollouts: Sequence[Rollout]) -> Steps[bool]:
         """Check whether a pending pod of higher priority could take the devices of the old pods."""
-        lowest = min(one.waiters[0].priority for one in rollouts)
+        lowest = min(one.pending_pods[0].priority for one in rollouts)
         # Rollouts to one setting share the devices that they empty, whichever of them comes first.
         allies = [one.workload for one in rollouts] if rollouts[1:] and not self._values_differ else []
         higher = [pods[0] for pods in equal_pending_pods(self._state, allies, above=lowest)]
-        with Rehearsal(self._state, self._waiter, self._now, higher) as rehearsal:
+        with RolloutSimulation(self._state, self._pending_pod, self._now, higher) as simulation:
             # The member of a gang may fit alone, and still wait.
-            served = yield from rehearsal.served(pod for pod in higher if not pod.group)
+            served = yield from simulation.served(pod for pod in higher if not pod.group)
             waiting = [pod for pod in higher if pod not in served]
             if waiting:
-                yield from rehearsal.leave_all(rollouts)
-            self._outranked = bool((yield from rehearsal.served(waiting, unreserved=True)))
+                yield from simulation.leave_all(rollouts)
+            self._outranked = bool((yield from simulation.served(waiting, unreserved=True)))
         return self._outranked
 
-    def _end_pods(self, play: Play, found: _Found) -> Steps[bool]:
-        relief = MoreUnavailable()
-        if (yield from self._is_outranked(play.rollouts)):
+    def _end_pods(self, forecast: Play, found: _Found) -> Steps[bool]:
+        adjustment = MoreUnavailable()
+        if (yield from self._is_outranked(forecast.rollouts)):
             return False
-        if any(one.kind == "StatefulSet" and self._has_stuck_pod(one) for one in play.rollouts):
+        if any(one.kind == "StatefulSet" and self._has_stuck_pod(one) for one in forecast.rollouts):
             return False
-        if not (yield from play.finishes(relief)) or not relief.numbers:
+        if not (yield from forecast.finishes(adjustment)) or not adjustment.numbers:
             return False
-        changed = [one for one in play.rollouts if one.workload in relief.numbers]
+        changed = [one for one in forecast.rollouts if one.workload in adjustment.numbers]
         named, steps, down = changed != [self._own], [], 0
         for one in changed:
             if one.is_adjustable:
-                steps.append(wording.max_unavailable(one, relief.numbers[one.workload], named=named))
-                down += max(relief.numbers[one.workload], one.down)
+                steps.append(wording.max_unavailable(one, adjustment.numbers[one.workload], named=named))
+                down += max(adjustment.numbers[one.workload], one.down)
             else:
                 steps.append(wording.all_at_once(one, named=named))
                 down += one.down_at_most

@@ -248,14 +248,14 @@ class Restarts:
         for kept in [*self.by_workload.get(workload, {}).values()]:
             kept.left = {uid: share for uid, share in kept.left.items() if share.pod_uid != pod.meta.uid}
             if not kept.left:
-                self._release([kept])
+                self._remove([kept])
 
     def catch_up(self, now: float) -> None:
         """Follow the ending pods again. The first lists may have shown them before their claims and pools."""
         for pod in filter(_ends, self._state.pods.values()):
             self.follow(None, pod, now)
 
-    def releasing(self, claim: Claim, now: float) -> None:
+    def deallocating(self, claim: Claim, now: float) -> None:
         """Follow a claim that loses its devices. The watch may show that before the end of its pod."""
         pods = self._state.users_of(claim.key)
         is_awaited = self.by_workload and all(pod.ends_by_itself for pod in pods)
@@ -265,9 +265,11 @@ class Restarts:
                     kept.progress.until = max(kept.progress.until, now)
                     self._state.pending.advance(kept.waiting())
         for pod in pods:
-            self._leave(pod, [claim], now, now, is_release=True)
+            self._leave(pod, [claim], now, now, is_deallocation=True)
 
-    def _heir_of(self, pod: Pod, claims: Collection[Claim], now: float, is_release: bool) -> Ref | None:
+    def _job_workload_of(
+        self, pod: Pod, claims: Collection[Claim], now: float, is_deallocation: bool
+    ) -> Ref | None:
         """Name the controller for which the pod of a Job reserves, or the Job while that is not known."""
         if (pod.phase == "Succeeded" and not self.by_workload) or (job := job_of(pod)) is None:
             return None
@@ -280,7 +282,7 @@ class Restarts:
             pools = filter(None, (self._state.pools.get(device[:2]) for device in held))
             if pod.phase == "Succeeded" or not any(pool.affinity for pool in pools):
                 return None
-        if is_release and not _ends(pod):
+        if is_deallocation and not _ends(pod):
             return job  # the pod has probably succeeded, so its Job is not read
         owner = self._state.workload_objects.job_owners.of(pod, now)
         if not owner.is_awaited and kept is None:
@@ -296,7 +298,7 @@ class Restarts:
             awaited = self._progress[job].awaited if job in self._progress else {}
             old = [*self.by_workload.get(job, {}).values()]
             self._unread.pop(job)
-            self._release(old)
+            self._remove(old)
             for one in old:
                 if owner.ref is not None and one.job_pod is not None:
                     kept = self._reserve(one.job_pod, owner.ref, one.devices[0], now)
@@ -311,11 +313,17 @@ class Restarts:
                 self.follow(None, pod, now)
 
     def _leave(
-        self, pod: Pod, claims: Collection[Claim], overdue: float, now: float, *, is_release: bool = False
+        self,
+        pod: Pod,
+        claims: Collection[Claim],
+        overdue: float,
+        now: float,
+        *,
+        is_deallocation: bool = False,
     ) -> None:
         if not (pod.claims and pod.node_name):
             return
-        if (workload := service_of(pod) or self._heir_of(pod, claims, now, is_release)) is None:
+        if (workload := service_of(pod) or self._job_workload_of(pod, claims, now, is_deallocation)) is None:
             return
         self._expire(now)
         state, concerned = self._state, {workload}
@@ -369,12 +377,12 @@ class Restarts:
             if (kept := own.get(device)) is not None:
                 del kept.left[min(kept.left, key=lambda uid: bool(state.ledger.devices_of(uid)))]
                 if not kept.left:
-                    self._release([kept])
+                    self._remove([kept])
         if own and not state.workload_objects.has_revisions(workload):
             pods = state.workload_objects.pods_of(workload)
             are_back = all(one.node_name and not _ends(one) for one in pods)
             if are_back and len(pods) >= self._progress[workload].replicas:
-                self._release([*own.values()])
+                self._remove([*own.values()])
 
     def sweep(self, now: float) -> None:
         """Follow the reads of Jobs, and the time."""
@@ -392,7 +400,7 @@ class Restarts:
         if self._state.down_nodes:
             self._forget_down_nodes(now)
         self._follow_neighbours(now)
-        self._release(over := [kept for kept in self._all() if kept.is_over(now)])
+        self._remove(over := [kept for kept in self._all() if kept.is_over(now)])
         for workload in dict.fromkeys(kept.owner for kept in over):
             self._expired(workload)
         self._trim(now)
@@ -432,7 +440,7 @@ class Restarts:
             for pod in state.workload_objects.pods_of(workload):
                 if pod.meta.uid in progress.awaited and self._is_given_up(pod, now):
                     progress.note(pod.meta.uid, now, now)
-        self._release([k for k in self._all() if self._is_lost(k.devices[0], k.owner)])
+        self._remove([k for k in self._all() if self._is_lost(k.devices[0], k.owner)])
 
     def _is_given_up(self, pod: Pod, now: float) -> bool:
         """On a down node, the end of the grace period frees a part of a lock limit. That is progress."""
@@ -459,17 +467,17 @@ class Restarts:
                 (others := within.setdefault((device[0], namespace), [])).append(device)
                 if self._table.headroom(device[0], namespace, others, now=now) < 0:
                     others.pop()
-                    self._release([kept])
+                    self._remove([kept])
 
     def release_all(self) -> bool:
         """Returns whether there was a reservation."""
-        self._release(every := self._all())
+        self._remove(every := self._all())
         return bool(every)
 
     def _all(self) -> list[KeptDevice]:
         return [kept for own in self.by_workload.values() for kept in own.values()]
 
-    def _release(self, reservations: Iterable[KeptDevice]) -> None:
+    def _remove(self, reservations: Iterable[KeptDevice]) -> None:
         for kept in reservations:
             self._table.remove(kept)
             del self.by_workload[kept.owner][kept.devices[0]]

@@ -172,12 +172,12 @@ class Stalls:
                 return
             before, observed.look_at = observed.finding, now + durations.ROLLOUT_POLL
             steps, observed.judging = observed.judging, None
-            waiters = [pod for pod in self._objects.pods_of(workload) if waits(self._state, pod)]
+            pending_pods = [pod for pod in self._objects.pods_of(workload) if waits(self._state, pod)]
             has_changed = observed.is_outdated or self._pods_of(workload) != observed.pods
-            if has_changed or not (waiters and self.is_concerned(workload)):
+            if has_changed or not (pending_pods and self.is_concerned(workload)):
                 observed.finding = None
                 del self._observed[workload]
-                if waiters and self.is_concerned(workload):
+                if pending_pods and self.is_concerned(workload):
                     self._observe(workload, now, observed.look_at)
             elif steps or now >= observed.judged_at + observed.pause:
                 steps = steps or self._judge_again(workload, observed, now)
@@ -186,7 +186,7 @@ class Stalls:
                         observed.judging = steps
                         break
             if observed.finding != before:
-                for pod in waiters:
+                for pod in pending_pods:
                     self._state.activate(pod.key)
             if observed.rolls and observed.finding != before:
                 self._tell_neighbours(workload, observed)
@@ -221,7 +221,7 @@ class Stalls:
             if numbers != observed.proved[0] or now >= observed.proved[1]:
                 observed.counted, observed.has_waited = verdict.counted, False
                 observed.finding = yield from verdict.find()
-                observed.proved = numbers, now + durations.ROLLOUT_RESULT_PER_POD * verdict.played
+                observed.proved = numbers, now + durations.ROLLOUT_RESULT_PER_POD * verdict.simulated_pods
             observed.judged_at = now
         except NotReady:
             observed.has_waited |= has_waited

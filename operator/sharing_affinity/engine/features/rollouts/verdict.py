@@ -29,8 +29,8 @@ from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.rollouts.clean_devices import need_on
 from sharing_affinity.engine.features.rollouts.course import Course, Courses, Rollout, waits
-from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
 from sharing_affinity.engine.features.rollouts.remedies import Remedies
+from sharing_affinity.engine.features.rollouts.simulation import RolloutSimulation
 from sharing_affinity.engine.features.rollouts.wording import titles
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.objects import service_of
@@ -57,9 +57,11 @@ class Verdict:
         objects, self._courses = state.workload_objects, Courses(state, since, now)
         self._courses.read_beside(workload)
         self.own = self._courses.of(workload) if objects.has_revisions(workload) else None
-        pods = self.own.waiters if self.own else [p for p in objects.pods_of(workload) if waits(state, p)]
-        self._waiters = sorted(pods, key=lambda pod: pod.key)
-        self.played = 0
+        pods = (
+            self.own.pending_pods if self.own else [p for p in objects.pods_of(workload) if waits(state, p)]
+        )
+        self._pending_pods = sorted(pods, key=lambda pod: pod.key)
+        self.simulated_pods = 0
         """How many pods the proof has let leave, as a measure of its cost."""
         self.counted: set[Hashable] = set()
         """The `Rollout.numbers` of the stopped rollouts for which it has begun to search remedies."""
@@ -69,22 +71,22 @@ class Verdict:
             if self.own is not None and self.own.course is Course.GOES_ON:
                 return self._unready(self.own, Cause.UNREADY_ROLLOUT)
             if self.own is not None and self.own.course is Course.HELD:
-                return Cause.OLD_POD_WAITS(workload=self.own.title, pod=self._waiters[0].meta.name)
-            if self._waiters:
+                return Cause.OLD_POD_WAITS(workload=self.own.title, pod=self._pending_pods[0].meta.name)
+            if self._pending_pods:
                 return (yield from self._finding())
         return None
 
     def _finding(self) -> Steps[Finding | None]:
         own = self.own
-        if self._gets_help(self._waiters):
+        if self._gets_help(self._pending_pods):
             return None
         others = yield from self._others()
         standing = [one for one in others if self._stands(one)]
         moving = [one for one in others if one not in standing and one.course not in _STAYING]
-        with self._rehearsal(standing) as rehearsal:
-            if (yield from self._let_end(rehearsal)):
+        with self._simulation(standing) as simulation:
+            if (yield from self._let_end(simulation)):
                 return None
-            if (yield from self._let_go_on(rehearsal, moving, standing)):
+            if (yield from self._let_go_on(simulation, moving, standing)):
                 standing = []
             else:
                 moving, standing = [], [one for one in standing if one.course is Course.STANDS]
@@ -107,18 +109,18 @@ class Verdict:
             remedies = Remedies(self._state, own, standing, self._now)
             advised.finding = _stopped(own, remedies.sharers, (yield from remedies.find()))
             advised.rollouts = rollouts
-            advised.until = self._now + durations.ROLLOUT_RESULT_PER_POD * remedies.played
+            advised.until = self._now + durations.ROLLOUT_RESULT_PER_POD * remedies.simulated_pods
         return advised.finding
 
-    def _rehearsal(self, rollouts: Iterable[Rollout]) -> Rehearsal:
-        others = [waiter for rollout in rollouts for waiter in rollout.waiters[:1]]
-        return Rehearsal(self._state, self._waiters[0], self._now, others)
+    def _simulation(self, rollouts: Iterable[Rollout]) -> RolloutSimulation:
+        others = [pending_pod for rollout in rollouts for pending_pod in rollout.pending_pods[:1]]
+        return RolloutSimulation(self._state, self._pending_pods[0], self._now, others)
 
     # --- what is under way ---
 
-    def _gets_help(self, waiters: Sequence[Pod]) -> bool:
-        age = self._now - max(parse_time(pod.meta.created) or inf for pod in waiters)
-        return self._state.gets_help(waiters, age < durations.NEW_POD_HELP_WAIT, self._now)
+    def _gets_help(self, pending_pods: Sequence[Pod]) -> bool:
+        age = self._now - max(parse_time(pod.meta.created) or inf for pod in pending_pods)
+        return self._state.gets_help(pending_pods, age < durations.NEW_POD_HELP_WAIT, self._now)
 
     def _others(self) -> Steps[list[Rollout]]:
         """Find the rollouts that may free room for the workload, or for one that could then free some."""
@@ -127,11 +129,11 @@ class Verdict:
         replacing = self._with_ending_pods("StatefulSet", "DaemonSet").union(*objects.rolling.values())
         left = {one: {pod.node_name for pod in objects.pods_of(one)} for one in sorted(replacing)}
         left.pop(self._workload, None)
-        waiting = [self._waiters[0]]
+        waiting = [self._pending_pods[0]]
         while left and waiting:
             namespaces = {pod.meta.namespace for pod in waiting}  # for their lock limits
-            with Rehearsal(self._state, waiting[0], self._now, waiting[1:]) as rehearsal:
-                nodes = rehearsal.matching_nodes()
+            with RolloutSimulation(self._state, waiting[0], self._now, waiting[1:]) as simulation:
+                nodes = simulation.matching_nodes()
             near = [one for one, used in left.items() if one.namespace in namespaces or used & nodes]
             self._courses.read(near)
             waiting = []
@@ -139,7 +141,7 @@ class Verdict:
                 del left[workload]
                 if rollout := self._courses.of(workload):
                     found.append(rollout)
-                    waiting += rollout.waiters[:1]
+                    waiting += rollout.pending_pods[:1]
                 yield
         return found
 
@@ -148,7 +150,7 @@ class Verdict:
         return {one for one in map(service_of, ending) if one is not None and one.kind in kinds}
 
     def _stands(self, rollout: Rollout) -> bool:
-        if rollout.course not in (Course.STANDS, Course.HELD) or self._gets_help(rollout.waiters):
+        if rollout.course not in (Course.STANDS, Course.HELD) or self._gets_help(rollout.pending_pods):
             return False
         if rollout.kind != "DaemonSet":
             return True
@@ -157,15 +159,15 @@ class Verdict:
         lost = sum(waits(self._state, pod) or self._state.is_stuck(pod, self._now) for pod in pods)
         return rollout.down <= lost and all(self._state.is_stuck(pod, self._now) for pod in rollout.ending)
 
-    def _let_end(self, rehearsal: Rehearsal) -> Steps[bool]:
+    def _let_end(self, simulation: RolloutSimulation) -> Steps[bool]:
         """Take the pods away that end anyway. Returns whether the workload then has room."""
-        state, matching = self._state, rehearsal.matching_nodes()
+        state, matching = self._state, simulation.matching_nodes()
         victims = {uid for plan in state.reservations.by_preemptor.values() for uid in plan.victims}
         for workload in sorted(self._with_ending_pods("StatefulSet")):
             victims.update(pod.meta.uid for pod in self._courses.surplus(workload))
-        priority = self._waiters[0].priority  # unbound pods below it give way
+        priority = self._pending_pods[0].priority  # unbound pods below it give way
         for name, node in list(state.nodes.items()):
-            pods = list(filter(None, map(state.pods.get, rehearsal.pods_on(name))))
+            pods = list(filter(None, map(state.pods.get, simulation.pods_on(name))))
             ending = [
                 pod
                 for pod in pods
@@ -174,17 +176,19 @@ class Verdict:
                 or pod.meta.uid in victims
                 or (not pod.node_name and pod.priority < priority)
             ]
-            is_near = name in matching or (not rehearsal.is_local and any(pod.claims for pod in pods))
-            if is_near and (rehearsal.release_unused(node) or ending):
-                self.played += len(ending)
-                rehearsal.leave(ending)
+            is_near = name in matching or (not simulation.is_local and any(pod.claims for pod in pods))
+            if is_near and (simulation.deallocate_unused(node) or ending):
+                self.simulated_pods += len(ending)
+                simulation.leave(ending)
                 # Each pod of a DaemonSet needs its own node.
-                if self._workload.kind != "DaemonSet" and rehearsal.fits(self._waiters[0], name):
+                if self._workload.kind != "DaemonSet" and simulation.fits(self._pending_pods[0], name):
                     return True
-            yield from rehearsal.pause()
-        return (yield from self._has_room(rehearsal, self._waiters, self._workload, all_pods=True))
+            yield from simulation.pause()
+        return (yield from self._has_room(simulation, self._pending_pods, self._workload, all_pods=True))
 
-    def _let_go_on(self, rehearsal: Rehearsal, moving: list[Rollout], standing: list[Rollout]) -> Steps[bool]:
+    def _let_go_on(
+        self, simulation: RolloutSimulation, moving: list[Rollout], standing: list[Rollout]
+    ) -> Steps[bool]:
         """Take the old pods of ``moving`` away. Rollouts that then have room change to that list.
 
         Returns whether the workload has room in the end.
@@ -192,14 +196,20 @@ class Verdict:
         batch = list(moving)
         while True:
             for pod in (pod for rollout in batch for pod in rollout.old):
-                self.played += 1
-                rehearsal.leave([pod])
-                yield from rehearsal.pause()
-            if batch and (yield from self._has_room(rehearsal, self._waiters, self._workload, all_pods=True)):
+                self.simulated_pods += 1
+                simulation.leave([pod])
+                yield from simulation.pause()
+            if batch and (
+                yield from self._has_room(simulation, self._pending_pods, self._workload, all_pods=True)
+            ):
                 return True
             batch = []
             for rollout in list(standing):
-                if (yield from self._has_room(rehearsal, rollout.waiters, rollout.workload, all_pods=False)):
+                if (
+                    yield from self._has_room(
+                        simulation, rollout.pending_pods, rollout.workload, all_pods=False
+                    )
+                ):
                     standing.remove(rollout)
                     batch.append(rollout)
             if not batch:
@@ -207,12 +217,12 @@ class Verdict:
             moving += batch
 
     def _has_room(
-        self, rehearsal: Rehearsal, waiters: Sequence[Pod], of: Ref, *, all_pods: bool
+        self, simulation: RolloutSimulation, pending_pods: Sequence[Pod], of: Ref, *, all_pods: bool
     ) -> Steps[bool]:
         """Check whether all waiting pods fit, or any. They differ only for a DaemonSet."""
-        for waiter in waiters if of.kind == "DaemonSet" else waiters[:1]:
-            yield from rehearsal.pause()
-            if bool(rehearsal.fits(waiter)) != all_pods:
+        for pending_pod in pending_pods if of.kind == "DaemonSet" else pending_pods[:1]:
+            yield from simulation.pause()
+            if bool(simulation.fits(pending_pod)) != all_pods:
                 return not all_pods
         return all_pods
 
@@ -224,7 +234,7 @@ class Verdict:
         pods = (pod for pod in state.workload_objects.pods_of(rollout.workload) if pod.key not in old)
         late = self._now - state.options.grace
         names = sorted(p.meta.name for p in pods if not p.ready and (parse_time(p.started) or inf) < late)
-        if not names or any(pod.key in state.reservations.by_preemptor for pod in rollout.waiters):
+        if not names or any(pod.key in state.reservations.by_preemptor for pod in rollout.pending_pods):
             return None
         return cause(workload=rollout.title, pods=len(names), pod=names[0])
 
@@ -236,14 +246,14 @@ class Verdict:
         """
         near = [one for one in rollouts if one.workload.namespace == self._workload.namespace]
         if self.own is None:
-            near = [one for one in near if one.waiters or self._has_equal_values(one)]
-        with self._rehearsal(near) as rehearsal:
-            yield from rehearsal.leave_all(near)
+            near = [one for one in near if one.pending_pods or self._has_equal_values(one)]
+        with self._simulation(near) as simulation:
+            yield from simulation.leave_all(near)
             if self.own is None:
                 for rollout in near:
-                    if rollout.waiters and not (yield from rehearsal.replace(rollout)):
+                    if rollout.pending_pods and not (yield from simulation.replace(rollout)):
                         return None
-            node = rehearsal.fits(self._waiters[0]) if near else ""
+            node = simulation.fits(self._pending_pods[0]) if near else ""
         there = (one for one in near if any(pod.node_name == node for pod in one.old))
         return next(there, near[0]) if node else None
 
@@ -255,13 +265,13 @@ class Verdict:
         values = {(device[0], hold.keys) for uid in uids for device, hold in state.ledger.holds_of(uid)}
         if (node := state.nodes.get(rollout.old[0].node_name)) is None:
             return False
-        need = need_on(state, self._waiters[0], node, 1, self._now)
+        need = need_on(state, self._pending_pods[0], node, 1, self._now)
         return need is not None and need.values <= values
 
     def _fits_alone(self, own: Rollout) -> Steps[bool]:
-        with self._rehearsal(()) as rehearsal:
-            yield from rehearsal.leave_all([own])
-            return bool(rehearsal.fits(own.waiters[0]))
+        with self._simulation(()) as simulation:
+            yield from simulation.leave_all([own])
+            return bool(simulation.fits(own.pending_pods[0]))
 
 
 def _stopped(own: Rollout, sharers: Sequence[Rollout], advice: str) -> Finding | None:

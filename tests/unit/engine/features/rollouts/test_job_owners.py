@@ -65,7 +65,7 @@ class Batch(Rolling):
         self.end(name)
         del self.jobs[name.partition("-")[0]]
 
-    def close_for_waiter(self, priority=0):
+    def close_for_pending_pod(self, priority=0):
         self.start("waiter", "w", priority)
         self.wait(62)
         assert self.closed() == {"eth1": "waiter"}
@@ -83,7 +83,7 @@ class Batch(Rolling):
 def test_only_siblings_join_a_holder_on_a_closed_device(priority, fails_over):
     world = Batch(mode="close")
     world.run_job("leader-0", "a")
-    world.close_for_waiter(priority)
+    world.close_for_pending_pod(priority)
     if fails_over:
         world.fail_over()
     # These pods are equal to the siblings, except for their Jobs.
@@ -98,7 +98,7 @@ def test_only_siblings_join_a_holder_on_a_closed_device(priority, fails_over):
 def test_a_sibling_that_was_refused_with_an_equal_pod_joins_once_the_jobs_are_read():
     world = Batch(mode="close")
     world.run_job("leader-0", "a")
-    world.close_for_waiter()
+    world.close_for_pending_pod()
     world.is_reading = False
     assert not world.run_job("plain-0", "a", None)
     assert not world.run_job("workers-0", "a")
@@ -110,7 +110,7 @@ def test_a_sibling_that_was_refused_with_an_equal_pod_joins_once_the_jobs_are_re
 def test_a_controller_of_ever_new_jobs_does_not_keep_a_closed_device():
     world = Batch(mode="close")
     world.run_job("first-0", "a")
-    world.close_for_waiter()
+    world.close_for_pending_pod()
     assert "long-running pods" not in world.answers["waiter"].message.lower()
     assert world.run_job("second-0", "a")
     world.finish("first-0", "Succeeded")
@@ -123,7 +123,7 @@ def test_a_controller_of_ever_new_jobs_does_not_keep_a_closed_device():
 def test_the_pods_of_a_plain_job_join_no_closed_device(owner):
     world = Batch(mode="close")
     world.run_job("first-0", "a", owner)
-    world.close_for_waiter()
+    world.close_for_pending_pod()
     assert not world.run_job("first-1", "a", owner)
     assert not world.run_job("second-0", "a", owner)
     assert world.asked == ["first"]
@@ -222,7 +222,7 @@ def test_a_job_that_cannot_be_read_is_a_plain_one(status):
     world = Batch(mode="close")
     world.status = status
     world.run_job("workers-0", "a")
-    world.close_for_waiter()
+    world.close_for_pending_pod()
     assert not world.run_job("workers-1", "a")
     world.delete("workers-0")
     world.wait(2)

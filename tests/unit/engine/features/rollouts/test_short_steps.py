@@ -9,11 +9,11 @@ from harness.engine import memory
 from harness.engine.rollouts import Rolling, nodes
 
 from sharing_affinity.api.apps.controllers import Ref
-from sharing_affinity.engine.features.rollouts import rehearsal
-from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.features.rollouts import simulation
+from sharing_affinity.engine.features.rollouts.simulation import RolloutSimulation
 from sharing_affinity.runtime.plan_turns import REVIEWS, PlanTurns
 
-WAITER = ("default", "web-new")
+PENDING_POD = ("default", "web-new")
 SPREAD = {"maxSkew": 9, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule"}
 
 
@@ -32,12 +32,12 @@ def one_step(world):
 
 
 def test_each_step_plays_few_pods(monkeypatch):
-    world, arrivals, arrive = full(30), [], Rehearsal.arrive
-    monkeypatch.setattr(Rehearsal, "arrive", lambda *a, **k: arrivals.append(1) or arrive(*a, **k))
+    world, arrivals, arrive = full(30), [], RolloutSimulation.arrive
+    monkeypatch.setattr(RolloutSimulation, "arrive", lambda *a, **k: arrivals.append(1) or arrive(*a, **k))
     one_step(world)
     assert world.engine.expects_plans()
     while world.engine.expects_plans():
-        assert len(arrivals) <= rehearsal.STEP + 2
+        assert len(arrivals) <= simulation.STEP + 2
         arrivals.clear()
         one_step(world)
     world.run()
@@ -69,8 +69,8 @@ def test_a_rehearsal_goes_on_as_soon_as_its_share_of_the_time_allows():
 @pytest.mark.parametrize("spec", [{}, {"topologySpreadConstraints": [SPREAD | {"labelSelector": {}}]}])
 def test_pauses_change_neither_the_state_nor_the_remedies(monkeypatch, spec):
     world = full(4, **spec)
-    whole, before = world.engine.explain(WAITER, world.now).stall, memory.fingerprint(world.engine)
-    monkeypatch.setattr(rehearsal, "STEP", 1)
+    whole, before = world.engine.explain(PENDING_POD, world.now).stall, memory.fingerprint(world.engine)
+    monkeypatch.setattr(simulation, "STEP", 1)
     one_step(world)
     assert world.engine.expects_plans()
     while world.engine.expects_plans():
@@ -84,7 +84,7 @@ def test_pauses_change_neither_the_state_nor_the_remedies(monkeypatch, spec):
 @pytest.mark.parametrize("gone", ["node", "pod"])
 def test_objects_may_go_between_two_steps(monkeypatch, steps, gone):
     world = full(3)
-    monkeypatch.setattr(rehearsal, "STEP", 1)
+    monkeypatch.setattr(simulation, "STEP", 1)
     for _ in range(steps):
         one_step(world)
     if gone == "node":
@@ -104,7 +104,7 @@ def test_the_objects_of_other_rollouts_may_go_between_two_steps(monkeypatch, see
         assert all(world.replica(f"{name}-{number}", "a", node=f"n{number}") for number in range(2))
     assert not any(world.replica(name, "b") for name in ("web-new", "api-new", "db-new"))
     world.now += 3
-    monkeypatch.setattr(rehearsal, "STEP", 1)
+    monkeypatch.setattr(simulation, "STEP", 1)
     for _ in range(pick.randrange(200)):
         one_step(world)
     for name in pick.sample(["api-0", "api-new", "db-new", "n1", "spare"], 2):

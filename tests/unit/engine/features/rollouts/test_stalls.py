@@ -20,7 +20,7 @@ from harness.engine.rollouts import (
 
 from sharing_affinity.api.core.replicas import DELETION_COST
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
-from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.features.rollouts.simulation import RolloutSimulation
 
 
 def test_the_message_names_the_workload_and_gives_no_other_advice():
@@ -233,6 +233,6 @@ def test_a_rehearsed_pod_spreads_although_the_cluster_does_not_know_it():
     w = Zones(6)
     w.land("web", replica=True)
     state = w.engine._state
-    waiter = state.pods["default", w.pod("web", replica=True)]
-    with Rehearsal(w.engine._handle, waiter, w.now) as rehearsal:
-        assert rehearsal.arrive().node == "n002"
+    pending_pod = state.pods["default", w.pod("web", replica=True)]
+    with RolloutSimulation(w.engine._handle, pending_pod, w.now) as simulation:
+        assert simulation.arrive().node == "n002"

@@ -37,17 +37,17 @@ STEP: Final = 40
 """Pods that leave or arrive between two pauses."""
 
 
-class Rehearsal:
+class RolloutSimulation:
     """Its ``with`` block undoes all changes. Methods raise `Abort`, `NodeError` and `NotReady`.
 
-    New pods are like ``waiter``, unless a method is given another pod. ``others`` names those in advance.
+    New pods are like ``pending_pod``, unless a method gets another pod. ``others`` names those in advance.
     """
 
-    def __init__(self, state: Handle, waiter: Pod, now: float, others: Sequence[Pod] = ()) -> None:
-        self._state, self._world, self._waiter = state, state.what_if(), waiter
+    def __init__(self, state: Handle, pending_pod: Pod, now: float, others: Sequence[Pod] = ()) -> None:
+        self._state, self._world, self._pending_pod = state, state.what_if(), pending_pod
         self._relocation = state.relocation(self._world, now, state.soon(now))
-        self._waiters, self._now = (waiter, *others), now
-        self._claims = {pod.key: state.open_claims(pod) for pod in self._waiters}
+        self._pending_pods, self._now = (pending_pod, *others), now
+        self._claims = {pod.key: state.open_claims(pod) for pod in self._pending_pods}
         self._left: set[PodKey] = set()
         self._looked_at: set[PoolId] = set()
         self._came: Counter[PodKey] = Counter()
@@ -57,8 +57,8 @@ class Rehearsal:
         self.uncordoned: Uncordoned | None = None
         """The cordons that are supposed to be gone."""
         self._arrived = 0
-        is_alone = not any(map(state.population.concerns, self._waiters))
-        namespaces = {pod.meta.namespace for pod in self._waiters}
+        is_alone = not any(map(state.population.concerns, self._pending_pods))
+        namespaces = {pod.meta.namespace for pod in self._pending_pods}
         self.is_limited = any(
             limits.of(namespace) is not None
             for limits in state.lock_limits.values()
@@ -69,13 +69,13 @@ class Rehearsal:
             is_alone and not self.is_limited and all(pool.node_name for pool in state.pools.values())
         )
         """Whether a change on one node changes nothing on others."""
-        self._played: dict[str, list[Callable[[], object]]] = {}
+        self._changes: dict[str, list[Callable[[], object]]] = {}
         """The changes by node."""
         self._undone: dict[str, None] = {}
         self._left_in_step: float = STEP
 
-    def __enter__(self) -> Rehearsal:
-        for pod in self._waiters:
+    def __enter__(self) -> RolloutSimulation:
+        for pod in self._pending_pods:
             self._world.count(pod, "")
         return self
 
@@ -89,21 +89,21 @@ class Rehearsal:
     def limit(self, limits: Mapping[str, int] | None) -> None:
         """Go on with other lock limits for the namespace, or with none."""
         self._limits = dict.fromkeys(self._state.lock_limits, sys.maxsize) if limits is None else limits
-        self._world.limit(self._waiter.meta.namespace, self._limits)
+        self._world.limit(self._pending_pod.meta.namespace, self._limits)
 
     def pause(self) -> Steps[None]:
         """End the step if it is long enough."""
         if self._left_in_step <= 0:
             self._world.undo()
             yield
-            self._undone, self._left_in_step = dict.fromkeys(self._played), STEP
-            for pod in self._waiters:
+            self._undone, self._left_in_step = dict.fromkeys(self._changes), STEP
+            for pod in self._pending_pods:
                 self._world.count(pod, "")
             self.limit(self._limits)
             self._recall("")
             if not self.is_local:
                 # Otherwise most of the time would go into repetitions.
-                self._left_in_step += sum(map(len, self._played.values())) // 4
+                self._left_in_step += sum(map(len, self._changes.values())) // 4
 
     def _recall(self, node: str | None) -> None:
         """Make the changes again that a node depends on, or all."""
@@ -111,11 +111,11 @@ class Rehearsal:
         for name in names:
             if name in self._undone:
                 del self._undone[name]
-                for change in self._played[name]:
+                for change in self._changes[name]:
                     change()
 
     def _note(self, node: str, change: Callable[[], object]) -> None:
-        self._played.setdefault(node, []).append(change)
+        self._changes.setdefault(node, []).append(change)
         self._left_in_step -= 1
 
     def leave(self, pods: Iterable[Pod]) -> None:
@@ -137,7 +137,7 @@ class Rehearsal:
             self.leave([pod])
             yield from self.pause()
 
-    def release_unused(self, node: Node) -> bool:
+    def deallocate_unused(self, node: Node) -> bool:
         """Release the claims on a node that have outlasted their pod. Returns whether there were any."""
         state, found = self._state, False
         for node_pool in state.pool_cache.node_pools(node):
@@ -177,7 +177,7 @@ class Rehearsal:
         ``patient``: after other workloads' restarts.
         """
         self._recall(only.name if only is not None else None)
-        mover = self._next(only, like := like or self._waiter)
+        mover = self._next(only, like := like or self._pending_pod)
         if (attempt := self._attempt(mover)) is None:
             return None
         attempt = attempt.overriding(expires) if patient else attempt
@@ -198,12 +198,12 @@ class Rehearsal:
 
     def replace(self, rollout: Rollout) -> Steps[bool]:
         """Place the new pods of a rollout whose old pods have left. Returns whether all fit."""
-        waiter, nodes = rollout.waiters[0], self._state.nodes
-        places: list[Node | None] = [None] * max(rollout.missing, len(rollout.waiters))
+        pending_pod, nodes = rollout.pending_pods[0], self._state.nodes
+        places: list[Node | None] = [None] * max(rollout.missing, len(rollout.pending_pods))
         if rollout.kind == "DaemonSet":
             places = [nodes[name] for name in sorted(rollout.nodes & nodes.keys())]
-        for node in places[:1] if self.shares_claim(waiter) else places:
-            if not self.arrive(node, patient=True, like=waiter):
+        for node in places[:1] if self.shares_claim(pending_pod) else places:
+            if not self.arrive(node, patient=True, like=pending_pod):
                 return False
             yield from self.pause()
         return True
@@ -254,7 +254,7 @@ class Rehearsal:
     def matching_nodes(self) -> set[str]:
         """The nodes on which pods may hold what new pods need: all, if these ask for a common pool."""
         state, found = self._state, set[str]()
-        for pod in self._waiters:
+        for pod in self._pending_pods:
             if claims := self._state.placer.supposed(pod, self._claims[pod.key]):
                 if not all(map(is_local, claims.alternatives)):
                     return set(state.nodes)
@@ -271,7 +271,7 @@ class Rehearsal:
     def has_room(self, nodes: Sequence[Node], pods: int) -> Steps[bool]:
         """Whether so many new pods fit on these nodes, devices aside. Pods that spread take rounds."""
         before = -1
-        while before < self._arrived < pods and (before < 0 or self._waiter.spread):
+        while before < self._arrived < pods and (before < 0 or self._pending_pod.spread):
             before = self._arrived
             for node in takewhile(lambda _: self._arrived < pods, nodes):
                 yield from self.pause()
@@ -285,7 +285,7 @@ class Rehearsal:
                     self._world.count(attempt.pod, node.name)
                     self._note(node.name, partial(self._world.count, attempt.pod, node.name))
                     self._arrived += 1
-                    self._came[self._waiter.key] += 1
+                    self._came[self._pending_pod.key] += 1
         return self._arrived >= pods
 
     def clean(self, node: Node, *, of_pods: bool) -> None:
@@ -311,8 +311,8 @@ class Rehearsal:
         The shares that they have left so far expire while they wait.
         """
         owner = service_of(self._state.pods[reservation.pod]) if reservation.pod else reservation.owner
-        is_played = owner is not None and owner in map(service_of, self._waiters)
-        is_void = is_played and (reservation.pod or (len(self._waiters) > 1 and expires(reservation)))
+        is_simulated = owner is not None and owner in map(service_of, self._pending_pods)
+        is_void = is_simulated and (reservation.pod or (len(self._pending_pods) > 1 and expires(reservation)))
         return bool(is_void) or not self._cleaned.isdisjoint(reservation.devices)
 
     def _is_lost(self, device: DeviceId) -> bool:
@@ -320,11 +320,11 @@ class Rehearsal:
         if device in self.closed:
             return True
         plans = (one for one in self._state.reservations.by_device.get(device, ()) if one.pod)
-        outranked = any(one.priority > self._waiter.priority and not self._is_void(one) for one in plans)
+        outranked = any(one.priority > self._pending_pod.priority and not self._is_void(one) for one in plans)
         return outranked and not self._state.ledger.occupancy(device).holds
 
     def _next(self, node: Node | None, like: Pod | None = None) -> Mover:
-        pod, suffix = like or self._waiter, f"/{self._arrived}"
+        pod, suffix = like or self._pending_pod, f"/{self._arrived}"
         if pod.key not in self._claims:
             self._claims[pod.key] = self._state.open_claims(pod)
         claims = [self._world.invent(claim, claim.meta.uid + suffix) for claim in self._claims[pod.key]]

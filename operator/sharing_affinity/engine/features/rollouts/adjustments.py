@@ -9,22 +9,22 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.engine.features.rollouts.clean_devices import CleanDevices
 from sharing_affinity.engine.features.rollouts.cordons import Uncordoned
-from sharing_affinity.engine.features.rollouts.play import ANY_NODE, Part, Relief
-from sharing_affinity.engine.features.rollouts.rehearsal import Rehearsal
+from sharing_affinity.engine.features.rollouts.play import ANY_NODE, Adjustment, SimulatedRollout
+from sharing_affinity.engine.features.rollouts.simulation import RolloutSimulation
 
 
-class MoreUnavailable(Relief):
+class MoreUnavailable(Adjustment):
     """A higher maxUnavailable. A StatefulSet that would not follow it has all old pods deleted."""
 
     def __init__(self) -> None:
         self.numbers: dict[Ref, int] = {}
 
-    def begin(self, rehearsal: Rehearsal, parts: Sequence[Part]) -> None:
+    def begin(self, simulation: RolloutSimulation, parts: Sequence[SimulatedRollout]) -> None:
         for part in parts:
             if part.rollout.workload in self.numbers:
                 self._set(part, self.numbers[part.rollout.workload])
 
-    def grow(self, rehearsal: Rehearsal, stopped: Sequence[Part]) -> bool:
+    def grow(self, simulation: RolloutSimulation, stopped: Sequence[SimulatedRollout]) -> bool:
         if not (parts := [part for part in stopped if part.old]):
             return False
         if len(parts) > 1:  # the device that is nearest to being clean goes first
@@ -33,18 +33,18 @@ class MoreUnavailable(Relief):
         self._set(parts[0], parts[0].down + 1 if parts[0].rollout.is_adjustable else parts[0].rollout.missing)
         return True
 
-    def _set(self, part: Part, number: int) -> None:
+    def _set(self, part: SimulatedRollout, number: int) -> None:
         self.numbers[part.rollout.workload] = part.unavailable = number
         part.in_batches = False
 
 
-class MoreDevices(Relief):
-    """Clean devices. ``count`` has all, and ``locked`` those that the namespace of ``waiter`` would lock."""
+class MoreDevices(Adjustment):
+    """Clean devices. ``count`` has all, and ``locked`` those that the pod's namespace would lock."""
 
-    def __init__(self, clean: CleanDevices, waiter: Pod) -> None:
-        self._clean, self._waiter, self._supply = clean, waiter, clean.with_rivals()
+    def __init__(self, clean: CleanDevices, pending_pod: Pod) -> None:
+        self._clean, self._pending_pod, self._supply = clean, pending_pod, clean.with_rivals()
         self.count = self._most = self._supply.count
-        self.has_rivals = bool(self._supply.held_by(waiter.meta.namespace))
+        self.has_rivals = bool(self._supply.held_by(pending_pod.meta.namespace))
         """Whether other pods of the namespace compete for its lock limit."""
         self.pods = 0
         """The most copies of the waiter that these devices have had in one order."""
@@ -52,57 +52,57 @@ class MoreDevices(Relief):
 
     @property
     def locked(self) -> int:
-        return max(self._locked, self._supply.held_by(self._waiter.meta.namespace))
+        return max(self._locked, self._supply.held_by(self._pending_pod.meta.namespace))
 
-    def begin(self, rehearsal: Rehearsal, parts: Sequence[Part]) -> None:
+    def begin(self, simulation: RolloutSimulation, parts: Sequence[SimulatedRollout]) -> None:
         self._locked, self._pods, self._supply = self.locked, 0, self._clean.with_rivals()
         self._supply.most = self._most
 
-    def grow(self, rehearsal: Rehearsal, stopped: Sequence[Part]) -> bool:
+    def grow(self, simulation: RolloutSimulation, stopped: Sequence[SimulatedRollout]) -> bool:
         self._supply.most = self._most = self._most + 1
-        return any(self._clean.need_of(part.waiter) for part in stopped)
+        return any(self._clean.need_of(part.pending_pod) for part in stopped)
 
-    def place(self, part: Part) -> bool:
-        if not self._supply.take(part.waiter):
+    def place(self, part: SimulatedRollout) -> bool:
+        if not self._supply.take(part.pending_pod):
             return False
-        self._pods += part.waiter is self._waiter
+        self._pods += part.pending_pod is self._pending_pod
         self.count, self.pods = max(self.count, self._supply.count), max(self.pods, self._pods)
         return True
 
 
-class HigherLimits(Relief):
+class HigherLimits(Adjustment):
     """Other lock limits for the namespace."""
 
     def __init__(self, limits: Mapping[str, int]) -> None:
         self._limits = limits
 
-    def begin(self, rehearsal: Rehearsal, parts: Sequence[Part]) -> None:
-        rehearsal.limit(self._limits)
+    def begin(self, simulation: RolloutSimulation, parts: Sequence[SimulatedRollout]) -> None:
+        simulation.limit(self._limits)
 
 
-class NoCordon(Relief):
+class NoCordon(Adjustment):
     """Cordoned nodes and devices, one after the other. The pending pods in ``rivals`` take them first."""
 
     def __init__(self, rivals: Sequence[Sequence[Pod]]) -> None:
         self._rivals, self.uncordoned = rivals, Uncordoned(set(), set())
-        self._parts: Sequence[Part] = ()
+        self._parts: Sequence[SimulatedRollout] = ()
         self._left: list[int] = []
 
-    def begin(self, rehearsal: Rehearsal, parts: Sequence[Part]) -> None:
-        rehearsal.uncordoned, self._parts = self.uncordoned, parts
+    def begin(self, simulation: RolloutSimulation, parts: Sequence[SimulatedRollout]) -> None:
+        simulation.uncordoned, self._parts = self.uncordoned, parts
         self._left = [len(pods) for pods in self._rivals]
         if any(self.uncordoned):
-            self._serve_rivals(rehearsal)
+            self._serve_rivals(simulation)
 
-    def grow(self, rehearsal: Rehearsal, stopped: Sequence[Part]) -> bool:
-        if not any(rehearsal.uncordon_for(part.waiter) for part in stopped):
+    def grow(self, simulation: RolloutSimulation, stopped: Sequence[SimulatedRollout]) -> bool:
+        if not any(simulation.uncordon_for(part.pending_pod) for part in stopped):
             return False
-        self._serve_rivals(rehearsal)
+        self._serve_rivals(simulation)
         for part in self._parts:
             part.has_room[ANY_NODE] = None
         return True
 
-    def _serve_rivals(self, rehearsal: Rehearsal) -> None:
+    def _serve_rivals(self, simulation: RolloutSimulation) -> None:
         for index, pods in enumerate(self._rivals):
-            while self._left[index] and rehearsal.arrive(like=pods[0]):
+            while self._left[index] and simulation.arrive(like=pods[0]):
                 self._left[index] -= 1
