@@ -1,1 +1,1 @@
-"""The work of each command. :mod:`cli` has the flags, and prints the result."""
+"""The logic of each command. The package :mod:`cli` parses the flags and prints the results."""

@@ -24,7 +24,10 @@ from sharing_affinity.simulator.simulation import JSON, Simulation
 
 
 def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
-    """Describe each driver. The pending pods of the simulation have their decisions already."""
+    """Build the JSON report of ``capacity``, with one entry for each driver.
+
+    The simulation must already have a decision for each pending pod.
+    """
     engine, now = simulation.engine, simulation.now
     waiting = [*engine.waiting_pods(), *_misfits(simulation)]
     plan = engine.scale_up_at_once(now)
@@ -66,7 +69,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
 
 
 def devices_only(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
-    """As `report`, without all that needs a decision."""
+    """Build the report of ``capacity`` with only the devices, and no decisions on pending pods or drains."""
     empty = {"waiting": [], "scaleUp": {"nodes": 0, "pods": 0}, "drains": [], "repacking": _won(0, 0)}
     drivers = []
     for name in sorted({driver for driver, _ in simulation.engine.affinity_pools()}):
@@ -81,7 +84,11 @@ def _not_shareable(groups: Iterable[Waiting]) -> JSON:
 
 
 def _short_of_room(simulation: Simulation, driver: str) -> JSON:
-    """List the pods with several devices for whose sake smaller pods are packed, and may start cold."""
+    """Return the field ``shortOfRoom``, which lists the pods with several devices that lack room.
+
+    Smaller pods are packed to keep room for these pods, so a smaller pod may get a device that has to change
+    its setting.
+    """
     engine = simulation.engine
     if not any(pool.keeps_setting for pool in engine.driver_pools(driver)):
         return {}
@@ -95,7 +102,7 @@ def _won(devices: int, moves: int) -> JSON:
 
 
 def _driver_of(simulation: Simulation, key: PodKey, drivers: Container[str]) -> str:
-    """The first of these drivers on which the claims of a pod are allocated."""
+    """Return the first of ``drivers`` that has a device allocated to the pod, or an empty string."""
     claims = (simulation.claims.get((key[0], entry.claim), {}) for entry in simulation.pods[key].claims)
     allocations = filter(None, ((claim.get("status") or {}).get("allocation") for claim in claims))
     results = (
@@ -105,7 +112,7 @@ def _driver_of(simulation: Simulation, key: PodKey, drivers: Container[str]) -> 
 
 
 def _misfits(simulation: Simulation) -> Iterator[Waiting]:
-    """The pods that wait for room on the node of their claims."""
+    """Yield the pending pods whose claims are allocated on a node on which the pod does not fit."""
     ours = {driver for driver, _ in simulation.engine.affinity_pools()}
     for key, finding in simulation.misfits.items():
         if driver := _driver_of(simulation, key, ours):
@@ -154,7 +161,7 @@ def _capacity(devices: Iterable[DeviceUse], uses: Iterable[Use], consumed: Conta
 
 
 def _waiting(groups: Iterable[Waiting]) -> list[JSON]:
-    """One entry for each cause. Its text is that of one pod."""
+    """Count the pending pods by cause, and return one entry for each cause, with one pod as an example."""
     found: dict[tuple[Category, Cause], JSON] = {}
     for group in sorted(groups, key=lambda group: group.pod):
         entry = {
@@ -181,7 +188,10 @@ def _drain(drain: Drain) -> JSON:
 
 
 def _bounds(simulation: Simulation, driver: str, devices: Sequence[DeviceUse]) -> JSON:
-    """Empty for a driver without bounds. The namespaces with the least headroom come first."""
+    """Return the report's fields on the driver's lock limits and accepted values, if the driver has any.
+
+    The namespaces that are closest to their lock limit come first.
+    """
     found: JSON = {}
     declared = simulation.engine.inventory().drivers.get(driver)
     if declared is not None and declared.lock_limits:

@@ -1,4 +1,4 @@
-"""Removes what the operator has written into a cluster, after the operator was uninstalled.
+"""Removes the objects and fields that an uninstalled operator left in a cluster.
 
 Nothing here blocks a deletion: the finalizer on allocated claims belongs to Kubernetes. But allocations
 without a pod would hold their devices, outdated conditions would stay on pods, taint rules would keep devices
@@ -80,7 +80,7 @@ class Action(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Leftover:
-    """An object to remove or to change. ``raw`` is the object as read."""
+    """An object that ``cleanup`` has to delete or change. ``raw`` is the object as it was read."""
 
     kind: str
     namespace: str
@@ -88,16 +88,17 @@ class Leftover:
     action: Action
     raw: Mapping[str, Any] = dataclasses.field(repr=False)
     obstacle: str = ""
-    """What has to happen before the object can be removed."""
+    """The step that the user must take before the object can be removed. Empty if there is none."""
 
 
 class OperatorRunsError(Exception):
-    """An operator is running, and would write everything again."""
+    """An operator is still running, and would recreate everything that ``cleanup`` removes."""
 
 
 async def ensure_stopped(client: Client) -> None:
-    """Return if no operator can be leading, in any namespace. Raises `OperatorRunsError`, `ApiError`,
-    `NoAnswerError`.
+    """Check that no operator holds a Lease in any namespace. Raises `OperatorRunsError` otherwise.
+
+    Also raises `ApiError` and `NoAnswerError`.
 
     An operator that stops normally releases the Lease. If the holder was killed, this waits until the lease
     has expired.
@@ -185,7 +186,11 @@ async def _named(client: Client, kind: Kind, namespace: str, name: str) -> list[
 
 
 async def _of_conversion(client: Client, pods: Iterable[Mapping[str, Any]]) -> list[Leftover]:
-    """The binding of the policy, and the operator's templates that no pod without a node names."""
+    """Find the leftovers of the conversion of extended resources into claims.
+
+    These are the binding of the admission policy, and the operator's ResourceClaimTemplates that no
+    unscheduled pod references.
+    """
     awaited = {
         (pod["metadata"]["namespace"], entry.get("resourceClaimTemplateName"))
         for pod in pods
@@ -202,7 +207,7 @@ async def _of_conversion(client: Client, pods: Iterable[Mapping[str, Any]]) -> l
 
 
 async def unseen(client: Client) -> tuple[Kind, ...]:
-    """The kinds that `find` skips, because the caller may not list them."""
+    """Return the kinds that `find` skips because the caller may not list them."""
     return (await ClusterReader(client).look((NODE_GROUPS, MUTATING_BINDINGS, TEMPLATES), "default")).unseen
 
 
@@ -211,8 +216,10 @@ async def _if_allowed(client: Client, kind: Kind) -> list[dict[str, Any]]:
 
 
 async def fenced_devices(client: Client) -> dict[str, int]:
-    """The number of devices by driver whose slices have the operator's taint. Only the driver can remove
-    it."""
+    """Count, by driver, the devices that have the operator's taint in their ResourceSlice.
+
+    Only the driver can remove that taint.
+    """
     counts: dict[str, int] = {}
     for raw in await snapshot.read(client, [SLICES]):
         for device in raw["spec"].get("devices") or ():
@@ -222,7 +229,7 @@ async def fenced_devices(client: Client) -> dict[str, int]:
 
 
 async def cordoned_devices(client: Client) -> list[DeviceName]:
-    """The devices that an administrator has drained. They may be broken, so their cordons stay."""
+    """Return the devices that an administrator has cordoned. They may be broken, so their cordons stay."""
     rules = map(parse_taint_rule, await snapshot.read(client, [TAINT_RULES]))
     return sorted(set(filter(None, map(cordoned_device, rules))))
 
@@ -243,8 +250,10 @@ class Remover:
         )
 
     async def remove(self, leftover: Leftover) -> str:
-        """Remove a leftover. Returns why it could not be removed, or an empty text. An object that has
-        changed is left alone. Raises `NoAnswerError`."""
+        """Remove a leftover. Return the reason for a failure, or an empty string on success.
+
+        An object that has changed since it was read is left alone. Raises `NoAnswerError`.
+        """
         problem = await self._attempt(leftover)
         if problem and leftover.action in (Action.FREE, Action.DISOWN):
             # kube-controller-manager frees a claim as soon as its pod and its guard are gone. Then at most
@@ -315,7 +324,10 @@ class Remover:
                 return ""
 
     async def _unannotate(self, namespace: str, name: str) -> None:
-        """Read the pod again, because an earlier step may have changed it."""
+        """Undo the pod annotation that keeps an autoscaler from removing the node.
+
+        The pod is read again, because an earlier step may have changed it.
+        """
         await self._pacer.wait()
         raw = await self._client.request("GET", PODS.item(namespace, name))
         body = scale_down.patch(_keeping_node(raw), "", raw["metadata"]["resourceVersion"])
@@ -351,7 +363,7 @@ class Remover:
 
 
 def _has_status(raw: Mapping[str, Any]) -> bool:
-    """Whether an operator has written a status. The API server adds the default by itself."""
+    """Check whether an operator has written the object's status. The API server's default does not count."""
     return raw.get("status") not in (None, {}, {"observedGeneration": 0})
 
 
@@ -375,7 +387,7 @@ def _consumers(claim: Mapping[str, Any]) -> set[str]:
 
 
 def _allocated_by_us(claim: Mapping[str, Any]) -> bool:
-    """Whether the record matches the stored allocation."""
+    """Check whether the claim's allocation matches the decision in the operator's annotation."""
     record = decode(claim["metadata"]["annotations"][names.RECORD_ANNOTATION])
     allocation = claim["status"]["allocation"]
     stored = [
@@ -386,8 +398,10 @@ def _allocated_by_us(claim: Mapping[str, Any]) -> bool:
 
 
 def _used_claims(pods: Iterable[Mapping[str, Any]]) -> Iterator[tuple[str, str]]:
-    """Namespace and name of every claim that a pod references. A pod that has ended counts, because its
-    kubelet may still use the claim."""
+    """Yield the namespace and name of each claim that a pod references.
+
+    A finished pod counts too, because its kubelet may still use the claim.
+    """
     for pod in pods:
         yield from ((pod["metadata"]["namespace"], name) for name in claim_names(pod))
 
@@ -402,7 +416,10 @@ def _is_released(raw: dict[str, Any]) -> bool:
 
 
 def _is_placeholder(pod: Mapping[str, Any]) -> bool:
-    """Not by its owner, which is gone after `kubectl delete --cascade=orphan`."""
+    """Check by label and priority class whether a pod is a placeholder for the autoscaler.
+
+    The owner reference cannot be used, because `kubectl delete --cascade=orphan` removes it.
+    """
     labelled = placeholders.ROLE_LABEL in (pod["metadata"].get("labels") or {})
     return labelled and pod["spec"].get("priorityClassName") == placeholders.PRIORITY_CLASS
 

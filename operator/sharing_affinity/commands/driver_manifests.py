@@ -1,4 +1,4 @@
-"""The SharingAffinityDrivers in files, for commands that ask what they would do to a cluster."""
+"""Parses SharingAffinityDrivers from files, for the commands that predict their effect on a cluster."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from sharing_affinity.simulator.files.documents import Document, InputError
 
 
 def accepted(documents: Sequence[Document], files: str) -> dict[str, AffinityDriver]:
-    """Parse the objects, by name. Raises `CommandError` if there is none, or if one is invalid."""
+    """Return the SharingAffinityDrivers by name.
+
+    Raises `CommandError` if there is none, or one is invalid.
+    """
     found = [document for document in documents if document.raw["kind"] == names.DRIVER_KIND]
     if not found:
         raise CommandError(f"{files}: no {names.DRIVER_KIND} in it")

@@ -1,4 +1,4 @@
-"""Finds the workloads whose next pod no present pod stands for, such as a Deployment with 0 replicas."""
+"""Finds the workloads that have no pod now but may create one, such as a Deployment with 0 replicas."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ JSON = dict[str, Any]
 
 
 def next_pods(objects: Iterable[JSON], pods: Iterable[Pod]) -> Iterator[tuple[str, Pod] | BadObject]:
-    """Yield the kind and the next pod of each idle workload, or why it cannot be read.
+    """Yield the kind and the next pod of each workload without pods, or the error from parsing it.
 
     The pods of a CronJob or of a paused Deployment may be of an earlier template, so these always count.
     """

@@ -22,7 +22,7 @@ from sharing_affinity.simulator.simulation import JSON
 
 
 class Row(NamedTuple):
-    """A device. ``node`` is empty if it does not belong to one node. ``fields`` are its JSON."""
+    """A device in the output of ``locks``. ``node`` is empty unless the device belongs to a single node."""
 
     pool: PoolUsers
     node: str
@@ -33,7 +33,10 @@ class Row(NamedTuple):
 
 
 class LockView:
-    """The selected ``pools``. ``consumed`` has, by driver, the capacities that claims in any pool consume."""
+    """The pools and devices that ``locks`` shows.
+
+    ``consumed`` has, by driver, the names of the capacities that claims in any pool consume.
+    """
 
     def __init__(
         self,
@@ -54,13 +57,13 @@ class LockView:
             self.consumed[pool.locks.driver].update(*(use.consumed for use in pool.uses.values()))
 
     def select_pool(self, name: str) -> list[str]:
-        """Keep only the pools with this name. Returns the names that could have been selected."""
+        """Keep only the pools with this name. Return the names of all pools, for suggestions."""
         known = [(one.locks.pool, f"{one.locks.driver}/{one.locks.pool}") for one in self.pools]
         self.pools = [pool for pool, names in zip(self.pools, known, strict=True) if name in names]
         return [one for names in known for one in names]
 
     def select_node(self, name: str) -> list[str]:
-        """Keep only the devices of this node. Returns the names that could have been selected."""
+        """Keep only the devices of this node. Return the names of all nodes, for suggestions."""
         known = {_node(pool, device) for pool in self.pools for device in pool.locks.devices}
         with_domain = [one for one in known if one.startswith(f"{name}.")]  # narrow tables leave it out
         name = with_domain[0] if name not in known and len(with_domain) == 1 else name
@@ -80,7 +83,10 @@ class LockView:
         return [*map(self._pool, self.pools)]
 
     def shown(self, labels: Sequence[str], *, users: bool) -> object:
-        """Return what a watch compares: the JSON, and with ``users`` what only tables have."""
+        """Return a value that ``--watch`` compares to detect a change in the output.
+
+        The value has the JSON and, with ``users``, the details that only tables show.
+        """
 
         def of_table(pool: PoolUsers, device: DeviceLock) -> object:
             pods = ((u.workload, *map((u.labels or {}).get, labels)) for u in pool.users[device.device])

@@ -1,1 +1,1 @@
-"""Reads a cluster with the caller's rights, and says what these rights hide."""
+"""Reads a cluster with the caller's permissions, and reports the kinds that the caller may not read."""

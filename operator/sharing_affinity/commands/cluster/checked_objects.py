@@ -36,7 +36,7 @@ _KUEUE_SERVICE: Final = {"namespace": "kueue-system", "name": "kueue-webhook-ser
 
 
 class CheckedObjects:
-    """``lacks`` has the kinds that the API server refuses."""
+    """Reads and collects the objects for the checks. ``lacks`` has the kinds that could not be read."""
 
     def __init__(self, reader: ClusterReader) -> None:
         self._reader, self._client = reader, reader.client
@@ -47,19 +47,25 @@ class CheckedObjects:
         self.operator_namespace = ""
 
     async def require(self, needed: Iterable[Kind]) -> None:
-        """Read kinds without which nothing can be checked. Raises `ApiError`, `NoAnswerError`."""
+        """Read the kinds that all checks need. Raises `ApiError`, `NoAnswerError`."""
         needed = [replace(kind, optional=True) for kind in needed]
         self._taken.update(kind.kind for kind in needed)
         self.objects += await self._reader.read(needed)
 
     async def workloads(self) -> list[CheckResult]:
-        """Read who asks for devices."""
+        """Read pods, workloads, namespaces, claim templates and DeviceClasses.
+
+        Returns a finding if some of these kinds cannot be read.
+        """
         for kind in (kinds.CLASSES, kinds.TEMPLATES, kinds.NAMESPACES, kinds.PODS, *WORKLOADS):
             await self.all(kind)
         return self.gaps("workloads")
 
     async def neighbours(self, lease: str | None) -> list[CheckResult]:
-        """Read the traces of autoscalers and of Kueue."""
+        """Read the objects that show how autoscalers and Kueue are set up.
+
+        Returns findings for the objects that cannot be read.
+        """
         deployments = workloads.KINDS["Deployment"]
         for kind in (kinds.NODE_GROUPS, kinds.NODES, _NODE_POOLS, deployments, kinds.CLASSES, QUOTAS):
             await self.all(kind)
@@ -67,7 +73,10 @@ class CheckedObjects:
         return [*self.gaps(scaling.CHECK), *await self._kueue(lease), *self.gaps(kueue.CHECK)]
 
     async def autoscaler(self) -> str:
-        """Return the title of an autoscaler, by the traces that are quick to read. For ``explain``."""
+        """Return the name of the cluster's autoscaler for ``explain``, or an empty string if none is found.
+
+        Only objects that are quick to read are used.
+        """
         status = await self.named(kinds.CONFIG_MAPS, autoscalers.STATUS.name, autoscalers.STATUS.namespace)
         found = autoscalers.detect((), await self.all(_NODE_POOLS), (), bool(status)).found
         return autoscalers.TITLES[min(found)] if found else ""
@@ -98,7 +107,7 @@ class CheckedObjects:
         return []
 
     async def all(self, kind: Kind) -> list[JSON] | None:
-        """List a kind. None: that is refused."""
+        """List and collect all objects of a kind. Return None if the API server refuses."""
         with suppress(ApiError):
             listed, found = await self._reader.visible(kind)
             if listed is not None:
@@ -111,7 +120,10 @@ class CheckedObjects:
         return None
 
     async def named(self, kind: Kind, name: str, namespace: str = "") -> list[JSON] | None:
-        """Read one object into a list. None: that is refused."""
+        """Get and collect an object by name, and return it in a list that is empty if the object is missing.
+
+        Returns None if the API server refuses.
+        """
         try:
             found = await snapshot.get(self._client, kind.item(namespace, name))
         except ApiError:
@@ -121,7 +133,7 @@ class CheckedObjects:
         return listed
 
     def gaps(self, check: str) -> list[CheckResult]:
-        """Name what was refused since the last call, if anything."""
+        """Return a finding that names the resources that could not be read since the last call, if any."""
         refused, self._refused = ", ".join(self._refused), {}
         remedy = "ask an administrator who has ClusterRole sharing-affinity-admin"
         found = f"not all was checked: cannot read {refused}"

@@ -17,13 +17,16 @@ from sharing_affinity.simulator.simulation import JSON
 
 
 async def nodes(client: Client) -> list[JSON]:
-    """List all nodes, or else those that the operator reports as down. Raises `ApiError`, `NoAnswerError`."""
+    """List all nodes. If the caller may not, return the nodes that the operator reports as down.
+
+    Raises `ApiError`, `NoAnswerError`.
+    """
     sight = await ClusterReader(client).look([kinds.NODES])
     return await reported(client) if sight.unseen else sight.objects
 
 
 async def reported(client: Client) -> list[JSON]:
-    """Make a Node for each one that a SharingAffinityPool shows as down."""
+    """Build a Node object for each node that a SharingAffinityPool reports as down."""
     _, views = await ClusterReader(client).visible(replace(kinds.POOL_VIEWS, optional=True))
     names = {
         status["nodeName"]

@@ -21,7 +21,7 @@ _FINISHED: Final = ("status.phase=Succeeded", "status.phase=Failed")
 async def read(
     client: Client, namespace: str, claims: Collection[Claim]
 ) -> tuple[list[Pod], tuple[Kind, ...]]:
-    """Return the pods with claims and the placeholders, and what the caller may not list.
+    """Return the pods with claims and the placeholder pods, and the kinds that the caller may not list.
 
     A cluster may have many finished pods. They are read only if one of the allocated ``claims`` lacks a pod.
     Raises `ApiError`, `NoAnswerError`.

@@ -1,7 +1,6 @@
-"""Reads the last settings of clean devices, which only the SharingAffinityPools have.
+"""Reads the setting that each unused device last had. Only the SharingAffinityPools store these settings.
 
-They are hints, so a command also answers without them. A cluster in which no pool keeps its setting is not
-asked.
+They are hints, so a command also answers without them. They are read only if some pool has ``keepsSetting``.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ from sharing_affinity.simulator.simulation import JSON
 
 
 async def add(client: Client, sight: Sight) -> Sight:
-    """Add the SharingAffinityPools after all other objects, or else note that they are unseen."""
+    """Return ``sight`` with the SharingAffinityPools appended, or marked as unseen if they cannot be read."""
     if not _any_keeps_setting(sight.objects):
         return sight
     try:

@@ -1,4 +1,4 @@
-"""Finds the operator of a cluster for commands: whether one leads, and with which settings."""
+"""Finds out for commands whether an operator is the leader in a cluster, and which settings it has."""
 
 from __future__ import annotations
 
@@ -24,42 +24,48 @@ _BINDING: Final = f"/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{_NAM
 
 
 async def find(client: Client, lease: str | None, *, quick: bool = False) -> Leader | None:
-    """Find the leader by the value of ``--lease``. ``None``: there is no Lease to read, or no right to."""
+    """Find the leading operator by the value of ``--lease``.
+
+    Returns None if there is no Lease to read, or if the caller may not read it.
+    """
     place = await unless_forbidden(locate(client, lease)) if lease != "" else None
     return await unless_forbidden(leader_report.find(client, *place, quick=quick)) if place else None
 
 
 async def is_absent(client: Client, leader: Leader | None) -> bool:
-    """Whether the cluster lacks even the definitions. Then it has no leader and no settings to miss."""
+    """Check whether the cluster has neither a leading operator nor the operator's CRDs."""
     return not (leader and leader.leads) and not await snapshot.serves(client, METADATA)
 
 
 async def is_installed(client: Client) -> bool:
-    """Whether the cluster is known to have the operator's manifests."""
+    """Check whether the operator's ClusterRoleBinding exists. False also if the caller may not read it."""
     return await unless_forbidden(snapshot.get(client, _BINDING)) is not None
 
 
 async def last_leader(client: Client, lease: str | None) -> Leader | None:
-    """As `find`, but without waiting. So the result does not say whether this operator still leads."""
+    """Return the operator that last held the Lease, without waiting to see whether it still leads."""
     place = await unless_forbidden(locate(client, lease)) if lease != "" else None
     raw = await unless_forbidden(snapshot.get(client, LEASES.item(*place))) if place else None
     return leader_report.decode(raw) if raw else None
 
 
 async def options(client: Client, lease: str | None = None) -> Options:
-    """Get the settings of the last leader without waiting, or the defaults. The version is the server's."""
+    """Return the settings of the last leader, or the defaults, with the API server's Kubernetes version.
+
+    Does not wait to see whether that operator still leads.
+    """
     leader = await last_leader(client, lease)
     return await for_server(client, (leader.options if leader else None) or Options())
 
 
 async def for_server(client: Client, settings: Options) -> Options:
-    """These settings with the server's version of Kubernetes. Every engine for a live cluster needs it."""
+    """Return ``settings`` with the API server's Kubernetes version, as an engine for a live cluster needs."""
     version = await unless_forbidden(snapshot.kubernetes_version(client))
     return settings if version is None else replace(settings, kubernetes_version=version)
 
 
 def outage(leader: Leader | None) -> Finding | None:
-    """Say why no claim is allocated now, if this is known."""
+    """Return the reason why the operator allocates no claims now, or None if no outage is known."""
     if leader is None or (leader.leads and not leader.obstacles):
         return None
     if not leader.leads:
@@ -68,7 +74,10 @@ def outage(leader: Leader | None) -> Finding | None:
 
 
 async def locate(client: Client, lease: str | None) -> tuple[str, str]:
-    """Find namespace and name of the Lease. A search by name would also find a Lease that a tenant made."""
+    """Return the namespace and name of the operator's Lease, from ``--lease`` or the ClusterRoleBinding.
+
+    A search by name could find a Lease that a tenant has created.
+    """
     if lease:
         namespace, _, name = lease.partition("/")
         return namespace, name

@@ -1,4 +1,4 @@
-"""Which answers a command may compute if the caller cannot list everything that the operator reads.
+"""Decides which answers a command may compute if the caller cannot list all kinds that the operator reads.
 
 Without all claims a locked device looks clean, and without nodes every pod seems to fit. A warning does not
 make such a verdict right, so it is not given.
@@ -17,14 +17,14 @@ FOR_DEVICES: Final = frozenset({
     "ResourceSlice", names.SLICE_KIND, names.DRIVER_KIND, "DeviceTaintRule", "DeviceClass", "ResourceClaim",
     "Pod",
 })  # fmt: skip
-"""The kinds that say whether a claim can get a device."""
+"""The kinds that are needed to decide whether a claim can get a device."""
 SETTINGS: Final = "Lease"
 _FOR_VOLUMES: Final = (
     "PersistentVolume", "PersistentVolumeClaim", "StorageClass", "CSINode", "CSIDriver", "CSIStorageCapacity",
     "VolumeAttachment",
 )  # fmt: skip
 _OF_DEVICES: Final = (Cause.NO_DEVICE.name, Cause.CLOSED.name)
-"""Reasons of nodes that are about their devices, although they list none."""
+"""The causes for rejecting a node that are about its devices, although the answer lists no device."""
 _OF_UNSEEN: Final = tuple(
     cause.name
     for cause in (
@@ -32,11 +32,14 @@ _OF_UNSEEN: Final = tuple(
         Cause.LOST_PVC, Cause.UNBOUND_PVC, Cause.NO_VOLUME_LEFT,
     )
 )  # fmt: skip
-"""Reasons of devices and pods that depend on nodes or volumes."""
+"""The causes for rejecting a device or a pod that depend on nodes or volumes."""
 
 
 def for_placing(*pods: Pod) -> set[str]:
-    """Return the further kinds that say whether these pods fit. Others only choose among the nodes."""
+    """Return the kinds, besides `FOR_DEVICES`, that are needed to decide whether these pods fit on a node.
+
+    Other kinds only affect which of the fitting nodes is chosen.
+    """
     needed = {"Node"}
     for pod in pods:
         if pod.volumes or any(pod.storage):
@@ -53,7 +56,10 @@ def can_decide(unseen: Set[str]) -> bool:
 
 
 def holds(answer: JSON, pod: Pod, unseen: Set[str]) -> bool:
-    """Whether an explanation is right whatever the unseen objects are. A refusal by all devices is."""
+    """Check whether an answer of ``explain`` is right regardless of the objects that the caller cannot see.
+
+    That is the case if all devices reject the pod.
+    """
     if pod.node_name or unseen.isdisjoint(for_placing(pod)):
         return True
     if answer["node"] is not None or answer["reason"] == "AlreadyAllocated":

@@ -29,8 +29,11 @@ _NO_STORAGE: Final = frozenset({"configMap", "downwardAPI", "emptyDir", "hostPat
 
 @dataclass(frozen=True, slots=True)
 class Sight:
-    """The objects that a caller may see, the kinds as they were listed (perhaps in one namespace only), and
-    the kinds that are missing or incomplete."""
+    """The result of listing several kinds with the caller's permissions.
+
+    ``kinds`` are the kinds that were listed, perhaps in only one namespace. ``unseen`` are the kinds that are
+    missing or incomplete in ``objects``.
+    """
 
     objects: list[JSON]
     kinds: tuple[Kind, ...]
@@ -38,7 +41,10 @@ class Sight:
 
 
 class ClusterReader:
-    """All methods raise `ApiError` and `NoAnswerError`. ``fields`` is a field selector."""
+    """Lists objects from the API server, and caches each list.
+
+    All methods raise `ApiError` and `NoAnswerError`. Their argument ``fields`` is a field selector.
+    """
 
     def __init__(self, client: Client) -> None:
         self.client = client
@@ -61,8 +67,11 @@ class ClusterReader:
     async def visible(
         self, kind: Kind, namespace: str = "", fields: str = ""
     ) -> tuple[Kind | None, list[JSON]]:
-        """List a kind, or else its objects in ``namespace``. Returns it as it was listed, or None if the
-        caller may do neither."""
+        """List a kind in the whole cluster or, if that is forbidden, only in ``namespace``.
+
+        Returns the kind with the scope that was listed, and the objects. The kind is None if both lists are
+        forbidden.
+        """
         narrower = (
             [replace(kind, within=namespace)] if namespace and kind.namespaced and not kind.within else []
         )
@@ -76,8 +85,11 @@ class ClusterReader:
     async def look(
         self, wanted: Iterable[Kind], namespace: str = "", fields: str = "", *, running: bool = False
     ) -> Sight:
-        """List what is `visible` of these kinds. Advisory kinds are listed only if a pending pod depends on
-        them, or a ``running`` one. Before the installation, our own kinds have no objects."""
+        """List the objects of these kinds that the caller may see, and note the kinds that are incomplete.
+
+        Advisory kinds are listed only if a pending pod depends on them, or, with ``running``, any pod with
+        claims. The operator's own kinds count as empty before the installation.
+        """
         wanted = [replace(kind, optional=True) if kind == kinds.METADATA else kind for kind in wanted]
         asked = await snapshot.served(self.client, (kind for kind in wanted if not kind.advisory))
         found = await asyncio.gather(*(self.visible(kind, namespace, fields) for kind in asked))
@@ -109,7 +121,7 @@ def _advisory_for(pods: list[JSON]) -> list[Kind]:
 
 
 async def _until_served(client: Client, kind: Kind) -> None:
-    """Wait for a definition, and then a moment for the roles that are installed with it."""
+    """Wait until the API server serves a kind, and a moment longer for the roles that come with its CRD."""
     is_served = False
     while not is_served:
         with contextlib.suppress(ApiError, NoAnswerError):
@@ -120,8 +132,7 @@ async def _until_served(client: Client, kind: Kind) -> None:
 async def follow(
     client: Client, engine: Engine, watched: Iterable[Kind], now: float, *, ordinary: bool = False
 ) -> AsyncIterator[None]:
-    """Keep ``engine`` up to date with the cluster. Yields after each change, when the state is consistent.
-    With ``ordinary``, changes outside of affinity pools count too. Raises `ApiError`, `RestoredError`."""
+    """Watch the cluster and update ``engine``. Yield after each change, when the state is consistent."""
     changed = asyncio.Event()
     listing = {kind.kind for kind in watched}
 

@@ -1,4 +1,4 @@
-"""The reservations that a command can know of: those of stored plans, and of pods that are still ending.
+"""Finds the device reservations that a command can see: from stored plans, and from terminating pods.
 
 A device is reserved for a pod that has closed it, for the next pods of a restarting workload, or for the
 replacement of a pod that repacking moves. The replacement has both its target and, in case the move fails,
@@ -22,7 +22,10 @@ from sharing_affinity.engine.types import Diagnosis
 def with_pods(
     engine: Engine, options: Options, pods: Iterable[Pod], now: float, nodes: Iterable[Node] = ()
 ) -> Engine:
-    """Make an engine that knows these pods and nodes too, as a new operator with these ``options`` would."""
+    """Return a new engine with the objects of ``engine`` and these pods and nodes.
+
+    It resumes the stored plans, as a newly started operator with these ``options`` would.
+    """
     options = replace(
         engine.options,
         lock_preemption=options.lock_preemption,
@@ -44,7 +47,7 @@ def with_pods(
 
 
 def in_the_way(reserved: Iterable[Reserved], pod: Pod, diagnosis: Diagnosis) -> list[Reserved]:
-    """Select the reservations on the devices that a pod matches, and those that use up its lock limit."""
+    """Return the reservations that can block a pod: on its matching devices, or using up its lock limit."""
     devices = {(one.driver, one.pool, one.device) for node in diagnosis.nodes for one in node.devices}
     is_limited = any(reason.cause is Cause.LOCK_LIMIT for reason in diagnosis.counts())
     return [

@@ -1,4 +1,4 @@
-"""Turns a refusal of the API server into a finding, so that the other checks go on."""
+"""Turns a 403 from the API server into a finding, so that the other checks continue."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from sharing_affinity.kube.errors import ApiError
 
 
 class Denied(CheckResult):
-    """A check that the caller's permissions did not allow."""
+    """The result of a check that could not run because the caller lacks permissions."""
 
 
 async def seen(name: str, findings: AsyncIterator[CheckResult]) -> list[CheckResult]:
-    """The findings of one check, or that the caller may not see what it needs."""
+    """Collect the findings of a check. If the API server answers 403, return one `Denied` finding instead."""
     try:
         return [finding async for finding in findings]
     except ApiError as error:

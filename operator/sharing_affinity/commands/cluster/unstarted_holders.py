@@ -1,6 +1,7 @@
-"""The holders whose pods never started, for ``locks``, ``capacity`` and the answer of a waiting pod.
+"""Finds the pods that hold a device but never started, for ``locks``, ``capacity`` and ``explain``.
 
-They keep their locks, and do not end by themselves. `engine/state/never_started.py` has the rule for one pod.
+Such pods keep their devices locked, and do not end by themselves. `engine/state/never_started.py` has the
+rule for one pod.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ _NEEDS_ALL_GONE = (Cause.LOCKED, Cause.UNKNOWN_LOCK, Cause.IN_USE)
 
 
 def find(claims: Iterable[Claim], pods: Iterable[Pod], now: float, grace: float) -> Unstarted:
-    """Find the claims of which no pod has started. ``pods`` need not include those that run."""
+    """Return, by device, the claims whose pods all never started. ``pods`` need not include running pods."""
     users: dict[ClaimKey, dict[str, Pod]] = {}
     for pod in pods:
         if pod.node_name and not pod.finished:
@@ -44,7 +45,7 @@ def find(claims: Iterable[Claim], pods: Iterable[Pod], now: float, grace: float)
 
 
 def among(simulation: Simulation, devices: Iterable[DeviceUse]) -> Unstarted:
-    """As `find`, for the holders of these devices."""
+    """Return, for each of these devices, the claims whose pods all never started."""
     claims, pods = [], []
     for key in {(hold.namespace, hold.claim) for device in devices for hold in device.occupancy.holds}:
         users = [simulation.every_pod[k] for k in simulation.users.get(key, ()) if k in simulation.every_pod]
@@ -55,7 +56,7 @@ def among(simulation: Simulation, devices: Iterable[DeviceUse]) -> Unstarted:
 
 
 def hold_alone(found: Unstarted, device: DeviceUse) -> bool:
-    """Whether the device would be clean without these holders."""
+    """Check whether all claims on the device belong to pods that never started."""
     here = found.get(device.id)
     return here is not None and all((hold.namespace, hold.claim) in here for hold in device.occupancy.holds)
 
@@ -67,9 +68,10 @@ def pods_on(found: Unstarted, devices: Iterable[DeviceId]) -> list[PodKey]:
 def in_the_way(
     simulation: Simulation, nodes: Iterable[NodeVerdict], closed: Collection[DeviceId]
 ) -> Finding | None:
-    """Name those that a refused pod waits for. ``closed`` are the devices that are closed for the pod.
+    """Return a finding that names the pods that never started and block a pending pod, or None.
 
-    Elsewhere, they do not count if the device would keep its lock without them.
+    ``closed`` are the devices that are closed for the pending pod. On other devices, such pods do not count
+    if the device would stay locked without them.
     """
     causes = {(d.driver, d.pool, d.device): d.reason.cause for node in nodes for d in node.devices}
     any_counts = {device for device, cause in causes.items() if cause is Cause.NO_CAPACITY}.union(closed)

@@ -1,4 +1,4 @@
-"""Gets the controllers and templates that a command needs to say which pods can leave their devices."""
+"""Reads the controllers and claim templates that a command needs to decide which pods can be moved."""
 
 from __future__ import annotations
 
@@ -18,8 +18,10 @@ if TYPE_CHECKING:
 
 
 async def read(client: Client, simulation: Simulation) -> list[Kind]:
-    """Read those of stored plans, of the devices that could be emptied, and of the pods that wait or may be
-    their victims.
+    """Read the controllers and claim templates of the relevant pods into the simulation.
+
+    These are the pods of stored plans, the pods on devices that could be emptied, and the pending pods and
+    their possible victims.
 
     Returns the kinds that cannot be read.
     """
@@ -53,7 +55,7 @@ def _of_named_claims(simulation: Simulation) -> Iterator[Ref]:
 
 
 async def read_owners(client: Client, simulation: Simulation, namespaces: Container[str]) -> None:
-    """Read what leads to the topmost controllers of the pods in these namespaces."""
+    """Read the chain of owners of each pod in these namespaces, up to the topmost controller."""
     from sharing_affinity.kube import workloads
 
     objects = simulation.engine.workloads.objects
@@ -62,7 +64,7 @@ async def read_owners(client: Client, simulation: Simulation, namespaces: Contai
 
 
 def missing(simulation: Simulation) -> Iterator[str]:
-    """Warn of the objects that the answer has lacked."""
+    """Yield a warning that names the controllers and templates that were needed but are not known."""
     objects = simulation.engine.workloads.objects
     # The operator makes the templates of extended resources itself.
     if names := sorted(str(ref) for ref in objects.wanted if not shape_of(ref.name)):

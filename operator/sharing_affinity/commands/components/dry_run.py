@@ -1,4 +1,4 @@
-"""Asks the API server what its admission makes of a pod. Nothing is stored."""
+"""Creates a pod as a dry run, to see whether admission changes or refuses the pod."""
 
 from __future__ import annotations
 

@@ -44,8 +44,11 @@ _INSTALLED: Final = {
 async def check(
     reader: ClusterReader, proposed: Iterable[JSON] = (), *, installed: bool = True
 ) -> AsyncIterator[CheckResult]:
-    """Say nothing if no class has the label. ``proposed`` are DeviceClasses that count as applied. Unless
-    ``installed``, the policies may still come."""
+    """Yield the findings for the DeviceClasses that have the conversion label, if there are any.
+
+    ``proposed`` are DeviceClasses that count as applied. If ``installed`` is false, missing admission
+    policies are not reported.
+    """
     stored = {raw["metadata"]["name"]: raw for raw in await reader.read([kinds.CLASSES])}
     before = conversion.converting(valid(parse_class, stored.values()))
     for raw in proposed:
@@ -69,7 +72,10 @@ async def _admission(
     before: Mapping[str, DeviceClass],
     objects: Sequence[JSON],
 ) -> list[CheckResult]:
-    """Send dry runs. ``before`` are the classes that have the label in the cluster."""
+    """Test the conversion with dry runs of pods, and return the findings.
+
+    ``before`` are the classes that already have the conversion label in the cluster.
+    """
     namespaces = {
         raw["metadata"]["name"]: raw["metadata"]["labels"]
         for raw in objects
@@ -95,14 +101,20 @@ def _is_on(objects: Iterable[JSON]) -> bool:
 
 
 async def lost_labels(reader: ClusterReader) -> list[CheckResult]:
-    """Report a conversion without a class. Other checks say so if the caller may not list these kinds."""
+    """Return findings if the conversion is on, but its label is missing from DeviceClasses.
+
+    Returns nothing if the caller may not list the needed kinds, because other checks report that.
+    """
     needed = (kinds.MUTATING_POLICIES, kinds.MUTATING_BINDINGS, kinds.CLASSES, kinds.TEMPLATES)
     sight = await reader.look(needed)
     return [] if sight.unseen else list(without_class(sight.objects))
 
 
 def without_class(objects: Sequence[JSON]) -> Iterator[CheckResult]:
-    """The operator's templates show which classes have had the label."""
+    """Yield a finding if the conversion is on, and no DeviceClass has its label or a class has lost it.
+
+    The operator's claim templates show which classes had the label before.
+    """
     if not _is_on(objects):
         return
     classes = conversion.converting(
@@ -122,7 +134,10 @@ def without_class(objects: Sequence[JSON]) -> Iterator[CheckResult]:
 
 
 def with_label_of(stored: JSON | None, proposed: JSON) -> JSON:
-    """A DeviceClass of a file. ``kubectl apply`` keeps a label that ``kubectl label`` has set."""
+    """Return the ``proposed`` DeviceClass, with the conversion label of the ``stored`` class as a default.
+
+    ``kubectl apply`` also keeps a label that ``kubectl label`` has set.
+    """
     before, given = ((raw or {}).get("metadata", {}).get("labels") or {} for raw in (stored, proposed))
     labels = {LABEL: before[LABEL], **given} if LABEL in before else given
     return {**proposed, "metadata": {**proposed["metadata"], "labels": labels}}
@@ -135,7 +150,7 @@ def findings(
     installed: bool = True,
     of_admission: Sequence[CheckResult] = (),
 ) -> list[CheckResult]:
-    """Judge the classes with the label by the other objects of a cluster."""
+    """Check the DeviceClasses with the conversion label against the other objects of the cluster."""
     of_kind: dict[str, list[JSON]] = defaultdict(list)
     for raw in objects:
         of_kind[raw["kind"]].append(raw)
@@ -195,7 +210,10 @@ def _policies(of_kind: Mapping[str, list[JSON]]) -> Iterator[CheckResult]:
 
 
 def _rivals(device_class: DeviceClass, classes: Iterable[DeviceClass]) -> Iterator[CheckResult]:
-    """The policy takes any class with the label. A class without it serves only pods that are exempt."""
+    """Yield a finding if several DeviceClasses with the conversion label have the same extended resource.
+
+    The policy may take any of them. A class without the label serves only pods that are exempt.
+    """
     resource = device_class.extended_resource
     named = sorted(one.meta.name for one in classes if resource and one.extended_resource == resource)
     if len(named) > 1:
@@ -231,14 +249,17 @@ def _limit_ranges(resource: str, ranges: Iterable[JSON]) -> Iterator[CheckResult
 
 
 def _uses(pod: Pod, nodes: Mapping[str, Node]) -> bool:
-    """Whether a pod runs on one of these nodes, or could."""
+    """Check whether a pod runs on one of these nodes or, if it is unscheduled, selects one of them."""
     return pod.node_name in nodes if pod.node_name else any(selects(pod, node) for node in nodes.values())
 
 
 def _device_plugins(
     resource: str, plugins: Mapping[str, Node], users: Iterable[Pod], idle: Iterable[Pod]
 ) -> Iterator[CheckResult]:
-    """Find who would lose a device plugin. ``idle`` are the next pods of workloads, named as those."""
+    """Yield a finding if a device plugin offers the resource, because converted pods cannot use the plugin.
+
+    ``idle`` has the next pod of each workload without pods, under the name of the workload.
+    """
     if plugins:
         found = f"a device plugin offers {resource} on {some(sorted(plugins))}, but not to converted pods"
         for noun, pods in (("successors", users), ("pods", idle)):

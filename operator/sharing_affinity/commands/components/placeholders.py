@@ -1,4 +1,4 @@
-"""Checks that manifests/components/autoscaling is installed whole."""
+"""Checks that all parts of manifests/components/autoscaling are installed."""
 
 from __future__ import annotations
 
@@ -24,7 +24,10 @@ _NAMESPACE_LABELS: Final = {
 
 
 async def check(read: CheckedObjects, *, needed: bool) -> list[CheckResult]:
-    """Name the missing parts. ``needed``: a node group exists. Its status tells of the Role."""
+    """Return a finding that names the missing parts of the autoscaling component.
+
+    ``needed`` says that a node group exists. A missing Role shows in the status of the node group instead.
+    """
     namespaces = await read.all(kinds.NAMESPACES)
     installed = any(map(is_their_namespace, namespaces or ()))
     if not needed and not installed:

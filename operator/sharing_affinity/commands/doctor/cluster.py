@@ -1,4 +1,4 @@
-"""The order of the checks of ``sharing-affinity doctor``, and those of Kubernetes itself."""
+"""Runs the checks of ``sharing-affinity doctor`` in order, and checks Kubernetes itself."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _ADOPTED_RIGHTS = (
     ("resource.k8s.io", "resourceslices", ("list", "watch", "create", "update", "delete")),
     ("", "nodes", ("get",)),
 )
-"""What Kubernetes' package kubeletplugin needs."""
+"""The permissions that the Kubernetes package kubeletplugin needs."""
 _DRIVER_RIGHTS = (
     ("resource.k8s.io", "resourceclaims", ("get",)),
     ("resource.k8s.io", "resourceslices", ("get", "list", "watch", "create", "update", "delete")),
@@ -47,8 +47,10 @@ PAUSE: Final = 2.0
 async def check(
     client: Client, driver: str | None, account: str | None, lease: str | None = None
 ) -> list[CheckResult]:
-    """All findings, good and bad, for one driver or for all. ``account``: the driver's ServiceAccount, if its
-    rights matter."""
+    """Run all checks for one driver or for all drivers, and return the findings, including the good ones.
+
+    If ``account`` names the driver's ServiceAccount, its permissions are checked too.
+    """
     reader, findings = ClusterReader(client), [await version(client)]
     findings += await seen("fields", _fields(client, driver or f"doctor.{names.GROUP}"))
     leader = await leadership.find(client, lease)
@@ -68,7 +70,7 @@ async def check(
 
 
 async def version(client: Client) -> CheckResult:
-    """Whether the API server is new enough."""
+    """Check that the API server's Kubernetes version is new enough."""
     found = await client.request("GET", "/version")
     for problem in version_problems(found):
         return CheckResult("API server", WRONG, problem, "upgrade the control plane")
@@ -111,7 +113,7 @@ async def _fields(client: Client, driver: str) -> AsyncIterator[CheckResult]:
 
 
 def rights(driver: str, *, adopted: bool = False) -> list[tuple[str, str, str, str]]:
-    """The permissions that a driver needs: (verb, API group, resource, name)."""
+    """Return the permissions that a driver needs, each as (verb, API group, resource, name)."""
     rules = _ADOPTED_RIGHTS if adopted else _DRIVER_RIGHTS
     plain = [(verb, group, resource, "") for group, resource, verbs in rules for verb in verbs]
     if adopted:
@@ -120,7 +122,7 @@ def rights(driver: str, *, adopted: bool = False) -> list[tuple[str, str, str, s
 
 
 async def _is_adopted(client: Client, driver: str) -> bool:
-    """Whether a SharingAffinityDriver has the extractors, so that the driver need not publish them."""
+    """Check whether the driver's extractors come from a SharingAffinityDriver, not from the driver itself."""
     try:
         declared = await client.request("GET", DRIVERS.item("", driver))
     except ApiError:
@@ -154,7 +156,7 @@ async def _rights(client: Client, driver: str, account: str) -> CheckResult:
 
 
 async def runtimes(reader: ClusterReader) -> AsyncIterator[CheckResult]:
-    """Whether the nodes can give devices to containers."""
+    """Yield a finding on CDI support for each container runtime version that the nodes have."""
     nodes: dict[str, list[str]] = defaultdict(list)
     for node in await reader.read([NODES]):
         info = (node.get("status") or {}).get("nodeInfo") or {}
@@ -164,7 +166,7 @@ async def runtimes(reader: ClusterReader) -> AsyncIterator[CheckResult]:
 
 
 def runtime(version: str, nodes: str) -> CheckResult:
-    """Whether a container runtime (``containerd://2.1.4``) supports CDI."""
+    """Check whether a container runtime version, such as ``containerd://2.1.4``, supports CDI."""
     name, _, number = version.partition("://")
     found = tuple(map(int, re.findall(r"\d+", number)[:2]))
     oldest = {"containerd": (1, 7), "cri-o": (1, 23)}.get(name)
@@ -185,7 +187,10 @@ def runtime(version: str, nodes: str) -> CheckResult:
 async def until_healthy(
     check: Callable[[], Awaitable[list[CheckResult]]], seconds: float, *, strict: bool = False
 ) -> list[CheckResult]:
-    """Return the first findings with nothing wrong, or the last ones. A round that has begun is finished."""
+    """Repeat ``check`` until no finding fails or ``seconds`` have passed, and return the last findings.
+
+    A check that has begun is not interrupted.
+    """
     now = asyncio.get_running_loop().time
     deadline, reported = now() + seconds, ""
     while True:

@@ -1,6 +1,7 @@
-"""The check of ``sharing-affinity doctor`` for guards that the operator cannot remove.
+"""The check of ``sharing-affinity doctor`` for guard entries that are stuck in a claim's ``reservedFor``.
 
-A guard may stand for a long time, and only the operator knows when it has to go. So its Events decide.
+A guard may rightly stay for a long time, and only the operator knows when to remove it. So the check relies
+on the operator's Events.
 """
 
 from __future__ import annotations
@@ -18,7 +19,10 @@ from sharing_affinity.kube.kinds import CLAIMS
 
 
 async def check(reader: ClusterReader) -> AsyncIterator[CheckResult]:
-    """Says nothing unless the user sees a claim with a guard."""
+    """Yield a finding if Events show that the operator cannot remove its guard entry from claims.
+
+    Yields nothing unless the caller can see a claim with a guard.
+    """
     guarded = {
         claim["metadata"]["uid"]: claim
         for claim in (await reader.visible(CLAIMS))[1]
@@ -44,7 +48,7 @@ async def check(reader: ClusterReader) -> AsyncIterator[CheckResult]:
 
 
 def _reports_guard(event: Mapping[str, Any], claim: Mapping[str, Any]) -> bool:
-    """An Event may be about an earlier allocation of the claim."""
+    """Check whether an Event is about the guard of the claim's current allocation, not an earlier one."""
     last = (event.get("series") or {}).get("lastObservedTime") or event.get("eventTime") or ""
     since = (claim["status"].get("allocation") or {}).get("allocationTimestamp") or ""
     return GUARD in event.get("message", "") and last >= since

@@ -20,7 +20,7 @@ _WEBHOOK: Final = f"/apis/{POLICIES.group_version}/validatingwebhookconfiguratio
 
 
 def operator(leader: Leader | None) -> Iterator[CheckResult]:
-    """Check that an operator allocates, and that it decides as this command does."""
+    """Check that an operator leads, has its permissions, and has the same version as this command."""
     if leader is None:
         remedy = f"ask an administrator who has ClusterRole {VIEW_ROLE}, or name the Lease with --lease"
         yield CheckResult("leader", UNKNOWN, "the operator's Lease was not read", remedy)
@@ -52,7 +52,10 @@ def operator(leader: Leader | None) -> Iterator[CheckResult]:
 
 
 async def webhook(client: Client) -> AsyncIterator[CheckResult]:
-    """Create an invalid object as a dry run, because the API server ignores a failing webhook in silence."""
+    """Check that the webhook refuses an invalid SharingAffinityDriver in a dry run.
+
+    The API server silently ignores a failing webhook, so only a request shows that it works.
+    """
     typo = {
         "apiVersion": DRIVERS.group_version,
         "kind": DRIVERS.kind,

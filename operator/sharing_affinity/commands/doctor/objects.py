@@ -51,7 +51,10 @@ def _bears_on_locks(raw: JSON) -> bool:
 
 
 def _conditions(snapshot: Snapshot) -> Iterator[CheckResult]:
-    """Judge each SharingAffinityDriver again, because its stored conditions stay when the operator stops."""
+    """Yield findings for the conditions of each SharingAffinityDriver.
+
+    The conditions are computed again, because the stored ones become stale when the operator stops.
+    """
     if not snapshot.drivers:
         yield CheckResult("drivers", OK, "no driver has sharing affinity yet")
     for name in (one.meta.name for one in snapshot.declared):

@@ -25,7 +25,7 @@ _PROBE: Final = {
 
 
 async def check(client: Client) -> AsyncIterator[CheckResult]:
-    """Check the webhook, if it is installed."""
+    """Check the configuration of the pod webhook, if installed, and that the API server reaches it."""
     configuration = await snapshot.get(client, _CONFIGURATION)
     services = await client.request(
         "GET", SERVICES.path, params={"fieldSelector": f"metadata.name={POD_WEBHOOK}"}

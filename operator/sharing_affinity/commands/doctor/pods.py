@@ -1,6 +1,6 @@
-"""The checks of ``sharing-affinity doctor`` for single pods.
+"""The checks of ``sharing-affinity doctor`` for the product's own pods, and for pods in unfinished moves.
 
-While a rollout of this project is stuck, its old pods go on working, so all other checks pass.
+While a rollout of the operator is stuck, its old pods keep working, so all other checks pass.
 """
 
 from __future__ import annotations
@@ -21,13 +21,19 @@ _CRASHES: Final = "the container ends again and again"
 
 
 async def check(client: Client) -> list[CheckResult]:
-    """Says nothing to a user who may not list pods, because the other checks show the outcome."""
+    """Return warnings for the pods of this installation that do not start.
+
+    Returns nothing if the caller may not list pods, because the other checks show the effects.
+    """
     listed = await unless_forbidden(client.request("GET", PODS.path, params={"labelSelector": OURS}))
     return list(not_started(listed.get("items") or ())) if listed else []
 
 
 async def moving(client: Client) -> list[CheckResult]:
-    """Name the pods that ``rebalance`` has released. Nothing shows whether that command still runs."""
+    """Return a warning that names the pods that ``rebalance`` has released from their ReplicaSets.
+
+    The cluster does not show whether that command is still running.
+    """
     released = await unless_forbidden(released_pods(client)) or ()
     if not (names := sorted("/".join(pod.key) for pod in released)):
         return []

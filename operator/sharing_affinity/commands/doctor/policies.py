@@ -31,7 +31,7 @@ Json = Mapping[str, Any]
 _ADMISSION: Final = (POLICIES, kinds.BINDINGS, kinds.MUTATING_POLICIES, kinds.MUTATING_BINDINGS)
 _PUBLISHED: Final = (kinds.CLASSES, kinds.SLICES, kinds.METADATA, kinds.DRIVERS, TAINT_RULES)
 _NAMESPACES: Final = ("default", "kube-public", "kube-node-lease", "kube-system")
-"""Every cluster has them. The dry runs use the first that is not exempt."""
+"""Namespaces that every cluster has. The dry runs use the first that is not exempt from the policies."""
 _PARAMETER: Final = (kinds.CLASSES.kind, policy_parameter.NAME)
 _PROBE: Final = f"{names.GROUP}/probe"
 _APPLY_AGAIN: Final = "apply the operator's manifests again (Helm: policies.enabled)"
@@ -53,7 +53,7 @@ class _Attempt(NamedTuple):
 
 
 async def check(reader: ClusterReader, options: Options) -> AsyncIterator[CheckResult]:
-    """Check that the policies exist, and that they stop what they have to."""
+    """Check that the admission policies exist, and that they stop forbidden requests in dry runs."""
     stored = await reader.read(_ADMISSION)
     objects = await reader.read(replace(kind, optional=True) for kind in _PUBLISHED)
     classes, drivers, tainted = _fenced(objects, options)
@@ -85,7 +85,7 @@ async def check(reader: ClusterReader, options: Options) -> AsyncIterator[CheckR
 
 
 def _fenced(objects: Sequence[dict[str, Any]], options: Options) -> tuple[frozenset[str], set[str], set[str]]:
-    """Find the classes and the drivers that the policies have to know, and all drivers with the taint."""
+    """Return the DeviceClasses and the drivers that the policies must protect, and the tainted drivers."""
     engine, _ = load(objects, options)
     classes, pools = engine.published()
     found = fenced_drivers.find(fenced_drivers.Declarations.of(engine.inventory()), pools, ())
@@ -99,7 +99,7 @@ def _fenced(objects: Sequence[dict[str, Any]], options: Options) -> tuple[frozen
 
 
 def _absent(stored: Sequence[Json]) -> set[str]:
-    """Find the policies that are missing, or not bound with their action."""
+    """Return the names of the admission policies that are missing, or not bound with the right action."""
     actions = {
         (raw["kind"], raw["metadata"]["name"]): set(raw["spec"].get("validationActions", ()))
         for raw in stored
@@ -188,7 +188,10 @@ def _on_rule(rule: Json) -> _Attempt:
 
 
 async def _try(client: Client, attempts: Sequence[_Attempt]) -> list[CheckResult]:
-    """Return a finding for each request that is admitted, and one for all that something else refuses."""
+    """Send each forbidden request as a dry run, and return a finding for each request that is admitted.
+
+    One more finding covers all requests that fail for another reason than the operator's policies.
+    """
     findings, untried = [], {}
     for attempt in attempts:
         content_type = MERGE_PATCH if attempt.method == "PATCH" else JSON

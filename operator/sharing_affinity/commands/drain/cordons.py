@@ -1,4 +1,4 @@
-"""Finds a device by its name, and creates and deletes its cordon."""
+"""Finds a device by its name, and creates and deletes the DeviceTaintRule that cordons the device."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Rules:
 
     @classmethod
     async def read(cls, client: Client) -> Rules:
-        """Raises `CommandError` if the cluster has no such kind."""
+        """List the DeviceTaintRules. Raises `CommandError` if the API server does not serve this kind."""
         (kind,) = await snapshot.served(client, [TAINT_RULES])
         if not await snapshot.serves(client, kind):
             raise CommandError(
@@ -41,7 +41,7 @@ class Rules:
         return [rule for rule in self.listed if cordoned_device(rule) == device]
 
     def other_taints(self, device: DeviceName) -> list[TaintRule]:
-        """Return the rules that keep claims off a device, apart from its fence and its cordons."""
+        """Return the rules that keep claims off a device, except the operator's own taint and the cordons."""
         selecting = (r for r in self.listed if r.selects(*device) and cordoned_device(r) != device)
         return [r for r in selecting if r.taint is not None and r.taint.blocks_operator]
 
@@ -74,7 +74,7 @@ class Rules:
                 raise
 
     async def find_device(self, name: str, driver: str | None, held: Iterable[DeviceName] = ()) -> DeviceName:
-        """Return the device ``POOL/DEVICE``. One that is cordoned or ``held`` needs no ResourceSlice."""
+        """Return the device ``POOL/DEVICE``. A cordoned or ``held`` device is found even without a slice."""
         known = {*held, *filter(None, map(cordoned_device, self.listed))}
         async for page in snapshot.pages(self.client, SLICES):
             for spec in (raw["spec"] for raw in page["items"]):

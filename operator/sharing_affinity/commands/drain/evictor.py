@@ -1,4 +1,4 @@
-"""Evicts the pods of a drain, and repeats what a PodDisruptionBudget refuses. It never deletes a pod."""
+"""Evicts the pods of a drain, and retries when a PodDisruptionBudget refuses. Never deletes a pod."""
 
 from __future__ import annotations
 
@@ -14,22 +14,25 @@ from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.evictions import eviction
 
 RETRY: Final = 5.0
-"""Seconds between two attempts for a pod, as in kubectl."""
+"""Seconds between two attempts to evict a pod, as in kubectl."""
 
 
 class Evictor:
-    """``client`` must not repeat requests by itself, or one budget would delay all other pods."""
+    """Evicts pods, and remembers the refused evictions for a retry.
+
+    ``client`` must not retry requests by itself, or one PodDisruptionBudget would delay all other pods.
+    """
 
     def __init__(self, client: Client, grace_period: int) -> None:
         self._client, self._grace_period = client, grace_period
         self._next_attempt: dict[str, float] = {}
         self.refused: dict[str, str] = {}
-        """By UID, why the last attempt was refused. It is repeated."""
+        """By pod UID, the reason why the last eviction was refused. These evictions are retried."""
         self.failed: dict[str, str] = {}
-        """By UID, why a pod cannot be evicted."""
+        """By pod UID, the reason why the pod cannot be evicted. These evictions are not retried."""
 
     async def evict(self, user: User, *, dry_run: bool = False) -> None:
-        """Make an attempt, if one is due."""
+        """Try to evict the pod, unless an earlier attempt was final or the next retry is not due yet."""
         if time.monotonic() < self._next_attempt.get(user.uid, -math.inf):
             return
         if user.uid not in self._next_attempt:
@@ -56,7 +59,10 @@ class Evictor:
 
 
 def _has_two_budgets(error: Exception) -> bool:
-    """The API server answers with a plain 500, so only the text tells."""
+    """Check whether an eviction failed because the pod has more than one PodDisruptionBudget.
+
+    The API server answers with a plain 500, so only the message shows this.
+    """
     return "more than one PodDisruptionBudget" in str(error)
 
 

@@ -46,7 +46,7 @@ class Holder:
     consumers: tuple[Raw, ...]
     users: tuple[User, ...] = ()
     injected: bool = False
-    """Whether a webhook has made the claim for its only user."""
+    """Whether a webhook has created the claim for the only pod that uses the claim."""
 
     def __str__(self) -> str:
         return f"claim {self.claim.meta.namespace}/{self.claim.meta.name}"
@@ -74,7 +74,7 @@ class Holder:
 
 
 async def list_all(client: Client) -> list[Holder]:
-    """Return the holders of all devices, without their users."""
+    """List all claims that hold a device, without reading their pods."""
     found: list[Holder] = []
     async for page in snapshot.pages(client, CLAIMS):
         found += filter(None, map(parse_holder, page["items"]))
@@ -82,7 +82,7 @@ async def list_all(client: Client) -> list[Holder]:
 
 
 async def read_again(client: Client, holders: Iterable[Holder]) -> list[Holder]:
-    """Return the present state of these claims, without their users. This is much cheaper than a list."""
+    """Get these claims again, without reading their pods. This is much cheaper than listing all claims."""
     stored = await asyncio.gather(*(snapshot.get(client, CLAIMS.item(*h.claim.key)) for h in holders))
     return list(filter(None, (parse_holder(raw) for raw in stored if raw is not None)))
 
@@ -98,7 +98,10 @@ async def with_users(client: Client, holders: Iterable[Holder]) -> list[Holder]:
 
 
 async def _is_injected(client: Client, claim: Claim, user: Raw) -> bool:
-    """Ask the pod's controller. If that cannot be read, its template may name the claim."""
+    """Check whether a webhook has added the claim to the pod, by comparing with the pod's controller.
+
+    Returns False if the controller cannot be read, because its pod template may name the claim.
+    """
     with suppress(KeyError, BadObject):
         if not claim.owner_pod and (ref := controller_of(pod := parse_pod(user))):
             controller = parse_controller((await workloads.read(client, [ref])).found[ref])
@@ -107,7 +110,7 @@ async def _is_injected(client: Client, claim: Claim, user: Raw) -> bool:
 
 
 async def _pods(client: Client, holder: Holder) -> list[Raw]:
-    """Return the pods that have reserved a claim. Without a reservation, return those that wait with it."""
+    """Return the pods that have reserved an allocated claim or, if it is unreserved, that reference it."""
     namespace, name = holder.claim.key
     if holder.claim.allocation is None:
         return []
@@ -131,7 +134,7 @@ def _is_pod(consumer: Raw) -> bool:
 
 
 def parse_holder(raw: Raw) -> Holder | None:
-    """Return a claim as a holder without users, or None if it holds no device."""
+    """Parse a claim into a `Holder` without its pods. Return None if the claim holds no device."""
     try:
         claim: Claim | None = parse_claim(raw)
     except BadObject:

@@ -20,14 +20,14 @@ from sharing_affinity.engine.releases import is_own
 
 @dataclass(frozen=True, slots=True)
 class Consent:
-    """The flags that allow evictions with a loss."""
+    """The flags that allow a drain to evict pods although a pod or its data may be lost."""
 
     force: bool = False
     delete_emptydir_data: bool = False
 
 
 def of_pod(user: User, holder: Holder, consent: Consent, *, newcomer: bool) -> Iterator[str]:
-    """Say why a pod must not be evicted. A ``newcomer`` came to the device after the drain began."""
+    """Yield the reasons not to evict a pod. ``newcomer``: the pod got the device after the drain began."""
     if not user.controller and not consent.force:
         yield f"{user} has no controller, so nothing would replace it; add --force to evict it"
     if user.has_empty_dir and not consent.delete_emptydir_data:
@@ -47,7 +47,7 @@ def _way_back(user: User, holder: Holder) -> str:
 
 
 def of_claim(holder: Holder) -> Iterator[str]:
-    """Say why a claim would stay on the device without its pods."""
+    """Yield the reasons why a claim would stay allocated even after its pods are evicted."""
     claim = holder.claim
     for consumer in holder.other_consumers:
         yield f"{holder} is reserved for {consumer}, which cannot be evicted; delete it"
@@ -58,7 +58,7 @@ def of_claim(holder: Holder) -> Iterator[str]:
 
 
 def awaited(holder: Holder) -> str:
-    """Say who releases a claim that has no pods."""
+    """Return a message that names the component that has to deallocate a claim without pods."""
     if holder.claim.allocation is None:
         return f"{holder}: the operator has begun to allocate it, and has to finish or undo that"
     by_operator = is_own(holder.claim) and not holder.consumers

@@ -33,12 +33,12 @@ from sharing_affinity.process.command_errors import FINDINGS, CommandError
 
 POLL: Final = 1.0
 REPORT_AFTER: Final = 15.0
-"""Seconds without progress, after which the drain says what it waits for."""
+"""Seconds without progress after which the drain prints the pods and claims that it waits for."""
 
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """``dry_run`` is none, client or server. A ``timeout`` of None waits for ever."""
+    """The flags of a drain. ``dry_run`` is none, client or server. A ``timeout`` of None means no limit."""
 
     consent: obstacles.Consent
     dry_run: str
@@ -49,7 +49,7 @@ class Options:
 
 @dataclass(slots=True)
 class _Survey:
-    """The pods to evict, what the drain waits for, and what it cannot remove."""
+    """The state of a drain: the pods to evict, and messages on the holders that are leaving or stuck."""
 
     victims: list[User] = field(default_factory=list)
     awaited: list[str] = field(default_factory=list)
@@ -105,13 +105,16 @@ class _Drain:
         self._options, self._evictor, self._present = options, evictor, present
         self._first_users = {user.uid for holder in present for user in holder.users}
         self._timely = {holder.claim.meta.uid for holder in present}
-        """The claims that came before the cordon had settled."""
+        """The UIDs of the claims that got the device before all schedulers could have seen the cordon."""
         self._settled = False
         self._evicted: dict[str, User] = {}
         self.cordoned = True
 
     async def show_dry_run(self) -> None:
-        """Show the evictions. The server judges each one alone, so a budget may still refuse their sum."""
+        """Print the evictions of a dry run. Raises `CommandError` if the device cannot be drained.
+
+        The API server checks each eviction alone, so a PodDisruptionBudget may still refuse them together.
+        """
         for user in (await self._first_survey()).victims:
             if self._options.dry_run == "server":
                 await self._evictor.evict(user, dry_run=True)
@@ -131,7 +134,10 @@ class _Drain:
             raise self._unfinished(f"is not drained after {self._options.timeout:g}s", left) from None
 
     async def _first_survey(self) -> _Survey:
-        """As kubectl does, evict nothing if it is known that the device would not become empty."""
+        """Return the state before the first eviction, and print warnings about DaemonSets and Jobs.
+
+        Raises `CommandError` if the device would not become empty. Then no pod is evicted, as in kubectl.
+        """
         survey = self._survey()
         if survey.obstacles:
             raise self._unfinished("cannot be drained, so no pod was evicted", survey.obstacles)
@@ -217,8 +223,10 @@ def _listing(title: str, lines: Iterable[str]) -> str:
 
 
 async def job_warnings(client: Client, victims: Iterable[User]) -> list[str]:
-    """Name each Job that these evictions can fail, or that cannot be read. The drain goes on, because a
-    broken device has to be emptied."""
+    """Return a warning for each Job that these evictions can make fail, or that cannot be read.
+
+    The drain continues anyway, because a broken device has to be emptied.
+    """
     jobs: dict[Ref, list[Evicted]] = {}
     for user in victims:
         kind, _, name = user.controller.partition(" ")

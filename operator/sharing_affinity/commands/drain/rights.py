@@ -16,7 +16,10 @@ EVICTIONS: Final = Kind("Eviction", "v1", "pods/eviction", namespaced=True)
 
 
 async def require(client: Client, needed: Iterable[tuple[str, Kind, str]], role: str = ROLE) -> None:
-    """Raise `CommandError` with each verb, kind and namespace that is denied. No namespace means all."""
+    """Check the caller's permissions, and raise `CommandError` with all that are missing.
+
+    Each permission is (verb, kind, namespace). An empty namespace means all namespaces.
+    """
 
     async def denied(verb: str, kind: Kind, namespace: str) -> str:
         resource, _, subresource = kind.plural.partition("/")

@@ -1,4 +1,4 @@
-"""The binding conditions (KEP-5007) for which kube-scheduler keeps a pod with an allocation unbound."""
+"""Finds the binding conditions (KEP-5007) that keep kube-scheduler from binding an allocated pod."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ _DEVICE = ("driver", "pool", "device", "shareID")
 
 
 def unmet(simulation: Simulation, pod: Pod) -> Finding | None:
-    """Find a failure, or else a condition that is not true yet. None also while a claim has no allocation."""
+    """Return a finding for a failed binding of the pod's devices, or else for a condition that is not true.
+
+    Returns None if there is neither, or while a claim of the pod has no allocation.
+    """
     names = [entry.claim for entry in pod.claims if not entry.not_needed]
     statuses = {name: simulation.claims.get((pod.key[0], name), {}).get("status") or {} for name in names}
     if pod.node_name or not all(status.get("allocation") for status in statuses.values()):

@@ -30,7 +30,10 @@ _NO_TEMPLATE: Final = 'resource claim template "'
 
 
 async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> bool:
-    """Fill `Simulation.without_claim`. Returns whether the caller may read the Events that are needed."""
+    """Find out why pods lack their generated claims, and store the reasons in `Simulation.without_claim`.
+
+    Returns whether the caller may read the Events that are needed.
+    """
     waiting: dict[str, list[Pod]] = {}
     for pod in filter(_templates, pods):
         waiting.setdefault(pod.meta.namespace, []).append(pod)
@@ -50,7 +53,11 @@ async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> b
 
 
 def failure(pod: Pod, existing: set[str] | None, messages: Sequence[str]) -> Finding | None:
-    """``existing`` are the templates, if they are known. ``messages`` are those of Events, newest first."""
+    """Return the reason why a pod's claim was not created from its template, or None if it is unknown.
+
+    ``existing`` has the names of the namespace's templates, if known. ``messages`` are from the pod's Events,
+    newest first.
+    """
     templates = _templates(pod)
     for template in templates.values():
         if existing is not None and template not in existing:
@@ -73,12 +80,12 @@ def _missing(template: str) -> Finding:
 
 
 def _templates(pod: Pod) -> dict[str, str]:
-    """The templates from which a pod still needs a claim, by the pod's name for the claim."""
+    """Return the templates from which a pod still needs a claim, by the claim's name in the pod spec."""
     return {e.name: e.template for e in pod.claims if e.template and not e.claim and not e.not_needed}
 
 
 def event_time(event: JSON) -> tuple[str, str]:
-    """The name of an Event ends with the nanoseconds of its first occurrence."""
+    """Return a key that sorts Events by time. An Event's name ends with its first time in nanoseconds."""
     return event.get("lastTimestamp") or "", event["metadata"]["name"]
 
 
@@ -87,7 +94,7 @@ async def listed(client: Client, kind: Kind, namespace: str, fields: str = "") -
 
 
 async def replaced_templates(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> list[str]:
-    """Name the waiting pods whose claims were made before their template was corrected.
+    """Return warnings for the pending pods whose claims were created before their template was changed.
 
     A pod keeps its claim. `kubectl rollout restart` replaces no pending pod of a StatefulSet or a Job.
     """
@@ -112,13 +119,16 @@ async def replaced_templates(client: Client, simulation: Simulation, pods: Itera
 
 
 def _cost(pods: Collection[Pod]) -> str:
-    """Say what the deletion costs. A Job counts a deleted pod as failed, also if it never started."""
+    """Describe the cost of deleting these pending pods. A Job counts even an unstarted pod as failed."""
     ends = f"this ends {len(pods)} pending pod(s)"
     of_jobs = sum(job_of(pod) is not None for pod in pods)
     return f"{ends}; {of_jobs} of them cost their Job a retry, and can make it fail" if of_jobs else ends
 
 
 def _is_outdated(claim: JSON, template: JSON) -> bool:
-    """A difference alone shows nothing, because admission can change a new claim."""
+    """Check whether a claim differs from its template, and is not newer than the template.
+
+    A difference alone proves nothing, because admission can change a new claim.
+    """
     made, replaced = (raw["metadata"]["creationTimestamp"] for raw in (claim, template))
     return bool(made <= replaced and claim["spec"] != template["spec"].get("spec"))

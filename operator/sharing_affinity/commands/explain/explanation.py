@@ -28,12 +28,13 @@ from sharing_affinity.simulator import kueue, offline, preemption
 from sharing_affinity.simulator.simulation import Simulation, elsewhere
 
 _REPAIRED = 60.0
-"""Seconds after which the operator surely looks at bound pods without an allocation."""
+"""Seconds after which the operator has certainly handled a bound pod whose claim has no allocation."""
 
 
 def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = False) -> dict[str, Any]:
-    """What became of a pod in the simulation, or else the decision on it now, as data. Raises
-    `CommandError` if there is no such pod.
+    """Return the answer of ``explain`` for a pod: its result in the simulation, or else a new decision.
+
+    Raises `CommandError` if there is no such pod.
 
     `docs/schemas/explain.schema.json` has the fields. `Options.ranked` adds ``ranking``, for ``-o wide``.
     ``brief`` is far quicker: only some nodes have details, and there is no suggestion.
@@ -181,12 +182,12 @@ def _node_group(simulation: Simulation, pod: Pod, decision: Unplaced) -> dict[st
 
 
 def is_fine(content: Mapping[str, Any]) -> bool:
-    """Whether an answer says that the pod runs, or is about to."""
+    """Check whether an answer of ``explain`` says that the pod runs, or is about to start."""
     return content["node"] is not None and content["reason"] != OUTAGE and "neverStarted" not in content
 
 
 def _with_allocation(simulation: Simulation, pod: Pod, node: str) -> dict[str, Any]:
-    """The fields for a pod whose claims are all allocated on a node."""
+    """Return the fields of the answer for a pod whose claims are all allocated on ``node``."""
     engine = simulation.engine
     if not pod.node_name and pod.key not in simulation.joined:
         misfit = simulation.misfits.get(pod.key) or final_answer(
@@ -221,7 +222,7 @@ def _after_allocation(simulation: Simulation, pod: Pod, finding: Finding | None)
 
 
 def _similar(simulation: Simulation, pod: Pod, finding: Finding) -> str:
-    """The object that a misspelt name may stand for."""
+    """Return a "did you mean" hint if a finding is about a missing DeviceClass or claim."""
     names = dict(finding.names)
     if finding.cause is Cause.MISSING_CLASS:
         known = [found.meta.name for found in simulation.engine.published()[0]]
@@ -233,7 +234,7 @@ def _similar(simulation: Simulation, pod: Pod, finding: Finding) -> str:
 
 
 def finding_fields(finding: Finding, lasting: bool = False) -> dict[str, Any]:
-    """A reason as fields. Whoever may read the claim may see its values."""
+    """Convert a finding to JSON fields, including key values: a reader of the claim may see its values."""
     finding = finding.lasts(lasting)
     return {
         "reason": str(finding),

@@ -19,7 +19,7 @@ _FAILED: Final = "FailedPrepareDynamicResources"
 
 
 def failure(simulation: Simulation, pod: Pod) -> Finding | None:
-    """Say why a pod has not started, although it should have. None: it runs, or may still start in time."""
+    """Return the reason why a bound pod has not started. None if the pod runs, or may still start in time."""
     if not _is_starting(pod):
         return None
     if found := refusal(simulation, pod) or simulation.not_prepared.get(pod.key):
@@ -28,7 +28,7 @@ def failure(simulation: Simulation, pod: Pod) -> Finding | None:
 
 
 def refusal(simulation: Simulation, pod: Pod) -> Finding | None:
-    """Why a driver did not prepare a device for a pod, as it says in the claim's status."""
+    """Return the error that a driver has written into a claim's status for a device of the pod, or None."""
     for entry in pod.claims:
         status = simulation.claims.get((pod.meta.namespace, entry.claim), {}).get("status") or {}
         for device in status.get("devices") or ():
@@ -41,7 +41,10 @@ def refusal(simulation: Simulation, pod: Pod) -> Finding | None:
 
 
 async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> bool:
-    """Fill `Simulation.not_prepared`. Returns whether the caller may read the Events that are needed."""
+    """Store the kubelet's errors from preparing the devices of these pods in `Simulation.not_prepared`.
+
+    Returns whether the caller may read the Events that are needed.
+    """
     starting: dict[str, list[Pod]] = {}
     for pod in pods:
         if _is_starting(pod) and refusal(simulation, pod) is None:
@@ -59,8 +62,11 @@ async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> b
 
 
 def _errors(events: Iterable[JSON]) -> dict[str, str]:
-    """The last error by the UID of the pod. The kubelet turns to containers only after it has prepared all
-    devices, so an Event about a container shows that the error is over."""
+    """Return the kubelet's last error from preparing devices, by pod UID.
+
+    The kubelet handles containers only after it has prepared all devices. So a pod with an Event about a
+    container is left out.
+    """
     errors, prepared = {}, set()
     for event in sorted(events, key=event_time):
         about = event["involvedObject"]

@@ -15,11 +15,14 @@ from sharing_affinity.simulator.preemption import pod_fields
 from sharing_affinity.simulator.simulation import JSON, Simulation
 
 _COMPARED = ("reason", "message", "finding", "requests", "plan", "neverStarted", "changedLabels")
-"""The fields that make answers differ. Placed pods may have different nodes and devices."""
+"""The fields that must be equal for pods in one group. The pods' nodes and devices may differ."""
 
 
 def groups(simulation: Simulation, pods: Iterable[Pod]) -> list[JSON]:
-    """The groups with a problem come first, and then the larger ones."""
+    """Group the pods by their answer from ``explain``.
+
+    Groups with a problem come first, then larger groups.
+    """
     found: dict[object, JSON] = {}
     for pod in pods:
         brief = explanation(simulation, pod.key, brief=True)
@@ -30,7 +33,7 @@ def groups(simulation: Simulation, pods: Iterable[Pod]) -> list[JSON]:
 
 
 def without_own_names(simulation: Simulation, pod: Pod, text: str) -> str:
-    """Replace the names that each replica has for itself."""
+    """Replace the names and UIDs of a pod's generated claims in ``text``, so that replicas compare equal."""
     for entry in pod.claims:
         if entry.generated and (claim := simulation.claims.get((pod.meta.namespace, entry.claim))):
             for own in filter(None, (claim["metadata"].get("uid"), entry.claim)):
@@ -39,7 +42,7 @@ def without_own_names(simulation: Simulation, pod: Pod, text: str) -> str:
 
 
 def _likeness(simulation: Simulation, pod: Pod, brief: JSON) -> object:
-    """A value that is equal for pods with the same answer."""
+    """Return a grouping key that is equal for pods with the same answer."""
     text = without_own_names(simulation, pod, json.dumps([brief.get(field) for field in _COMPARED]))
     # Suggestions are not in a brief answer, and depend on these fields.
     suggested = (pod.priority, pod.preempts, pod.group) if brief["node"] is None else None

@@ -21,13 +21,13 @@ from sharing_affinity.process.command_errors import suggestion
 from sharing_affinity.simulator.simulation import JSON, Simulation
 
 _FIELDS: Final = 12
-"""Fields of a config that one line shows."""
+"""The maximum number of a config's fields that one line of output shows."""
 _VALUE: Final = 60
-"""Characters of a value there."""
+"""The maximum number of characters that the output shows of a config's value."""
 
 
 def as_json(found: RequestKeys) -> dict[str, Any]:
-    """One request; `docs/schemas/explain.schema.json` has the fields."""
+    """Convert a request's keys and configs to JSON. `docs/schemas/explain.schema.json` has the fields."""
     extraction = found.extraction
     missing = extraction.missing if isinstance(extraction, Unsatisfied) else ()
     in_scope = in_scope_configs(found.configs, found.driver, found.request)
@@ -60,12 +60,14 @@ def as_json(found: RequestKeys) -> dict[str, Any]:
 
 
 def fields(config: DeviceConfig) -> dict[str, Any]:
-    """A config's own fields."""
+    """Return the opaque parameters of a device config, or an empty dict if they are not an object."""
     return dict(config.parameters) if isinstance(config.parameters, Mapping) else {}
 
 
 def lines(request: Mapping[str, Any], brief: bool = False) -> Iterable[str]:
-    """Why a request has no keys, from the output of :func:`as_json`; the first line is a heading.
+    """Yield lines that explain why a request has no keys. The first line is a heading.
+
+    ``request`` is the output of :func:`as_json`.
 
     ``brief`` is for callers that also print the field to add. It leaves out the CEL where the cause is plain.
     """
@@ -132,15 +134,20 @@ def _value(value: Any) -> str:
 
 
 def _demands(expression: str) -> list[tuple[str, str, str]]:
-    """The comparisons of a field with a text, unless the last branch reads a value for all other texts."""
+    """Find the comparisons of a field with a string in a CEL expression, as (field, quote, string).
+
+    Returns none if the last branch of the expression reads a value for all other strings.
+    """
     if re.search(r"\s:\s[^:]*\b(?:parameters|object)\b[^:]*$", expression):
         return []
     return re.findall(r"""\b(?:parameters|object)\.\??(\w+)\s*==\s*(["'])(.*?)\2""", expression)
 
 
 def _mistakes(fields: Mapping[str, Any], extractors: Iterable[Mapping[str, Any]]) -> Iterator[str]:
-    """Why a config gives no value, as far as the text of the extractors tells: a value that they do not
-    expect, or an empty one."""
+    """Yield hints on why a config gives no key value: a field is empty, or has an unexpected value.
+
+    The hints come from the text of the extractors, without evaluating them.
+    """
     read = {field.path for extractor in extractors for field in fields_of(extractor["expression"])}
     expected: dict[str, set[str]] = {}
     comparisons = [found for extractor in extractors for found in _demands(extractor["expression"])]
@@ -182,7 +189,7 @@ def suspect(simulation: Simulation, requests: Iterable[RequestKeys]) -> Finding 
 
 
 def configs_of(objects: Iterable[JSON]) -> dict[str, list[JSON]]:
-    """By driver, collect the different parameters of claims, templates and DeviceClasses."""
+    """Return, by driver, the distinct opaque parameters of claims, claim templates and DeviceClasses."""
     found: dict[str, dict[str, JSON]] = {}
     for raw in (raw for raw in objects if raw["kind"] in CONFIGS):
         for opaque in values_at(raw, f"{CONFIGS[raw['kind']]}.opaque", dict):

@@ -1,4 +1,4 @@
-"""Names the holders of a device that has no common lock, for people who may read their claims."""
+"""Names the claims on a device whose holders have different keys, for users who may read those claims."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from sharing_affinity.engine.types import NodeVerdict
 
 
 def of_device(engine: Engine, driver: str, pool: str, name: str) -> str:
-    """As :func:`by_keys`, for a device of the engine."""
+    """Describe the claims that hold a device, grouped by their keys."""
     return by_keys(_lock_of(engine, driver, pool, name))
 
 
@@ -21,7 +21,10 @@ def _lock_of(engine: Engine, driver: str, pool: str, name: str) -> DeviceLock:
 
 
 def with_holders(engine: Engine, node: NodeVerdict) -> NodeVerdict:
-    """Add the holders to the verdicts on such devices. The engine leaves them out, because of Events."""
+    """Return a node's verdict with the holders named for each device whose lock is unknown.
+
+    The engine leaves these names out, because its verdicts also appear in Events.
+    """
     devices = tuple(
         replace(d, reason=replace(d.reason, values=of_device(engine, d.driver, d.pool, d.device)))
         if d.reason.cause is Cause.UNKNOWN_LOCK
@@ -35,7 +38,7 @@ def with_holders(engine: Engine, node: NodeVerdict) -> NodeVerdict:
 
 
 def mixed_with(engine: Engine, pod: PodKey) -> Finding | None:
-    """Find a device that the pod shares with claims of other keys."""
+    """Return a finding if the pod shares a device with claims that have other key values."""
     for mixed in engine.mixed_devices():
         if any((notice.namespace, notice.name) == pod for notice in mixed.notices):
             lock = _lock_of(engine, mixed.driver, mixed.pool, mixed.device)

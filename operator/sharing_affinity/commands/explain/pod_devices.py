@@ -18,7 +18,7 @@ from sharing_affinity.simulator.simulation import JSON, Simulation
 
 
 def devices(simulation: Simulation, pod: Pod, placed: Placed | None = None) -> list[JSON]:
-    """The devices that a decision gives the pod, and those of its allocated claims."""
+    """Return a JSON row for each device of a pod, from the decision ``placed`` and its allocated claims."""
     writes = {write.name: write for write in placed.writes} if placed else {}
     found = [
         _row(name, one, _decided(simulation, pod, one))

@@ -1,4 +1,4 @@
-"""What a pod, its claims and its Events say about it. The role ``view`` in its namespace can read all that.
+"""Explains a pod from its status, claims and Events alone, which the role ``view`` in its namespace can read.
 
 Nothing is decided here. The claims come first, because condition and Events lag behind them. The condition
 comes before the Events, which stay after their cause has gone.
@@ -32,7 +32,10 @@ class Report(NamedTuple):
 
 
 async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> None:
-    """Let the operator's last Event stand in for its condition, which comes later and can be turned off."""
+    """For pending pods without the operator's condition, store the operator's last Event as the condition.
+
+    The condition is written later than the Event, and can be turned off.
+    """
     silent = {
         pod.meta.uid: pod.key
         for pod in pods
@@ -53,7 +56,7 @@ def _last_seen(event: JSON) -> str:
 
 
 def is_settled(simulation: Simulation, pod: Pod) -> bool:
-    """Whether a pod has its node and all its devices."""
+    """Check whether a pod is bound to a node, and all its claims are allocated."""
     return bool(pod.node_name) and _is_allocated(simulation, pod)
 
 

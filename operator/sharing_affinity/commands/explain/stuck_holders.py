@@ -1,4 +1,4 @@
-"""Names the holders that do not end, in the answers of ``explain``.
+"""Names the pods and claims that should have left their devices but are stuck, for ``explain``.
 
 Only callers who may read the pods get these answers.
 
@@ -20,11 +20,14 @@ from sharing_affinity.simulator.simulation import JSON, Simulation
 
 ADVICE: Final = Cause.HOLDERS_STUCK.advice
 _HELD: Final = (Cause.STUCK_HOLDER, Cause.NODE_DOWN, Cause.NO_CAPACITY, Cause.UNKNOWN_LOCK, Cause.LOCK_LIMIT)
-"""The reasons of a device for which its stuck holders are named."""
+"""The causes for rejecting a device for which the answer names the device's stuck holders."""
 
 
 def blamed(simulation: Simulation, refusal: Unplaced) -> Unplaced:
-    """Blame all stuck holders in a refusal. The operator looks only for pods that have not finished."""
+    """Return the refusal with stuck holders as the reason for each device that they block.
+
+    This covers all stuck holders, whereas the operator looks only for pods that have not finished.
+    """
     engine, nodes = simulation.engine, refusal.diagnosis.nodes
     devices = {device_of(one) for node in nodes for one in node.devices}
     if not (stuck := engine.stuck_holders(simulation.now, devices)):
@@ -36,7 +39,7 @@ def blamed(simulation: Simulation, refusal: Unplaced) -> Unplaced:
 
 
 def in_the_way(simulation: Simulation, refusal: Unplaced) -> tuple[Finding, list[JSON]] | None:
-    """Name those that a refused pod waits for, in a finding and as data."""
+    """Return the stuck holders that block a pending pod, as a finding and as JSON rows, or None."""
     verdicts = (one for node in refusal.diagnosis.nodes for one in node.devices)
     devices = sorted({device_of(one) for one in verdicts if one.reason.cause in _HELD})
     if not (found := stuck_on(simulation.engine, devices, simulation.now, simulation.shift)):
@@ -55,7 +58,7 @@ def in_the_way(simulation: Simulation, refusal: Unplaced) -> tuple[Finding, list
 
 
 def of_pod(simulation: Simulation, pod: Pod) -> Finding | None:
-    """Say that the pod itself is a stuck holder."""
+    """Return a finding if the pod itself is stuck on its device: it does not end, or its node is down."""
     claims = (simulation.claims.get((pod.meta.namespace, entry.claim), {}) for entry in pod.claims)
     allocations = ((claim.get("status") or {}).get("allocation") or {} for claim in claims)
     results = (result for one in allocations for result in (one.get("devices") or {}).get("results") or ())

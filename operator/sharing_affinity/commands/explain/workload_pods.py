@@ -28,7 +28,7 @@ _NOT_SIMULATED: Final = ("CronJob", "ReplicationController")
 
 
 class Lack(NamedTuple):
-    """Why a workload has no pods, or too few. ``intended``: nothing is wrong."""
+    """The reason why a workload has no pods, or too few. ``intended`` means that this is not a problem."""
 
     message: str
     intended: bool = False
@@ -36,7 +36,7 @@ class Lack(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Subject:
-    """A workload. ``objects`` have it and the controllers of its pods, as far as they are known."""
+    """The workload to explain. ``objects`` has the workload and the controllers of its pods, if known."""
 
     ref: Ref
     objects: Mapping[Ref, JSON]
@@ -58,7 +58,10 @@ class Subject:
         return scheduled is not None and self.ref == Ref("CronJob", controller.namespace, scheduled[1])
 
     def lack(self, simulation: Simulation, pods: int) -> Lack | None:
-        """Raises `CommandError` if the workload has no pods, and does not exist."""
+        """Return the reason why the workload has no pods or too few, or None if nothing is missing.
+
+        Raises `CommandError` if the workload has no pods, and does not exist.
+        """
         raw = self.objects.get(self.ref)
         if raw is None:
             if pods:
@@ -92,13 +95,13 @@ class Subject:
 
 
 def live_pods(simulation: Simulation, namespace: str | None) -> list[Pod]:
-    """The pods that have not begun to end, by name. None stands for all namespaces."""
+    """Return the pods that are neither finished nor terminating, sorted. None means all namespaces."""
     pods = (pod for key, pod in sorted(simulation.every_pod.items()) if namespace in (None, key[0]))
     return [pod for pod in pods if not pod.finished and not pod.meta.deleting]
 
 
 def in_files(simulation: Simulation, ref: Ref, namespace: str) -> Subject:
-    """``namespace`` is that of the objects that name none."""
+    """Find a workload among the objects of the files. ``namespace`` is the default for those objects."""
     objects = {}
     for raw in (document.raw for document in simulation.documents):
         if raw["kind"] in _KINDS and raw["kind"] != "ResourceClaimTemplate":
@@ -111,7 +114,10 @@ def in_files(simulation: Simulation, ref: Ref, namespace: str) -> Subject:
 
 
 async def in_cluster(client: Client, simulation: Simulation, ref: Ref) -> Subject:
-    """Get the workload. For a CronJob, also get the Jobs: those that people start have any name."""
+    """Get a workload from the cluster.
+
+    For a CronJob, also get the Jobs of the pods, because a Job that is started by hand can have any name.
+    """
     objects: dict[Ref, JSON] = {}
     if ref.kind not in _KINDS:
         pods = live_pods(simulation, ref.namespace)
@@ -131,7 +137,7 @@ async def in_cluster(client: Client, simulation: Simulation, ref: Ref) -> Subjec
 
 
 def _of_other_kind(simulation: Simulation, typed: Ref, objects: Mapping[Ref, JSON]) -> Subject:
-    """Find another project's kind among the owners of pods. Raises `CommandError` if no pod has it."""
+    """Find a workload of a custom kind among the owners of pods. Raises `CommandError` if it owns no pod."""
     word = typed.kind.lower().partition(".")[0]
     for pod in live_pods(simulation, typed.namespace):
         for ref in _owners(simulation, objects, pod):

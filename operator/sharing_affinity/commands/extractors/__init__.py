@@ -1,1 +1,1 @@
-"""Changes the extractors of pools in use, and foresees the effect on their holders."""
+"""Changes the extractors of pools that are in use, and predicts the effect on the allocated claims."""

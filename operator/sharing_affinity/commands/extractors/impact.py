@@ -1,4 +1,4 @@
-"""What other extractors do to claims; pure.
+"""Predicts the effect of changed extractors on claims and devices, without any I/O.
 
 A change is harmless to a device if all its holders still yield the same keys, which are also the keys they
 were allocated with. Otherwise the device becomes Unreconstructable: running pods keep it, and no new claim
@@ -68,7 +68,7 @@ class PoolChange:
 
     @property
     def idle(self) -> bool:
-        """Whether no claim holds any device."""
+        """Whether no claim holds any device of the pool."""
         return not any(device.before.holds for device in self.devices)
 
     @property
@@ -98,8 +98,11 @@ def impact(
     pods: Iterable[Pod] = (),
     adopted: Collection[str] = (),
 ) -> tuple[PoolChange, ...]:
-    """The change of each pool in ``pools`` (name to devices), idle pools first. ``by_namespace``: whether the
-    namespace is a key, before and after. The ``adopted`` pools have no extractors of their own."""
+    """Return the effect of the new extractors on each pool, with unused pools first.
+
+    ``pools`` maps pool names to device names. ``by_namespace`` says whether the namespace is a key, before
+    and after. The ``adopted`` pools publish no extractors of their own.
+    """
     results: dict[tuple[str, str], list[tuple[Claim, AllocationResult, Labels]]] = {}
     claims = sorted(claims, key=lambda claim: claim.key)
     labels = labels_by_claim(claims, pods)
@@ -139,8 +142,11 @@ def stranded(
     evaluator: Evaluator,
     classes: Iterable[DeviceClass] = (),
 ) -> tuple[StrandedClaim, ...]:
-    """Pending claims that satisfy the old extractors, but not the new ones. ``classes`` are those with
-    devices of the driver. Keys from pod labels are left out, because a claim does not show them."""
+    """Return the pending claims that get their keys from the old extractors, but not from the new ones.
+
+    ``classes`` are the DeviceClasses with devices of the driver. Keys from pod labels are left out, because a
+    claim does not show them.
+    """
     found = []
     of_class = {device_class.meta.name: device_class for device_class in classes}
     before, after = (tuple(e for e in one if not isinstance(e, LabelExtractor)) for one in (before, after))

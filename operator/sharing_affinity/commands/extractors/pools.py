@@ -1,6 +1,8 @@
-"""A driver's pools and all claims of a cluster, and the writes that change extractors: a driver that
-publishes them itself is asked to publish others; those of a SharingAffinityDriver are replaced for all its
-pools at once."""
+"""Reads a driver's pools and all claims of a cluster, and writes new extractors.
+
+A driver that publishes its own extractors is asked to publish the new ones. The extractors of a
+SharingAffinityDriver are replaced for all its pools at once.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +40,7 @@ class LivePool:
     metadata: tuple[dict[str, Any], ...]
     declared: tuple[Extractor, ...] | None = None
     abandoned: bool = False
-    """It has no ResourceSlice."""
+    """Whether the pool has no ResourceSlice."""
 
     @property
     def extractors(self) -> tuple[Extractor, ...]:
@@ -47,14 +49,17 @@ class LivePool:
 
     @property
     def rollout(self) -> Rollout | None:
-        """The roll-out that has not finished."""
+        """The unfinished rollout of new extractors in this pool, or None."""
         return rolled_out(self.metadata)
 
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """All that is needed to judge a change. ``unreadable`` says which claims are left out, and why.
-    ``declared`` is the SharingAffinityDriver, if there is one."""
+    """The pools and claims that are needed to check a change of extractors.
+
+    ``unreadable`` says which claims are left out, and why. ``declared`` is the SharingAffinityDriver, if
+    there is one.
+    """
 
     pools: Mapping[str, LivePool]
     claims: tuple[Claim, ...]
@@ -117,10 +122,13 @@ async def start(client: Client, pool: LivePool, rollout: Rollout) -> bool:
 async def declare(
     client: Client, declared: dict[str, Any], extractors: Sequence[Extractor], *, separate: bool = False
 ) -> bool:
-    """Replace the extractors of a SharingAffinityDriver. ``separate`` sets ``shareWithin``, which otherwise
-    stays as it is. False, and no change, if its definition is too old to store all this.
+    """Replace the extractors of a SharingAffinityDriver. With ``separate``, also set ``shareWithin``.
 
-    Raises `ApiError` and `NoAnswerError`."""
+    Returns False, and changes nothing, if the CRD is too old to store all fields. Raises `ApiError` and
+    `NoAnswerError`.
+
+    Raises `ApiError` and `NoAnswerError`.
+    """
     metadata = declared["metadata"]
     spec = {
         "sharingAffinity": [extractor.as_json() for extractor in extractors],

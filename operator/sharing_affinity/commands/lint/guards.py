@@ -1,6 +1,7 @@
-"""Suggests a guard for each extractor that fails on a config without its field.
+"""Suggests a presence check for each extractor that fails on a config that lacks the extractor's field.
 
-Such an extractor is valid, so this is no finding. But one user's typo then counts as an error of the driver.
+Such an extractor is valid, so this is not a finding. But one user's typo then counts as an error of the
+driver.
 """
 
 from __future__ import annotations
@@ -20,11 +21,11 @@ from sharing_affinity.simulator.files.documents import Document
 from sharing_affinity.simulator.files.request_keys import has_extractors, parse_extractors
 
 _MAX_SHOWN = 300
-"""Characters of an expression that a suggestion repeats."""
+"""The maximum length of an expression that a suggestion repeats."""
 
 
 def suggestions(documents: Sequence[Document]) -> Iterator[str]:
-    """Yield one line for each extractor, however many pools have it."""
+    """Yield one suggestion for each extractor that fails on a missing field, even if many pools have it."""
     first: dict[Extractor, tuple[Document, int]] = {}
     for document in documents:
         if has_extractors(document.raw):
@@ -49,7 +50,10 @@ def _advice(document: Document, extractor: Extractor, evaluator: CelEvaluator) -
 
 
 def _guard(expression: str, field: Field) -> str:
-    """Give the whole new expression, if a condition around the old one changes no value."""
+    """Return advice on how to make an expression check that its field exists.
+
+    The advice has the whole new expression if wrapping the old one in a condition changes no value.
+    """
     steps = (f".?{name}" if name.isidentifier() else f"[?{json.dumps(name)}]" for name in field.path)
     # The result of orValue() has no known size, so no function may read it.
     test = f"parameters{''.join(steps)}.hasValue()"

@@ -1,4 +1,4 @@
-"""Finds what the native sharing affinity of Kubernetes refuses, and the operator accepts.
+"""Finds settings that the operator accepts, but the native sharing affinity of Kubernetes does not.
 
 The field ``ResourceSlice.spec.sharingAffinity`` allows shorter names. Its expressions can use only the
 variable ``parameters``. A claim cannot override a key of its DeviceClass. It has no ``default``,
@@ -50,7 +50,7 @@ _LABEL: Final = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
 def native_findings(documents: Sequence[Document]) -> Iterator[LintFinding]:
-    """Find the problems of slices, and of the claims that use them, in addition to those of `lint`."""
+    """Yield the problems that slices and claims would have only with the native feature."""
     slices = []
     for document in documents:
         if has_extractors(document.raw):

@@ -32,12 +32,15 @@ from sharing_affinity.simulator.files.native_pools import assumed_fence
 
 _OF_ONE_OBJECT = "Manifest"
 KINDS = (names.SLICE_KIND, names.DRIVER_KIND, names.NODE_GROUP_KIND, "ResourceSlice")
-"""At least one object has to be of these kinds."""
+"""The kinds that ``lint`` checks. The input must have at least one object of these kinds."""
 
 
 @dataclass(frozen=True, slots=True)
 class LintFinding:
-    """A problem. `rule` is schema, compile, cost, pool or native; `where` is `file:line`."""
+    """A problem that ``lint`` found.
+
+    `rule` is schema, compile, cost, pool or native. `where` is `file:line`.
+    """
 
     where: str
     kind: str
@@ -133,7 +136,7 @@ def finding(document: Document, path: str, rule: str, message: str) -> LintFindi
 
 
 def _together(document: Document, found: AffinityDriver, environment: Environment) -> Iterator[LintFinding]:
-    """What the extractors of a driver may not be together."""
+    """Yield the problems of a driver's extractors as a set, such as their total cost."""
     for problem in pools.extractor_problems([found], pools.estimates(environment)):
         yield finding(document, problem.path, "pool" if problem.path else "cost", problem.message)
 
@@ -199,7 +202,7 @@ def _described_only(
     about: Sequence[tuple[Document, MetadataSlice | ResourceSlice]],
     estimate: pools.Estimate,
 ) -> Iterator[LintFinding]:
-    """Check the rules of a pool that need no devices."""
+    """Check the extractors and slice counts of a pool whose devices are not in the files."""
     newest = max(meta.generation for _, meta in about)
     documents = {id(meta): document for document, meta in about if meta.generation == newest}
     current = [meta for _, meta in about if meta.generation == newest]
@@ -215,7 +218,7 @@ def _described_only(
 
 
 def refusals(documents: Sequence[Document], version: KubernetesVersion | None) -> Iterator[LintFinding]:
-    """Find what the API server would refuse in Kubernetes' own kinds, such as workloads and claims."""
+    """Yield the errors for which the API server would refuse built-in objects, such as claims."""
     version = version or kubernetes_version(documents, DEFAULT_VERSION)
     too_long = claim_rules.too_long([document.raw for document in documents])
     for document in documents:

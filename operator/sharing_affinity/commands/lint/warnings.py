@@ -16,7 +16,10 @@ from sharing_affinity.simulator.files.notes import Notes
 def check(
     documents: Sequence[Document], refusals: Sequence[LintFinding]
 ) -> tuple[list[LintFinding], list[CheckResult]]:
-    """Return further problems, and the warnings that repeat none of the ``refusals``."""
+    """Run the catalog of checks on the documents, and return further errors and the warnings.
+
+    Findings that repeat one of the ``refusals`` are left out.
+    """
     problems, reported = [], {(one.where, one.path) for one in refusals}
     warnings = [of_spelling(line) for line in _spelling(documents, refusals)]
     for one in findings.of_documents(documents):
@@ -35,7 +38,7 @@ def check(
 
 
 def of_spelling(line: str) -> CheckResult:
-    """Make a finding of a warning on how a file or a single object is written."""
+    """Wrap a warning about the text of a manifest, such as a typo, in a `CheckResult`."""
     return CheckResult("manifest", WARNING, line)
 
 

@@ -1,4 +1,4 @@
-"""Checks a cluster as it would be with the objects of ``sharing-affinity preflight -f``."""
+"""Checks a cluster as if the objects of ``sharing-affinity preflight -f`` were applied."""
 
 from __future__ import annotations
 
@@ -40,9 +40,9 @@ _KINDS: Final = (
     kinds.SLICES, kinds.CLAIMS, kinds.TEMPLATES, kinds.PODS,
 )  # fmt: skip
 _WITH_THE_OBJECT: Final = {kinds.CLASSES.kind: parse_class, kinds.TEMPLATES.kind: request_keys.parse}
-"""The other kinds that are taken from the files, because remedies change them."""
+"""The kinds that are taken from the files besides the driver, because fixes change these objects."""
 _FIRST: Final = ("bounds", "keys", "claims", "placement", "mixed", "devices", "pools")
-"""The topics in the order of the output. Those of neighbours and workloads follow."""
+"""The first checks in the output, in order. The checks of autoscalers, Kueue and workloads follow."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +54,7 @@ class Proposal:
 
 
 def read(files: Sequence[str], recursive: bool = False) -> Proposal:
-    """Read the files. Raises `CommandError`."""
+    """Read the objects to apply from the files of ``preflight -f``. Raises `CommandError`."""
     found = documents.read(files, recursive)
     objects, others = [], set()
     adopts = any(document.raw["kind"] == kinds.DRIVERS.kind for document in found)
@@ -77,7 +77,10 @@ def read(files: Sequence[str], recursive: bool = False) -> Proposal:
 async def check(
     reader: ClusterReader, proposal: Proposal, options: Options, lease: str | None = None
 ) -> list[CheckResult]:
-    """All findings, good and bad. Raises `ApiError`, `NoAnswerError`."""
+    """Read the cluster, and return all findings for the proposal, including the good ones.
+
+    Raises `ApiError`, `NoAnswerError`.
+    """
     client, classes = reader.client, [raw for raw in proposal.objects if raw["kind"] == kinds.CLASSES.kind]
     conversion = await seen(extended_resources.CHECK, extended_resources.check(reader, classes))
     if not proposal.drivers and not _changed(await reader.read([kinds.CLASSES]), proposal):
@@ -114,12 +117,15 @@ async def check(
 
 
 def _need_rules(drivers: Iterable[str], live: Iterable[JSON]) -> bool:
-    """A driver that publishes SharingAffinitySlices taints its devices itself."""
+    """Check whether any of the drivers needs a DeviceTaintRule from the operator.
+
+    A driver that publishes SharingAffinitySlices taints its devices itself.
+    """
     return bool(set(drivers) - {raw["spec"]["driver"] for raw in live if raw["kind"] == kinds.METADATA.kind})
 
 
 async def _fences(client: Client, options: Options) -> list[CheckResult]:
-    """Find out whether the operator can create DeviceTaintRules that count."""
+    """Return a finding if the API server serves no version of DeviceTaintRules that the operator can use."""
     (rules,) = await snapshot.served(client, [kinds.TAINT_RULES])
     if not await snapshot.serves(client, rules):
         remedy = "upgrade to Kubernetes 1.37, or turn on the beta version as docs/tasks/drivers.md says"
@@ -140,7 +146,10 @@ def findings(
     lacks: Collection[str] = (),
     operator_namespace: str = "",
 ) -> list[CheckResult]:
-    """Check a cluster as it would be. ``namespace`` is for templates of the proposal that name none."""
+    """Return the findings for the ``live`` objects with the proposal applied.
+
+    ``namespace`` is the default for the claim templates of the proposal.
+    """
     stored = {ref_of(raw): raw for raw in live}
     applied = {ref_of(raw): raw for raw in (_as_applied(one, stored, namespace) for one in proposal.objects)}
     objects = (stored | applied).values()

@@ -31,7 +31,7 @@ from sharing_affinity.kube import kinds
 JSON = dict[str, Any]
 
 UNLOCKED: Final = "Unreconstructable"
-"""The catalog's code for a device without a lock. A replay knows better remedies for it."""
+"""The code of the finding for a device whose lock is unknown. The replay of pods gives better remedies."""
 
 
 def findings(
@@ -42,7 +42,10 @@ def findings(
     controllers: Answers | None,
     problems: list[str],
 ) -> Iterator[CheckResult]:
-    """Judge the proposed ``drivers``, and the DeviceClasses that were as in ``before``."""
+    """Yield the effects of the proposed ``drivers`` and the changed DeviceClasses on the workloads.
+
+    ``before`` has the changed DeviceClasses as they are stored now.
+    """
     makers = {ref: raw for ref, raw in stored.items() if ref.kind in VERSIONS}
     controllers = Answers({**makers, **(controllers.found if controllers else {})}, {})
     listed = (raw for ref, raw in stored.items() if ref.kind in WORKLOADS)
@@ -90,13 +93,16 @@ def findings(
 
 
 def _today(proposed: AffinityDriver, stored: Mapping[Ref, JSON]) -> AffinityDriver:
-    """Return a proposed object as it is stored. An object without keys stands for kube-scheduler."""
+    """Return the stored version of a proposed SharingAffinityDriver.
+
+    If there is none, return a driver without keys, which behaves as kube-scheduler does.
+    """
     raw = stored.get(driver_ref(proposed.meta.name))
     return parse_affinity_driver(raw) if raw else AffinityDriver(proposed.meta, 0, ())
 
 
 def _both(adoption: Outlook, change: Outlook) -> Outlook:
-    """Add the effects of a further replay on the objects that the adoption does not list already."""
+    """Merge the results of two replays. An object that ``adoption`` already lists is not added again."""
     listed = {(effect.kind, effect.name) for effect in adoption.effects}
     more = (effect for effect in change.effects if (effect.kind, effect.name) not in listed)
     return replace(adoption, effects=(*adoption.effects, *more), tried=max(adoption.tried, change.tried))
@@ -112,7 +118,7 @@ def _policy(driver: AffinityDriver) -> CheckResult:
 def _workloads(
     effects: Iterable[Effect], owners: dict[str, str], unlocked: Collection[str] = ()
 ) -> Iterator[CheckResult]:
-    """One finding for each obstacle of a workload."""
+    """Yield one finding for each workload and each obstacle that would keep its pods pending."""
     grouped: dict[tuple[str, str, Obstacle], list[str]] = {}
     for effect in effects:
         itself = f"{effect.kind} {effect.name}"
@@ -137,7 +143,10 @@ def _ref(subject: str) -> Ref | None:
 
 
 def _lost_keys(stored: AffinityDriver, proposed: AffinityDriver) -> Iterator[CheckResult]:
-    """Warn of what a change takes out of the lock, as `manifests/policies/removal.yaml` does."""
+    """Warn if a change removes a required key or ``shareWithin``, or makes a required key preferred.
+
+    `manifests/policies/removal.yaml` gives the same warnings.
+    """
 
     def warning(problem: str, remedy: str) -> CheckResult:
         found = f"driver {stored.meta.name}: {problem} can share a device"

@@ -34,7 +34,7 @@ INSTALLED: Final = (
     ("admissionregistration.k8s.io", "v1", "validatingwebhookconfigurations"),
     ("flowcontrol.apiserver.k8s.io", "v1", "flowschemas"),
 )
-"""What is installed outside of namespaces."""
+"""The cluster-scoped resources that an install creates, each as (API group, version, plural)."""
 _GENERATED: Final = "resource.kubernetes.io/pod-claim-name"
 """Annotation of claims that come from a template."""
 
@@ -42,7 +42,10 @@ _GENERATED: Final = "resource.kubernetes.io/pod-claim-name"
 async def check(
     reader: ClusterReader, workloads: Sequence[Workload], schedulers: Collection[str], lease: str | None
 ) -> list[CheckResult]:
-    """All findings, good and bad. ``schedulers``: those whose pods the operator will serve."""
+    """Run the checks before an install, and return all findings, including the good ones.
+
+    ``schedulers`` are the names of the schedulers whose pods the operator will serve.
+    """
     findings = [await version(client := reader.client)]
     if findings[0].verdict == WRONG:
         return findings
@@ -81,7 +84,7 @@ async def _permissions(client: Client) -> AsyncIterator[CheckResult]:
 
 
 async def _claims(reader: ClusterReader) -> AsyncIterator[CheckResult]:
-    """Claims and templates that could not be created once the admission policies are there."""
+    """Yield a finding for each existing claim or template that the admission policies would refuse."""
     engine, _ = load(await reader.read((CLASSES, SLICES, TAINT_RULES)), Options(), time.time())
     params = policy_parameter.encode(FencedClasses().find(*engine.published()))
     policies, accepted = admission.policies(await reader.read([POLICIES])), True

@@ -1,4 +1,4 @@
-"""The checks of ``sharing-affinity preflight`` for what would stop the pods of an install.
+"""The checks of ``sharing-affinity preflight`` for problems that would keep the operator's pods from running.
 
 An install succeeds even if none of its pods can be created: admission judges pods only when a controller
 creates them. So one pod of each workload is created here as a dry run.
@@ -31,7 +31,7 @@ _AGAIN: Final = "then check your settings with --manifests"
 async def admission(
     client: Client, workloads: Sequence[Workload], schedulers: Collection[str]
 ) -> AsyncIterator[CheckResult]:
-    """Check that the API server admits a pod of each workload, and what admission makes of it."""
+    """Check that the API server admits a pod of each workload, and adds no gate or other scheduler."""
     for workload in workloads:
         # A dry run needs a namespace that exists. The rules of the whole cluster hold in any namespace.
         exists = await snapshot.get(client, f"/api/v1/namespaces/{workload.namespace}")
@@ -71,7 +71,10 @@ def _changes(
 
 
 async def _admit(client: Client, workload: Workload, namespace: str) -> tuple[Pod | None, str]:
-    """Return the admitted pod, or why it is refused, leaving out what the install itself provides."""
+    """Create a pod of the workload as a dry run, and return the admitted pod or the reason for a refusal.
+
+    A missing ServiceAccount or quota that the install itself creates does not count as a refusal.
+    """
     spec = dict(workload.raw["spec"])
     account = spec.get("serviceAccountName")
     if account and not await snapshot.get(
@@ -118,7 +121,7 @@ async def nodes(reader: ClusterReader, workloads: Sequence[Workload]) -> AsyncIt
 
 
 def without_node(name: str, pod: Pod, known: Sequence[Node]) -> CheckResult | None:
-    """Say why no node takes a pod of the workload ``name``."""
+    """Return a finding if none of the ``known`` nodes can run a pod of the workload ``name``."""
     fitting = [node for node in known if static_reason(pod, node) in (None, Cause.NODE_DOWN())]
     if known and not fitting:
         found = f"every node is cordoned, tainted or not selected for pods of {name}"

@@ -1,4 +1,4 @@
-"""The checks of ``sharing-affinity preflight`` for running pods, and the locks that they give devices."""
+"""The checks of ``sharing-affinity preflight`` for running pods, and for the locks of their devices."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 
 
 def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Iterator[CheckResult]:
-    """Say whether the pods of mixed devices fit when the proposed object keeps them apart."""
+    """Report whether the pods on mixed devices would all fit once the proposed keys separate them."""
     name, inventory = today.meta.name, after.inventory
     driver, devices = inventory.drivers[name], [one for pool in after.locks[name] for one in pool.devices]
     if not any(device.mixed for device in devices):
@@ -41,7 +41,10 @@ def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Ite
 
 
 def _without_clean_device(after: Snapshot, today: AffinityDriver) -> Iterator[CheckResult]:
-    """Warn if a pod could wait beside free shares. A setting in a config keeps it off these already today."""
+    """Warn if a new label key or ``shareWithin`` could keep pods pending, because no device is unused.
+
+    Keys from configs do not count: a pod with another config cannot use the shared devices today either.
+    """
     driver = after.inventory.drivers[name := today.meta.name]
     labels = label_keys(driver.required).keys() - label_keys(today.required).keys()
     uses = after.engine.device_uses(pool.id for pool in after.engine.driver_pools(name))
@@ -57,7 +60,10 @@ def _without_clean_device(after: Snapshot, today: AffinityDriver) -> Iterator[Ch
 def moves(
     after: Snapshot, controllers: Answers, idle: Sequence[tuple[str, Pod]], name: str
 ) -> Iterator[CheckResult]:
-    """Say what ``rebalance`` would do after the change. Budgets and volumes are not known here."""
+    """Report how many pods ``rebalance`` would move after the change.
+
+    Disruption budgets and volumes are not known here.
+    """
     after.engine.workloads.objects.note(controllers, after.now)
     plan = after.engine.rebalancing(after.now, Scope(name, allow_downtime=True, idle_workloads=idle)).plan()
     if plan.moves:

@@ -18,11 +18,11 @@ from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS, LEASES, TEMPLATES
 from sharing_affinity.runtime.leader import leader_report
 
 _TOO_OLD: Final = frozenset({"", "0.1.0.dev0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"})
-"""The first releases reported no version."""
+"""The operator versions that cannot be upgraded directly. The first releases reported no version."""
 
 
 async def operator_version(client: Client, lease: str | None) -> AsyncIterator[CheckResult]:
-    """Refuse to upgrade an operator that needs the steps and checks of a release in between."""
+    """Yield a finding if the installed operator is so old that it needs an intermediate release first."""
     if lease == "" or not (
         raw := await snapshot.get(client, LEASES.item(*await leadership.locate(client, lease)))
     ):
@@ -39,7 +39,7 @@ async def operator_version(client: Client, lease: str | None) -> AsyncIterator[C
 
 
 async def size_limits(reader: ClusterReader) -> AsyncIterator[CheckResult]:
-    """Name the pods and claims that are too large for this version."""
+    """Yield findings for the pods and claims that exceed the size limits of this version."""
     objects = await reader.read(replace(kind, optional=True) for kind in (*FOR_LOCKS, CLASSES, TEMPLATES))
     engine, _ = load(objects, Options())
     if not engine.affinity_pools():

@@ -39,8 +39,10 @@ class Workload:
 
 
 def read(files: Sequence[str], namespace: str) -> list[Workload]:
-    """Read the workloads of the files, or of the default install. ``namespace`` is for objects that name
-    none. Raises `CommandError`."""
+    """Read the workloads from the files or, without files, from the default install.
+
+    ``namespace`` is the default for objects without one. Raises `CommandError`.
+    """
     objects = documents.read(files or [str(DEFAULT)])
     quotas: set[tuple[str, str]] = set()
     egress: dict[tuple[str, str], tuple[object, ...]] = {}
@@ -69,7 +71,7 @@ def read(files: Sequence[str], namespace: str) -> list[Workload]:
 
 
 def schedulers(workloads: Sequence[Workload]) -> frozenset[str] | None:
-    """The value of ``--scheduler-names`` in the install, if it has the flag."""
+    """Return the value of ``--scheduler-names`` in the install's containers, or None without that flag."""
     containers = (one for workload in workloads for one in workload.raw["spec"].get("containers") or ())
     arguments = " ".join(str(word) for container in containers for word in container.get("args") or ())
     values = re.findall(r"--scheduler-names[= ](\S*)", arguments)

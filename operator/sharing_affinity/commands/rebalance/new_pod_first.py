@@ -33,17 +33,17 @@ from sharing_affinity.kube.errors import THROTTLED, ApiError
 _QUOTA: Final = "exceeded quota"
 _LOWEST_COST: Final = -(1 << 31)
 _SCALE_DOWN: Final = 15.0
-"""Seconds in which a ReplicaSet removes a pod too many."""
+"""Seconds to wait for a ReplicaSet to delete a surplus pod."""
 
 
 class OverQuotaError(FailedError):
-    """A quota has no room for the new pod beside the old one."""
+    """A ResourceQuota has no room for the new pod while the old pod still exists."""
 
 
 async def release(owner: Owner, pod: Pod, destination: Destination, seconds: float) -> Pod:
-    """Take a pod from its ReplicaSet, and return it with its move. After an error, nothing has changed.
+    """Release a pod from its ReplicaSet, which then starts a replacement. Return the updated pod.
 
-    The new pod has to be available within so many ``seconds``.
+    The replacement has to be available within ``seconds``. After an error, nothing has changed.
     """
     raw, deployment, status = await owner.read_pod(pod), await owner.read_workload(), await owner.status()
     if raw is None or deployment is None or status.controller is None:
@@ -65,7 +65,7 @@ async def release(owner: Owner, pod: Pod, destination: Destination, seconds: flo
 
 
 async def until_placed(owner: Owner, old: Pod) -> Pod:
-    """Return the replacement of a released pod, once it has the node and devices of the move."""
+    """Wait until the replacement of a released pod has the planned node and devices, and return it."""
     move, problem = _move_of(old), ""
     assert move.destination is not None
     async for _ in polls(SCHEDULING):
@@ -111,7 +111,9 @@ async def finish(owner: Owner, olds: Sequence[Pod], seconds: float) -> None:
 
 
 async def undo(owner: Owner, only: Pod | None = None) -> list[Pod]:
-    """Give the released pods back to their ReplicaSet, or ``only`` one. Returns the new pods that it removes.
+    """Give the released pods, or ``only`` one, back to their ReplicaSet.
+
+    Returns the new pods that the ReplicaSet then deletes.
 
     Raises `ApiError`.
     """
@@ -145,7 +147,7 @@ async def undo(owner: Owner, only: Pod | None = None) -> list[Pod]:
 
 
 def _unwanted(olds: Sequence[Pod], status: Status) -> list[Pod]:
-    """Select a new pod for each old one, if possible its replacement."""
+    """Select the new pods to delete in an undo: one for each old pod, if possible its replacement."""
     selected: dict[str, Pod] = {}
     for move in map(_move_of, olds):
         new = (*steps.replacements(move, status.replicas), *steps.new_pods(move, status.replicas))
@@ -156,7 +158,10 @@ def _unwanted(olds: Sequence[Pod], status: Status) -> list[Pod]:
 
 
 async def _reset_costs(owner: Owner, pods: Collection[Pod]) -> None:
-    """Give new pods that stay the deletion cost that they had. Another run may have lowered it before."""
+    """Restore the deletion cost of the new pods that remain after an undo.
+
+    The lowest cost is removed instead, because another run may have set it.
+    """
     for pod in pods:
         try:
             await _set_cost(owner, pod, None if pod.replica.cost == _LOWEST_COST else pod.replica.cost)

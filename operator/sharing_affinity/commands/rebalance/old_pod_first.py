@@ -25,7 +25,10 @@ from sharing_affinity.kube.errors import ApiError
 
 
 async def evict(owner: Owner, move: Move) -> set[str]:
-    """Store the destination and evict the pod. Returns the UIDs of the controller's pods before."""
+    """Store the move's destination on the pod, and evict the pod.
+
+    Returns the UIDs of the pods that the controller had before the eviction.
+    """
     pod = move.pod
     raw, status = await owner.read_pod(pod), await owner.status()
     if raw is None or not steps.may_begin(pod, status.replicas, status.released, 1, owner.now):

@@ -1,4 +1,4 @@
-"""The requests about the pods of one controller. Nothing is ever deleted past a budget."""
+"""The API requests of a move, for the pods of one controller. No request bypasses a PodDisruptionBudget."""
 
 from __future__ import annotations
 
@@ -36,15 +36,15 @@ JSON = dict[str, Any]
 SCHEDULING: Final = 60.0
 """Seconds in which a new pod has to get its node. They outlast a failover of the operator."""
 STALE: Final = (404, 409)
-"""The answers to a write for a pod that has changed since it was read."""
+"""The HTTP statuses of a write to a pod that was changed or deleted after it was read."""
 
 
 class FailedError(Exception):
-    """The move cannot be finished. The text says why, in a clause about the old pod."""
+    """The move cannot be finished. The message gives the reason, as a clause about the old pod."""
 
 
 class ChangedError(FailedError):
-    """The cluster is not as the plan has seen it, so another plan may succeed."""
+    """The cluster has changed since the move was planned, so a new plan may succeed."""
 
 
 def refusal(error: ApiError) -> FailedError:
@@ -54,7 +54,7 @@ def refusal(error: ApiError) -> FailedError:
 
 
 async def polls(seconds: float) -> AsyncIterator[None]:
-    """Yield at once, and then more and more rarely, until the time is over."""
+    """Yield at once, and then at growing intervals, until ``seconds`` have passed."""
     clock, pause = asyncio.get_running_loop().time, 0.1
     deadline = clock() + seconds
     yield
@@ -65,7 +65,7 @@ async def polls(seconds: float) -> AsyncIterator[None]:
 
 
 async def released_pods(client: Client, namespace: str = "") -> list[Pod]:
-    """List the pods that a run has released, and that none has evicted or restored."""
+    """List the pods that ``rebalance`` has released from a ReplicaSet, and not evicted or restored."""
     return [pod for pod in await _list_pods(client, namespace, moves.LABEL) if pod.move is not None]
 
 
@@ -76,7 +76,10 @@ async def _list_pods(client: Client, namespace: str, selector: str) -> list[Pod]
 
 
 class Status(NamedTuple):
-    """A controller, which is None if it was deleted, and its pods. ``failure`` says why it creates none."""
+    """The current state of a controller and its pods.
+
+    ``controller`` is None if it was deleted. ``failure`` is the reason why it cannot create pods.
+    """
 
     controller: Controller | None
     replicas: Replicas
@@ -86,7 +89,7 @@ class Status(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Owner:
-    """The ``controller`` of pods that move, and the ``workload`` that people know."""
+    """The direct ``controller`` of pods that move, and its top-level ``workload``, such as a Deployment."""
 
     client: Client
     controller: Ref
@@ -95,7 +98,7 @@ class Owner:
 
     @classmethod
     def of(cls, client: Client, pod: Pod) -> Owner:
-        """Name the controller of a replica, or the ReplicaSet of a released pod."""
+        """Return the owner of a pod: its controller or, for a released pod, its former ReplicaSet."""
         if pod.move is not None:
             replica_set = Ref("ReplicaSet", pod.meta.namespace, pod.move.replica_set)
             return cls(client, replica_set, pod.move.replica_set_uid, deployment_of_released(pod))
@@ -132,7 +135,7 @@ class Owner:
         return next(valid(parse_controller, [raw]), None) if raw else None
 
     async def read_pod(self, pod: Pod) -> JSON | None:
-        """Read a pod again. None: it is gone."""
+        """Get a pod again. Return None if the pod is gone, or another pod has its name."""
         raw = await snapshot.get(self.client, PODS.item(*pod.key))
         return raw if raw and raw["metadata"]["uid"] == pod.meta.uid else None
 
@@ -151,7 +154,7 @@ class Owner:
         return devices
 
     async def until_gone(self, pod: Pod) -> None:
-        """Wait until a pod that ends is gone, and has left its devices. The next moves may need its room."""
+        """Wait until a terminating pod is gone and has left its devices, which later moves may need."""
         async for _ in polls(pod.grace + SCHEDULING):
             if not await self.read_pod(pod) and not await self.devices_of(pod):
                 return
@@ -169,13 +172,16 @@ class Owner:
         return stored
 
     async def evict(self, pod: Pod, resource_version: str) -> None:
-        """The resourceVersion makes this fail if another run has just changed the pod."""
+        """Evict a pod.
+
+        Fails if the pod no longer has ``resource_version``, as after a write by another run.
+        """
         path, body = eviction(*pod.key, pod.meta.uid)
         body["deleteOptions"]["preconditions"]["resourceVersion"] = resource_version
         await self.client.request("POST", path, body=body)
 
     async def try_eviction(self, pod: Pod) -> None:
-        """Raise the error with which the API server would refuse an eviction."""
+        """Evict a pod as a dry run. Raises `ApiError` if the API server would refuse the eviction."""
         path, body = eviction(*pod.key, pod.meta.uid)
         await self.client.request("POST", path, body=body, params=DRY_RUN)
 

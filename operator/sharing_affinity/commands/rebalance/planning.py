@@ -1,4 +1,4 @@
-"""Gets a planner for a cluster or a dump, with the workloads that it needs."""
+"""Creates the planner of ``rebalance`` for a cluster or a dump, and reads the workloads that it needs."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ _MAY_BE_IDLE: Final = (CRON_JOBS, *(workloads.KINDS[kind] for kind in ("Job", "D
 
 
 def planner_for(simulation: Simulation, scope: Scope) -> Planner:
-    """Plan after the pending pods that fit have their devices."""
+    """Place the pending pods that fit, and then return a planner for the moves of ``rebalance``."""
     foresight.check_stored(simulation)
     offline.settle(simulation)
     return simulation.engine.rebalancing(simulation.now, scope)
 
 
 def idle_among(objects: Iterable[Mapping[str, Any]], simulation: Simulation) -> list[tuple[str, Pod]]:
-    """Find the kind and the next pod of each workload that no present pod stands for."""
+    """Return the kind and the next pod of each workload in ``objects`` that has no pod now."""
     kinds = {kind.kind for kind in _MAY_BE_IDLE}
     listed = (dict(raw) for raw in objects if raw["kind"] in kinds)
     found = idle_workloads.next_pods(listed, simulation.every_pod.values())
@@ -37,7 +37,7 @@ def idle_among(objects: Iterable[Mapping[str, Any]], simulation: Simulation) -> 
 
 
 async def list_idle(client: Client, simulation: Simulation) -> tuple[list[tuple[str, Pod]], list[Kind]]:
-    """As `idle_among`, for a cluster. Also returns the kinds that the caller may not list."""
+    """List the cluster's workloads without pods, as `idle_among` does, and the kinds that are forbidden."""
     reader, objects, refused = ClusterReader(client), [], []
     for kind in _MAY_BE_IDLE:
         listed, found = await reader.visible(kind)

@@ -1,4 +1,4 @@
-"""Begins the first moves of a plan, and plans again, until no move helps.
+"""Runs ``rebalance``: begins the first moves of a plan, and plans again, until no move helps.
 
 1. Replacements get their nodes one after the other, and then start side by side.
 2. The open moves of other runs are finished too. A move that takes long holds up only its own devices.
@@ -47,16 +47,19 @@ from sharing_affinity.simulator.simulation import Simulation
 T = TypeVar("T")
 
 AT_ONCE: Final = 25
-"""The most pods that start side by side."""
+"""The maximum number of replacement pods that start at the same time."""
 _PATIENCE: Final = 30.0
-"""Seconds after which further moves are planned beside those that are still open."""
+"""Seconds to wait for unfinished moves before further moves are planned."""
 _CHANGES: Final = 3
-"""A workload is left alone after it has changed this often between a plan and its move."""
+"""The number of changes between planning and moving after which a run skips a workload."""
 
 
 @dataclass(slots=True)
 class _Open:
-    """The open moves of one ReplicaSet. The pod of each is released. ``new`` has their replacements."""
+    """The unfinished moves of one ReplicaSet.
+
+    Their old pods are released, and ``new`` has the replacements.
+    """
 
     moves: list[Move] = field(default_factory=list)
     new: list[Pod] = field(default_factory=list)
@@ -64,7 +67,10 @@ class _Open:
 
 
 class Run:
-    """``tell`` gets a line for each step. ``timeout`` is the time in which a new pod has to be available.
+    """One run of ``rebalance`` on a cluster.
+
+    ``tell`` is called with a line of progress for each step. ``timeout`` is the time in which a new pod has
+    to be available.
 
     ``load`` reads the cluster, and ``outage`` says whether an operator leads.
     """
@@ -81,19 +87,19 @@ class Run:
         self._client, self._load, self._outage = client, load, outage
         self._scope, self._timeout, self._tell = scope, timeout, tell
         self.begun = 0
-        """The moves that this run has begun, whatever became of them."""
+        """The number of moves that this run has begun, including the failed ones."""
         self._done: list[Move] = []
         self._expected = 0
         self._before: Counts | None = None
         self._open: dict[Owner, _Open] = {}
         self._changes: Counter[Ref] = Counter()
         self._quotas: dict[str, int] = {}
-        """By namespace, the further pods for which its quota has room."""
+        """By namespace, the number of additional pods for which the ResourceQuota has room."""
         self._is_down = False
         self._writes_events = True
 
     async def until_balanced(self, most: float) -> RebalancePlan:
-        """Begin at most so many moves, and return those that were finished.
+        """Move pods until no move helps or ``most`` moves have begun, and return the finished moves.
 
         Raises `CommandError`, `ApiError` and `NoAnswerError`.
         """
@@ -117,7 +123,10 @@ class Run:
     # --- planning ---
 
     async def _until_adopted(self) -> None:
-        """Wait while the operator takes over the devices of a driver. It would refuse each replacement."""
+        """Wait, for a limited time, until the new SharingAffinityDrivers are Ready.
+
+        Until then, the operator would refuse replacements.
+        """
         told: set[str] = set()
         async for _ in polls(SCHEDULING):
             drivers = (await snapshot.get(self._client, DRIVERS.path) or {}).get("items") or ()
@@ -129,7 +138,7 @@ class Run:
             told |= names
 
     async def _plan(self, most: float) -> tuple[RebalancePlan, list[Move]]:
-        """Return a plan, and those of its moves that can begin now."""
+        """Plan at most ``most`` moves, and return the plan and the moves that can begin now."""
         is_told = False
         async for _ in polls(SCHEDULING):
             if not (simulation := await self._load()).outage or most <= 0:
@@ -150,7 +159,7 @@ class Run:
     # --- moves whose new pod starts first ---
 
     async def _resume(self) -> None:
-        """Follow the open moves that this run has not begun."""
+        """Continue the unfinished moves that another run has begun."""
         found: dict[Owner, list[Pod]] = {}
         for pod in await released_pods(self._client, self._scope.namespace):
             owner = Owner.of(self._client, pod)
@@ -172,7 +181,7 @@ class Run:
         await self._wait(_PATIENCE, asyncio.ALL_COMPLETED)
 
     async def _release_all(self, moves: Iterable[Move]) -> bool:
-        """Begin moves one after the other, until one fails. Returns whether there was room for any."""
+        """Begin moves in order, until one fails or a limit is reached. Return whether any move was tried."""
         has_tried = False
         for move in moves:
             if not self._has_room_for(move):
@@ -232,7 +241,7 @@ class Run:
                 self._note_done(move, new)
 
     async def _wait(self, seconds: float | None, until: str) -> None:
-        """Wait for open moves, and forget those that have ended."""
+        """Wait for the tasks of the unfinished moves, and remove the completed ones from the open moves."""
         if tasks := [batch.task for batch in self._open.values() if batch.task]:
             await asyncio.wait(tasks, timeout=seconds, return_when=until)
         for owner, batch in list(self._open.items()):
@@ -241,7 +250,10 @@ class Run:
                 del self._open[owner]
 
     async def _give_up(self, owner: Owner, pod: Pod, error: FailedError, *, only_this: bool = False) -> None:
-        """Undo the open moves of an owner, or ``only_this`` one, and learn from the error."""
+        """Undo the unfinished moves of an owner, and note the error for later plans.
+
+        With ``only_this``, only the move of ``pod`` is undone.
+        """
         self._tell(f"giving up on pod {_named(pod)}: {error}")
         removed: list[Pod] = []
         try:
@@ -339,7 +351,7 @@ class Run:
 
 
 async def _whole(writes: Awaitable[T]) -> T:
-    """Finish requests also if the run is cancelled. Otherwise a write could arrive after its undo."""
+    """Await API writes to the end even if the run is cancelled, so that no write arrives after its undo."""
     task = asyncio.ensure_future(writes)
     try:
         return await asyncio.shield(task)

@@ -1,4 +1,4 @@
-"""Tries a driver on a cluster, with real pods.
+"""Tests a driver on a cluster, with real pods.
 
 The driver needs `shareWithin`, or a key that is not preferred. The pod that must wait differs from the
 others in one way. With two different configurations, it has other settings. Otherwise it has another value

@@ -1,4 +1,4 @@
-"""The devices on which ``sharing-affinity verify`` may run, the best first, and why there is none."""
+"""Finds the devices on which ``sharing-affinity verify`` can run, best first, or the reason for none."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from sharing_affinity.engine.reports.fenced_classes import FencedClasses
 from sharing_affinity.process.command_errors import FINDINGS, CommandError
 
 PER_NODE: Final = 4
-"""The most choices on one node, so that a node that takes no pod does not use up the attempts."""
+"""The maximum number of choices on one node, so that a full node does not use up all attempts."""
 
 
 class Obstacle(IntEnum):
-    """What rules out a device, in the order of the checks. The user hears of the device that got furthest."""
+    """The checks that can rule out a device, in order. The error is about the device that got furthest."""
 
     SETTINGS = auto()
     MATCH = auto()
@@ -32,7 +32,10 @@ class Obstacle(IntEnum):
 
 
 class Choice(NamedTuple):
-    """A ``selector`` for this many free ``devices`` of a node, and the capacity requests for each sample."""
+    """A candidate for the test: a node, two samples, and their capacity requests.
+
+    ``selector`` is a CEL expression that selects a number of free ``devices`` on the node.
+    """
 
     node: str
     pair: Pair
@@ -42,7 +45,10 @@ class Choice(NamedTuple):
 
 
 class Choices:
-    """Raises `CommandError` if the driver has nothing to test."""
+    """Finds the nodes and devices on which a driver can be tested.
+
+    The constructor raises `CommandError` if the driver has nothing to test.
+    """
 
     def __init__(self, engine: Engine, driver: str) -> None:
         self._driver = driver
@@ -70,7 +76,7 @@ class Choices:
         self.refusal = CommandError(f"no node reaches a device of driver {driver}", FINDINGS)
 
     def note(self, obstacle: Obstacle, problem: str, code: int = FINDINGS) -> None:
-        """Remember why a device is of no use."""
+        """Record why a device cannot be tested, unless another device has passed at least as many checks."""
         if obstacle > self._furthest:
             self._furthest, self.refusal = obstacle, CommandError(problem, code)
 

@@ -1,4 +1,4 @@
-"""What has happened to a pod of ``sharing-affinity verify``, by the pod, its claim and its Events."""
+"""Derives the state of a test pod of ``sharing-affinity verify`` from the pod, its claim and its Events."""
 
 from __future__ import annotations
 
@@ -17,13 +17,16 @@ _ANSWER: Final = re.compile(
     r"|: rpc error: code = (?!Unavailable|DeadlineExceeded|Canceled)\w+ desc =):? (.*)",
     re.DOTALL,
 )
-"""The driver's own words. The kubelet has the same Event for a driver that it cannot reach."""
+"""Matches the driver's own error in an Event. The kubelet uses the same Event for an unreachable driver."""
 
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """``waits``: the operator found no device. ``refusals``: how often the driver gave an error, and
-    ``answer`` is the last one."""
+    """The state of a test pod.
+
+    ``waits`` says that the operator found no device. ``refusals`` counts the driver's errors, and ``answer``
+    is the last error.
+    """
 
     message: str
     allocation: JSON = field(default_factory=dict)
@@ -35,7 +38,7 @@ class Outcome:
 
 
 def of(pod: JSON | None, claim: JSON | None, events: Iterable[JSON]) -> Outcome:
-    """Judge a pod. ``events`` may be those of the whole namespace."""
+    """Return the state of a test pod. ``events`` may have all Events of the namespace."""
     status = pod["status"] if pod else {}
     if not pod or "deletionTimestamp" in pod["metadata"] or status.get("phase") in ("Failed", "Succeeded"):
         return Outcome(f"it has ended: {status.get('message') or 'something deleted it'}", ended=True)

@@ -1,8 +1,8 @@
-"""The test of ``sharing-affinity verify`` before anything is created: its device, its claims, and its pods.
+"""Plans the test of ``sharing-affinity verify`` before anything is created: its device, claims and pods.
 
 All claims select one free device, so a claim with other settings has to wait. If no attribute tells several
-devices apart, each claim takes as many of them as it can. The engine plays the test first, and a test that
-would fail with a working driver is refused.
+devices apart, each claim takes as many of them as it can. The engine simulates the test first, and a test
+that would fail with a working driver is refused.
 """
 
 from __future__ import annotations
@@ -31,17 +31,18 @@ JSON = dict[str, Any]
 LIFETIME: Final = 900
 """Seconds after which a pod ends and frees its devices, even if this command was killed."""
 MAX_SIMULATIONS: Final = 50
-"""The most choices of a device that the engine plays. Each evaluates a new selector on every device."""
+"""The maximum number of device choices to simulate. Each evaluates a new selector on every device."""
 OTHER_NAMESPACE: Final = "-other"
 """The suffix of the second namespace, for a test of ``shareWithin``."""
 
 
 @dataclass(frozen=True, slots=True)
 class VerificationPlan:
-    """All pods run on ``node``. There are two sorts of pods, with ``configs``: samples, or parameters alone.
+    """The node, claims and pods of a test. There are two sorts of pods, and all run on ``node``.
 
-    ``requests`` has the fields of the request for each, and ``labels`` the labels of its pods.
-    ``allocation`` is what the first pod will get.
+    For each sort, ``configs`` has a sample or only the driver's parameters, ``requests`` has the fields of
+    the request, and ``labels`` has the pod labels. ``allocation`` is the expected allocation of the first
+    pod.
     """
 
     driver: str
@@ -52,10 +53,13 @@ class VerificationPlan:
     allocation: Mapping[str, Any] = field(default_factory=dict)
     labels: tuple[Labels, Labels] = (NO_LABELS, NO_LABELS)
     other_namespace: bool = False
-    """The second sort of pod has a namespace of its own."""
+    """Whether the second sort of test pod runs in a separate namespace."""
 
     def policy(self) -> str:
-        """Describe the second sort of pod, if its settings are those of the first. Empty otherwise."""
+        """Describe how the second sort of test pod differs from the first in namespace or label.
+
+        Returns an empty string if the sorts differ in their settings.
+        """
         if self.other_namespace:
             return "of another namespace"
         changed = [name for name, value in self.labels[1].items() if value != self.labels[0][name]]
@@ -68,7 +72,7 @@ class VerificationPlan:
         return as_sample(self.configs[config]).configs
 
     def devices(self) -> str:
-        """The devices of the first pod and what it takes of each, for people."""
+        """Describe the first pod's devices and the capacity that it consumes, for a progress message."""
         results = self.allocation["devices"]["results"]
         consumed = [f"{name}={amount}" for name, amount in results[0].get("consumedCapacity", {}).items()]
         return " ".join((", ".join(result["device"] for result in results), *consumed))
@@ -87,7 +91,7 @@ class VerificationPlan:
         }
 
     def pod(self, name: str, image: str, config: int = 0) -> JSON:
-        """A pod that sleeps, with the claim of the same name."""
+        """Build a test pod that sleeps, and uses the claim of the same name."""
         container = {
             "name": "main",
             "image": image,
@@ -117,7 +121,7 @@ class VerificationPlan:
 
 
 def read(files: Iterable[str], driver: str) -> list[Any]:
-    """The parameters for the driver in these files, without the requests that they belong to."""
+    """Return the driver's opaque parameters from these files, without the requests that they belong to."""
     return [config for sample in samples.read(files, driver) for config in sample.configs]
 
 
@@ -145,7 +149,7 @@ def plan(
 
 
 def _simulate(engine: Engine, driver: str, choice: Choice) -> VerificationPlan | str:
-    """Play the test in the engine. Returns its plan, or the reason why it would fail."""
+    """Simulate the test in the engine. Return its plan, or the reason why the test would fail."""
     # Of overlapping partitions, only some fit together.
     for count in range(min(choice.devices, names.MAX_RESULTS_PER_CLAIM), 0, -1):
         test = _plan_of(driver, choice, count)
@@ -193,7 +197,10 @@ def _plan_of(driver: str, choice: Choice, count: int) -> VerificationPlan:
 
 @contextmanager
 def _pending(engine: Engine, test: VerificationPlan, config: int) -> Iterator[Decision]:
-    """Decide on a new pod of the test. It holds its devices until the block ends."""
+    """Add a test pod to the engine, and yield the decision.
+
+    The pod holds its devices until the block ends.
+    """
     name, namespace = str(uuid.uuid4()), test.namespace(names.VERIFY, config)
     objects = (test.claim(name, config), test.pod(name, "", config))
     for raw in objects:
@@ -208,7 +215,7 @@ def _pending(engine: Engine, test: VerificationPlan, config: int) -> Iterator[De
 
 
 def conflicting(allocation: Mapping[str, Any], *parameters: Any) -> JSON:
-    """The same devices for a claim with other parameters.
+    """Return an allocation of the same devices with other parameters, which the driver should refuse.
 
     Its timestamp is older than every taint. Otherwise the operator would conclude that a scheduler ignores
     the taint, and would stop using the driver.
@@ -223,7 +230,7 @@ def conflicting(allocation: Mapping[str, Any], *parameters: Any) -> JSON:
 
 
 def used_by_others(claims: Iterable[JSON], namespace: str, allocation: Mapping[str, Any]) -> bool:
-    """Whether a claim outside of the test's namespaces has one of the devices."""
+    """Check whether a claim outside the test's namespaces holds a device of ``allocation``."""
     own = (namespace, namespace + OTHER_NAMESPACE)
     others = (claim.get("status") or {} for claim in claims if claim["metadata"]["namespace"] not in own)
     used = {device for status in others for device in _devices(status.get("allocation") or {})}
@@ -231,7 +238,7 @@ def used_by_others(claims: Iterable[JSON], namespace: str, allocation: Mapping[s
 
 
 def common(allocation: Mapping[str, Any], other: Mapping[str, Any]) -> list[JSON]:
-    """The results of an allocation whose devices are in the other one as well."""
+    """Return the results of ``allocation`` whose devices are also in the ``other`` allocation."""
     results = (allocation.get("devices") or {}).get("results") or ()
     return [r for r, device in zip(results, _devices(allocation), strict=True) if device in _devices(other)]
 

@@ -1,4 +1,4 @@
-"""The parts of a request that bring the test's claims to one device: a selector, and amounts that fit."""
+"""Builds the selector and the capacity requests that put the claims of ``verify`` on one device."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ Amounts = Mapping[str, Quantity]
 
 
 def selector(device: PoolDevice, among: Sequence[PoolDevice]) -> tuple[str, list[PoolDevice]]:
-    """Select a device by its attributes, because a selector cannot read its name.
+    """Build a CEL selector for a device from its attributes, because a selector cannot read the name.
 
     Returns the expression, and all devices that it selects.
     """
@@ -41,7 +41,7 @@ def selector(device: PoolDevice, among: Sequence[PoolDevice]) -> tuple[str, list
 
 
 def _value(device: PoolDevice, name: str) -> Any:
-    """The value of an attribute. None also for a version or a list."""
+    """Return the value of a device attribute. None if the attribute is missing, a version or a list."""
     typed = device.device.attributes.get(name, {})
     return next((typed[kind] for kind in ("string", "int", "bool") if kind in typed), None)
 
@@ -71,7 +71,7 @@ def amounts(given: Sequence[Amounts], device: Device, driver: str) -> tuple[Amou
 
 
 def _smallest(of: Capacity) -> Quantity:
-    """The smallest amount above zero that the request policy allows."""
+    """Return the smallest amount above zero that the capacity's request policy allows."""
     policy = of.policy
     allowed = (policy.minimum, *policy.valid_values) if policy else ()
     step = policy.step if policy else None

@@ -1,4 +1,4 @@
-"""What the files of ``sharing-affinity verify`` ask of the driver, and which two of these requests differ."""
+"""Reads the requests in the files of ``sharing-affinity verify``, and finds pairs that must not share."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from sharing_affinity.simulator.files.documents import located, read_parameters
 from sharing_affinity.simulator.files.request_keys import CLAIM_KINDS, parse
 
 _OWN: Final = ("verify-a", "verify-b")
-"""Values that no other pod should have, so that none joins the test."""
+"""Label values for the test pods. No other pod should have them, so none shares the test's device."""
 _VALUE: Final = re.compile(r"[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?")
 
 
@@ -41,7 +41,7 @@ class Sample:
     tolerations: tuple[Toleration, ...] = ()
     capacity: Mapping[str, Quantity] = field(default_factory=dict)
     labels: Labels = field(default_factory=dict)
-    """The labels of its pod."""
+    """The labels of the test pod that uses this request."""
     other_namespace: bool = False
 
 
@@ -49,7 +49,7 @@ Pair = tuple[Sample, Sample]
 
 
 def as_sample(config: Any) -> Sample:
-    """Take a sample, or the driver's parameters alone."""
+    """Return ``config`` if it is a `Sample`, or else wrap the driver's parameters in a `Sample`."""
     return config if isinstance(config, Sample) else Sample((config,))
 
 
@@ -91,7 +91,7 @@ def with_classes(
 
 
 def pairs(samples: Sequence[Sample], classes: Mapping[str, DeviceClass], pool: Pool) -> list[Pair]:
-    """Find the pairs that the pool keeps apart. Raises `CommandError` if there is none.
+    """Return the pairs of samples that may not share a device of the pool. Raises `CommandError` if none.
 
     A pair differs in one way only: in its settings, or else in one label, or else in its namespace.
     """
@@ -132,7 +132,7 @@ def pairs(samples: Sequence[Sample], classes: Mapping[str, DeviceClass], pool: P
 
 
 def choose_labels(pool: Pool) -> tuple[Labels, Labels]:
-    """Return labels that the pool accepts, and another accepted value for one of them, if there is one."""
+    """Return pod labels that the pool accepts, and a second accepted value for one label, if there is any."""
     accepted = pool.accepted_values.by_key if pool.accepted_values else {}
     usual: dict[str, str] = {}
     other: dict[str, str] = {}

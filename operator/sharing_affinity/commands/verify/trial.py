@@ -31,24 +31,24 @@ if TYPE_CHECKING:
     from sharing_affinity.kube.client import Client
 
 PATIENCE: Final = 120.0
-"""Seconds for each step. The kubelet asks a driver again after 60 to 90 seconds."""
+"""The timeout of each step, in seconds. The kubelet retries a driver after 60 to 90 seconds."""
 RECOVERY: Final = 30.0
-"""Seconds in which an error of the driver may pass. The kubelet can ask several times in a few seconds."""
+"""Seconds for which a driver's error counts as temporary. The kubelet can retry within a few seconds."""
 SETTLE: Final = 3.0
 """Seconds until the operator has seen an allocation that it did not make."""
 DEPLOYMENTS: Final = Kind("Deployment", "apps/v1", "deployments", namespaced=True)
 LAST_STEP: Final = "refuse"
 _NOT_YET: Final = ('serviceaccount "default" not found', "status unknown for quota")
-"""Refusals that end when the controllers have seen a new namespace."""
+"""Errors of the API server that stop once the controllers have seen a new namespace."""
 _RIVAL: Final = "somebody else's pod uses the devices"
 _OWN_SETTINGS: Final = "use settings that no other pod has, and run this when no pod waits for a device"
 
 Verdict = tuple[str, str, str]
-"""The fields of a finding that follow its check."""
+"""The result of a step: the verdict, the message and the remedy of its finding."""
 
 
 class _InconclusiveError(Exception):
-    """A step says nothing about the driver."""
+    """A step of the test ended without showing whether the driver works."""
 
     def __init__(self, found: str, remedy: str = "run this again") -> None:
         super().__init__(found, remedy)
@@ -63,7 +63,10 @@ async def check(
     image: str | None,
     yes: bool,
 ) -> list[CheckResult]:
-    """The findings, up to the first that is not ok. Raises `CommandError` if the test cannot start."""
+    """Test a driver with real pods, and return the findings up to the first that is not ok.
+
+    Raises `CommandError` if the test cannot start.
+    """
     wanted = [("list", kind, "") for kind in (*ESSENTIAL, EVENTS, DEPLOYMENTS) if not kind.optional]
     wanted += product(("get", "create", "delete"), (NAMESPACES, PODS, CLAIMS), ("",))
     wanted += [("update", CLAIMS, part) for part in ("status", "binding") if yes]
@@ -96,7 +99,7 @@ async def _operator_image(client: Client) -> str:
 
 @dataclass(slots=True)
 class Trial:
-    """The test's objects, in namespaces of its own."""
+    """One run of the test, which creates its claims and pods in separate namespaces."""
 
     client: Client
     plan: planning.VerificationPlan
@@ -113,7 +116,7 @@ class Trial:
         return self.plan.namespace(self.namespace, int(name == "other"))
 
     async def run(self, force: bool) -> list[CheckResult]:
-        """Take the steps, up to the first that is not ok."""
+        """Run the steps of the test until one is not ok, and return their findings."""
         steps: dict[str, Callable[[], Awaitable[Verdict]]] = {
             "start": self._start,
             "share": self._share,
@@ -202,7 +205,7 @@ class Trial:
         return f"run 'sharing-affinity doctor --driver {self.plan.driver}'"
 
     def say(self, text: str) -> None:
-        """Show progress. If nobody reads it any more, the test goes on, and cleans up."""
+        """Print a line of progress. Ignore write errors, so that the test continues and cleans up."""
         with contextlib.suppress(OSError):
             print(f"{time.strftime('%H:%M:%S')} {text}", file=sys.stderr, flush=True)
 
@@ -259,7 +262,10 @@ class Trial:
         return await self._until(pod, lambda seen: seen.prepared or seen.refusals > before.refusals)
 
     async def _until(self, pod: str, done: Callable[[Outcome], bool], rivals: bool = False) -> Outcome:
-        """Wait for an outcome. With ``rivals``, give up if the pod waits for somebody else's."""
+        """Wait until ``done`` accepts the state of a test pod, and return that state.
+
+        With ``rivals``, give up if a pod from outside the test holds the devices.
+        """
         begun = looked = time.monotonic()
         while True:
             seen, now = await self._outcome(pod), time.monotonic()
@@ -284,7 +290,10 @@ class Trial:
         return outcomes.of(pod, claim, events)
 
     async def _beside(self, pod: str, seen: Outcome, holder: str) -> None:
-        """Make sure that a pod had a device of ``holder``, and that this one has not ended meanwhile."""
+        """Check that ``pod`` got a device of the pod ``holder``, and that ``holder`` still runs.
+
+        Raises `_InconclusiveError` otherwise.
+        """
         held = await self._outcome(holder)
         if held.ended:
             raise _InconclusiveError(f"pod {pod}: pod {holder} has ended")
@@ -292,10 +301,10 @@ class Trial:
             raise _InconclusiveError(f"pod {pod}: it got other devices")
 
     async def force(self, name: str, config: int) -> bool:
-        """Allocate the devices of ``other`` to a new pod like the first, if only test pods use them.
+        """Allocate the devices of the pod ``other`` to a new pod with other settings, without the operator.
 
-        Once the allocation is written, the operator gives the devices to nobody else. So the pod starts only
-        after a second look.
+        Returns False if a pod from outside the test uses the devices. Once the allocation is written, the
+        operator gives the devices to no other pod. So that check is repeated before the new pod is created.
         """
         other = await self._until("other", lambda seen: seen.prepared)
         # The settings of the first pod may come from its DeviceClass.

@@ -1,4 +1,4 @@
-"""How the conversion of extended resources gets along with the admission of other programs."""
+"""Checks that other admission webhooks and policies work with the conversion of extended resources."""
 
 from typing import Final
 

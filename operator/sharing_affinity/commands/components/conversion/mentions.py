@@ -1,4 +1,4 @@
-"""Names the validating policies that mention a converted resource. Dry runs can miss them."""
+"""Finds the validating policies that mention a converted extended resource. Dry runs can miss them."""
 
 from __future__ import annotations
 
@@ -33,7 +33,10 @@ async def check(reader: ClusterReader, resources: Sequence[str]) -> AsyncIterato
 
 
 def findings(policies: Iterable[dict[str, Any]], resources: Sequence[str]) -> Iterator[CheckResult]:
-    """A policy that also mentions the claims of pods counts as adapted."""
+    """Yield a warning for each policy that mentions one of the extended ``resources``.
+
+    A policy that also mentions ``resourceClaims`` counts as adapted to the conversion.
+    """
     for raw in policies:
         text, metadata = json.dumps(raw.get("spec")), raw["metadata"]
         name = "/".join(filter(None, (metadata.get("namespace"), metadata["name"])))

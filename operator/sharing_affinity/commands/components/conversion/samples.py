@@ -1,4 +1,4 @@
-"""Chooses the pods for dry runs.
+"""Chooses the pods for the dry runs that test the conversion of extended resources.
 
 Webhooks and policies select by labels, owners and images. So a namespace is tried with copies of its own pods
 that use the resource. A rule may be the reason why it has none, so then it is tried with a small pod.
@@ -35,7 +35,10 @@ _SMALL: Final[JSON] = {
 
 
 class Sample(NamedTuple):
-    """A pod without devices of the class. ``user`` is the container that is to ask for them."""
+    """A pod for dry runs, without its requests for devices of the class.
+
+    ``user`` is the name of the container that gets the request in a dry run.
+    """
 
     namespace: str
     device_class: DeviceClass
@@ -62,7 +65,10 @@ def containers(spec: JSON) -> list[JSON]:
 
 
 def samples(device_class: DeviceClass, namespaces: Iterable[str], pods: Iterable[JSON]) -> list[Sample]:
-    """One for each controller, or else for the namespace. Namespaces take turns, those with copies first."""
+    """Return one sample pod for each controller that uses the class, or a small pod for other namespaces.
+
+    The list alternates between namespaces. Namespaces with copies of real pods come first.
+    """
     copies: dict[str, dict[str, Sample]] = {name: {} for name in namespaces}
     for raw in pods:
         metadata = raw["metadata"]

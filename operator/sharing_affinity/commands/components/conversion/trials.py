@@ -1,7 +1,8 @@
-"""Compares dry runs of a pod with and without the conversion.
+"""Compares dry runs of a pod with and without the conversion of its extended resource.
 
-While a class does not convert yet, the pod is converted here. All webhooks then see the converted pod, though
-later only those will that run a second time. So damage counts only if the namespace has such a webhook.
+If the API server does not convert a class yet, this module converts the pod. All webhooks then see the
+converted pod, but in real use only reinvoked webhooks will. So a harmful change counts only if the namespace
+has such a webhook.
 """
 
 from __future__ import annotations
@@ -28,7 +29,10 @@ JSON = dict[str, Any]
 MOST_SAMPLES: Final = 100
 _AT_ONCE: Final = 8
 _AMOUNTS: Final = (1, 16)
-"""The second is above the usual maximum of a rule, and leaves room for the devices that a webhook adds."""
+"""The numbers of devices that the dry runs request.
+
+The second is above the usual maximum of a policy, and leaves room for devices that a webhook adds.
+"""
 _PLACEMENT: Final = ("nodeSelector", "affinity", "tolerations", "runtimeClassName", "schedulerName")
 _WEBHOOKS: Final = kinds.Kind(
     "MutatingWebhookConfiguration", "admissionregistration.k8s.io/v1", "mutatingwebhookconfigurations"
@@ -43,7 +47,7 @@ class _Result(NamedTuple):
 
 
 class _NotTriedError(Exception):
-    """The answers say nothing about the conversion."""
+    """The dry runs failed for an unrelated reason, so they say nothing about the conversion."""
 
 
 async def check(
@@ -52,7 +56,11 @@ async def check(
     active: Collection[str],
     namespaces: Mapping[str, Mapping[str, str]],
 ) -> AsyncIterator[CheckResult]:
-    """``active`` are the classes that the API server converts. ``namespaces`` has their labels."""
+    """Create each sample pod as a dry run with and without the conversion, and yield the findings.
+
+    ``active`` are the classes that the API server already converts. ``namespaces`` has the labels of each
+    namespace.
+    """
     slots = asyncio.Semaphore(_AT_ONCE)
     places: dict[_Result, set[str]] = defaultdict(set)
     untried: dict[str, str] = {}
@@ -125,7 +133,10 @@ class _Trial:
         return None
 
     async def _send(self, pod: JSON) -> tuple[JSON | None, str]:
-        """A full quota is no refusal: quotas come last in admission, and count the claim too."""
+        """Create a pod as a dry run, and return the admitted pod and the reason for a refusal.
+
+        A full quota does not count as a refusal: quotas come last in admission, and count the claim too.
+        """
         answer, refusal = await dry_run(self._client, self._sample.namespace, pod)
         if WEBHOOK_FAILED in refusal:
             raise _NotTriedError(refusal)
@@ -142,7 +153,10 @@ class _Trial:
         return {**pod, "spec": converted(_spec(pod), self._sample.device_class)}
 
     def _essence(self, pod: JSON) -> JSON:
-        """What decides on node and devices. Other fields can have generated names."""
+        """Return the parts of a pod that decide its node and devices.
+
+        Other fields can have generated names.
+        """
         spec, entries = pod["spec"], entries_of(_spec(pod), self._sample.device_class)
         templates = {e["name"]: e.get("resourceClaimTemplateName") for e in spec.get("resourceClaims", ())}
         devices = set()
@@ -162,7 +176,7 @@ def _spec(pod: JSON) -> Reader:
 def _late_webhooks(
     configurations: Iterable[JSON], labels: Mapping[str, str], sample: Sample
 ) -> Iterator[str]:
-    """The webhooks that may be called a second time. Their matchConditions are not evaluated."""
+    """Yield the names of the webhooks that may be reinvoked for the sample, ignoring matchConditions."""
     selected = {"namespaceSelector": labels, "objectSelector": sample.metadata.get("labels", {})}
     for raw in configurations:
         for webhook in Reader.document_of(raw, _WEBHOOKS.kind).each("webhooks"):
