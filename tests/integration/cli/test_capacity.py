@@ -76,7 +76,7 @@ def replica_set(site, name, subnet):
     eventually(f"a node for {name}", lambda: site.cluster.request("GET", pods)["items"])
 
 
-def test_command_files_and_metrics_agree(control_plane, namespace, tmp_path):
+def test_capacity_of_cluster_dump_and_metrics_agree(control_plane, namespace, tmp_path):
     cluster, site, kubeconfig = control_plane, Site(control_plane, namespace), control_plane.kubeconfig
     with operator.running(operator.install(cluster), "--fence-settle=0") as process:
         first, second, spare = site.node("n1"), site.node("n2"), site.node("n3", unschedulable=True)

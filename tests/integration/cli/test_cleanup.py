@@ -127,7 +127,7 @@ def test_leftovers_of_a_killed_operator_are_removed(own_control_plane: Cluster) 
     eventually("the claims to be gone", lambda: not cluster.request("GET", path)["items"])
 
 
-async def test_a_claim_that_is_freed_meanwhile_is_no_failure(own_control_plane: Cluster) -> None:
+async def test_cleanup_succeeds_when_a_claim_is_deallocated_meanwhile(own_control_plane: Cluster) -> None:
     """kube-controller-manager does this as soon as the guard of a claim without a pod is gone."""
     site = Site(own_control_plane, "default")
     metadata = {"name": "c", "annotations": {RECORD: "{}"}}
@@ -140,7 +140,7 @@ async def test_a_claim_that_is_freed_meanwhile_is_no_failure(own_control_plane: 
     assert "annotations" not in site.get_claim("c")["metadata"]
 
 
-def test_the_parameter_is_removed_after_the_definitions(own_control_plane: Cluster) -> None:
+def test_cleanup_removes_the_policy_parameter_after_the_crds_are_deleted(own_control_plane: Cluster) -> None:
     """The garbage collector keeps an object whose owner is of a kind that it has never seen."""
     cluster = own_control_plane
     cluster.kubectl("delete", "-k", str(CRDS))

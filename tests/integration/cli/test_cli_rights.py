@@ -140,7 +140,7 @@ def test_verify_names_a_missing_right_before_it_creates_anything(story: Story, t
     assert command("verify", caller, *argv) == (3, "", f"sharing-affinity verify: {missing}\n")
 
 
-def test_claims_and_pods_of_one_namespace_only(story: Story) -> None:
+def test_tenant_who_sees_one_namespace_gets_no_computed_answer(story: Story) -> None:
     """A tenant who sees devices but nobody else's claims would take the locked eth1 for clean."""
     devices_only = [
         {
@@ -169,7 +169,7 @@ def test_claims_and_pods_of_one_namespace_only(story: Story) -> None:
     assert "cannot list resourceclaims.resource.k8s.io, pods" in said
 
 
-def test_no_command_gives_a_verdict_on_the_cluster_to_a_tenant(story: Story, tmp_path: Path) -> None:
+def test_commands_give_no_cluster_wide_verdict_to_a_tenant(story: Story, tmp_path: Path) -> None:
     tenant, file = story.caller("tenant", role="edit", within=story.namespace), tmp_path / "driver.json"
     driver = {"apiVersion": "sharingaffinity.dev/v1alpha1", "kind": "SharingAffinityDriver"}
     file.write_text(
@@ -205,7 +205,7 @@ def test_cleanup_names_the_kinds_that_it_could_not_search(story: Story) -> None:
     assert "mutatingadmissionpolicybindings.admissionregistration.k8s.io: permission denied, so more" in said
 
 
-def test_a_pod_that_waits_and_one_that_is_not_there(story: Story) -> None:
+def test_explain_gives_reasons_for_a_pending_pod_and_an_error_for_a_missing_pod(story: Story) -> None:
     admin = story.cluster.kubeconfig
     story.hold(story.namespace, "also", "c", "eth2")
     content = read("explain", admin, "pod", "mine", "-n", story.namespace, code=1)
@@ -219,7 +219,7 @@ def test_a_pod_that_waits_and_one_that_is_not_there(story: Story) -> None:
     story.let_go(story.namespace, "also")
 
 
-def test_watch_prints_a_line_for_every_change(story: Story) -> None:
+def test_locks_watch_prints_a_line_for_every_change(story: Story) -> None:
     viewer = story.caller("watcher", role="sharing-affinity-view")
     argv = ["locks", "--watch", "-o", "json", "--pool", story.there, "--kubeconfig", str(viewer)]
     process = subprocess.Popen(

@@ -41,7 +41,7 @@ def examine(kubeconfig: Path, *checks: str) -> list[dict[str, Any]]:
 
 
 @pytest.mark.parametrize("profile", ["nic", "fpga"])
-def test_rights_are_those_of_the_manifests(profile: str) -> None:
+def test_doctor_checks_the_same_rights_that_the_driver_manifests_grant(profile: str) -> None:
     objects = list(load_all((MANIFESTS / f"driver-{profile}" / "rbac.yaml").read_text()))
     (role,) = (obj for obj in objects if obj["kind"] == "ClusterRole")
     granted = {
@@ -55,7 +55,7 @@ def test_rights_are_those_of_the_manifests(profile: str) -> None:
     assert granted == set(doctor.rights(f"{profile}.sharingaffinity.dev"))
 
 
-def test_a_missing_right(control_plane: Cluster) -> None:
+def test_doctor_names_a_right_that_the_driver_lacks(control_plane: Cluster) -> None:
     Product(control_plane).install("driver-nic")
     kubeconfig = control_plane.kubeconfig
     wait_for("all rights", lambda: examine(kubeconfig, "rights")[0]["verdict"] == doctor.OK)
@@ -76,7 +76,7 @@ def test_a_missing_right(control_plane: Cluster) -> None:
 @pytest.mark.parametrize(
     "words", [["doctor"], ["preflight"], ["preflight", "-f", "examples/two-subnets.yaml"]]
 )
-def test_each_kind_is_listed_once(control_plane: Cluster, words: list[str]) -> None:
+def test_doctor_and_preflight_list_each_kind_only_once(control_plane: Cluster, words: list[str]) -> None:
     with mock.patch.object(snapshot, "pages", wraps=snapshot.pages) as pages:
         main([*words, f"--kubeconfig={control_plane.kubeconfig}"])
     listed = Counter((call.args[1].path, *call.args[2:]) for call in pages.call_args_list)
@@ -96,7 +96,7 @@ def gate_off() -> Iterator[Cluster]:
         cluster.down()
 
 
-def test_a_disabled_gate_and_missing_custom_resources(gate_off: Cluster) -> None:
+def test_doctor_reports_a_disabled_feature_gate_and_missing_crds(gate_off: Cluster) -> None:
     devices, metadata = examine(gate_off.kubeconfig, "fields")
     assert devices["remedy"] == "enable feature gate DRAConsumableCapacity"
     assert metadata["remedy"] == "install the custom resource definitions"

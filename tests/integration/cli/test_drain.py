@@ -162,7 +162,7 @@ def rack(control_plane, namespace, kubeconfig):
     made.close()
 
 
-def test_a_budget_refuses_and_then_allows_and_replacements_stay_off(rack, operator):
+def test_drain_retries_until_the_budget_allows_and_replacements_avoid_the_device(rack, operator):
     rack.adopt()
     pods = rack.serve("web", 2)
     rack.budget("keep", "web", 0)
@@ -224,7 +224,7 @@ def test_a_namespace_at_its_lock_limit_is_drained_within_its_budget(rack, operat
         rack.uncordon()
 
 
-def test_a_namespace_at_its_lock_limit_leaves_a_lost_node(rack, operator):
+def test_pods_on_a_lost_node_are_replaced_although_their_namespace_is_at_its_lock_limit(rack, operator):
     old, spare = at_the_limit(rack, terminationGracePeriodSeconds=3)
     taints = [{"key": "node.kubernetes.io/unreachable", "effect": e} for e in ("NoSchedule", "NoExecute")]
     node = f"/api/v1/nodes/{rack.there}"
@@ -244,7 +244,7 @@ def test_a_namespace_at_its_lock_limit_leaves_a_lost_node(rack, operator):
     assert driver["lockLimits"] == [{"namespace": rack.namespace, "devices": 1, "limit": 1}]
 
 
-def test_an_unreconstructable_device_becomes_usable(rack, operator):
+def test_drain_makes_a_device_with_conflicting_holders_usable_again(rack, operator):
     for name in ("a", "b"):
         rack.hold(name, name)
         rack.pod(name)
@@ -262,7 +262,7 @@ def test_an_unreconstructable_device_becomes_usable(rack, operator):
     assert rack.allocation("waits") == (rack.pool, "eth1")
 
 
-def test_a_dry_run_changes_nothing(rack):
+def test_dry_run_of_drain_changes_nothing(rack):
     (pod,) = rack.serve("web")
     rack.budget("keep", "web", 1)
     before = rack.get_pod(pod)
@@ -288,7 +288,7 @@ def test_a_dry_run_changes_nothing(rack):
     assert rack.cordons() == [CORDON]
 
 
-def test_pods_that_lose_something_need_flags_and_daemons_move(rack):
+def test_drain_needs_flags_for_bare_pods_and_empty_dirs_and_evicts_daemon_set_pods(rack):
     rack.run("bare")
     rack.until_bound("bare")
     rack.serve("cache", volumes=[{"name": "scratch", "emptyDir": {}}])
@@ -306,7 +306,7 @@ def test_pods_that_lose_something_need_flags_and_daemons_move(rack):
     eventually("the replacements", lambda: rack.in_use() == ["eth2", "eth2"])
 
 
-def test_a_drain_warns_of_the_jobs_that_it_can_fail(rack):
+def test_drain_warns_when_its_evictions_can_fail_a_job(rack):
     for name, limit in (("frail", 1), ("tough", 2)):
         spec = {"parallelism": 2, "backoffLimit": limit}
         rack.add(apps.template(name, rack.claim_spec()), apps.workload("Job", name, name, **spec))
@@ -322,7 +322,7 @@ def test_a_drain_warns_of_the_jobs_that_it_can_fail(rack):
     rack.cluster.kubectl("delete", "-n", rack.namespace, "jobs", "--all", "--wait=false")
 
 
-def test_a_pod_with_a_claim_from_a_webhook_needs_no_force(rack, operator, tmp_path):
+def test_drain_needs_no_force_for_a_pod_whose_claim_comes_from_a_webhook(rack, operator, tmp_path):
     def inject(pod):
         body = {"metadata": {"generateName": "own-"}, "spec": rack.claim_spec()}
         name = rack.cluster.request("POST", rack.path("claim"), body)["metadata"]["name"]
@@ -344,7 +344,7 @@ def test_a_pod_with_a_claim_from_a_webhook_needs_no_force(rack, operator, tmp_pa
 
 
 @pytest.mark.parametrize("way", ["by name", "tolerates the cordon"])
-def test_replacements_that_pass_the_cordon_are_not_evicted_again(rack, way):
+def test_drain_does_not_evict_a_replacement_that_returns_to_the_cordoned_device(rack, way):
     claim, pod = rack.claim_spec(), {"terminationGracePeriodSeconds": 30}
     if way == "by name":
         rack.claim("shared")
@@ -368,7 +368,7 @@ def test_replacements_that_pass_the_cordon_are_not_evicted_again(rack, way):
     assert "deletionTimestamp" not in rack.get_pod(second)["metadata"]
 
 
-def test_an_allocation_under_way_is_evicted_before_its_bind(rack):
+def test_drain_evicts_an_unbound_pod_that_is_allocated_just_after_the_cordon(rack):
     rack.claim("late")
     rack.pod("late", schedulerName="slow")
     with rack.draining("--force", "--settle=5s") as drain:
@@ -382,7 +382,7 @@ def test_an_allocation_under_way_is_evicted_before_its_bind(rack):
     assert (code, rack.gone("late"), rack.in_use()) == (0, True, []), said
 
 
-def test_an_allocator_that_ignores_the_cordon_ends_the_drain(rack):
+def test_drain_fails_when_an_allocator_ignores_the_cordon(rack):
     (slow,) = rack.serve("slow", terminationGracePeriodSeconds=30)
     (quick,) = rack.serve("quick")
     with rack.draining("--force", "--settle=0") as drain:
@@ -396,7 +396,7 @@ def test_an_allocator_that_ignores_the_cordon_ends_the_drain(rack):
     assert "late got the device in spite of the cordon" in said
 
 
-def test_admin_access_holds_nothing_and_an_unused_claim_is_named(rack):
+def test_drain_ignores_admin_access_and_names_an_unused_claim(rack):
     label = "resource.kubernetes.io/admin-access=true"
     rack.cluster.kubectl("label", "namespace", rack.namespace, label)
     monitor = rack.claim_spec()
@@ -432,7 +432,7 @@ def test_the_cordon_stays_after_ctrl_c_and_uncordon_ends_a_drain(rack):
     assert (code, "was uncordoned during the drain" in said, "stays cordoned" in said) == (1, True, False)
 
 
-def test_missing_rights_are_named_before_any_change(rack):
+def test_drain_names_missing_rights_before_it_changes_anything(rack):
     (pod,) = rack.serve("web")
     admin = rack.caller("admin", role="sharing-affinity-admin")
     refused = rack.drain(caller=admin)
@@ -447,7 +447,7 @@ def test_missing_rights_are_named_before_any_change(rack):
     assert (rack.cordons(), rack.gone(pod)) == ([], False)
 
 
-def test_names_are_checked(rack):
+def test_drain_rejects_a_misspelt_or_ambiguous_device_name(rack):
     misspelt = command(rack.drainer, "drain", "device", f"{rack.pool}/eht1")
     assert (misspelt.returncode, f'did you mean "{rack.eth1}"?' in misspelt.stderr) == (2, True)
     other = f"other-{rack.driver}"
@@ -478,7 +478,7 @@ def test_nothing_changes_without_device_taint_rules(control_plane_1_36, namespac
         site.close()
 
 
-def test_cordon_leaves_the_holders(rack):
+def test_cordon_taints_the_device_and_keeps_its_claims(rack):
     def cordon(*flags, caller=rack.drainer):
         run = command(caller, "cordon", "device", rack.eth1, *flags)
         return run.returncode, run.stdout.removeprefix(f"device {rack.eth1} ").strip()

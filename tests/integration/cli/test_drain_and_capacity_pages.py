@@ -50,7 +50,7 @@ def add_node(cluster, name, gpus):
     cluster.kubectl("wait", "--for=condition=Ready", "sad", "--all", "--timeout=2m", timeout=130)
 
 
-def test_devices_are_drained_and_repacked(plane, operator, reader):
+def test_manual_pages_on_drain_capacity_and_repacking_work_as_written(plane, operator, reader):
     add_node(plane[0], "node-a", 2)
     for page in (gpu_pages.DRAIN_DEVICE, gpu_pages.CAPACITY):
         reader.follow(page)
@@ -59,7 +59,7 @@ def test_devices_are_drained_and_repacked(plane, operator, reader):
     gpu_pages.assert_nothing_is_left(reader)
 
 
-def test_the_nodes_of_a_full_cluster_are_drained(plane, reader):
+def test_manual_steps_for_draining_nodes_work_on_a_full_cluster(plane, reader):
     before, after = gpu_pages.DRAIN_NODES.split("\nThen add a node")
     add_node(plane[0], "node-a", 1)
     reader.follow(before)

@@ -117,7 +117,7 @@ def read_by_kubectl(cluster, *arguments):
     return found
 
 
-def test_random_files(control_plane, tmp_path):
+def test_random_yaml_files_are_read_as_kubectl_reads_them(control_plane, tmp_path):
     files = {}
     for seed in range(1500):
         content, count = Writer(seed).file()
@@ -143,7 +143,9 @@ def test_random_files(control_plane, tmp_path):
 
 @pytest.mark.parametrize("recursive", [False, True])
 @pytest.mark.parametrize("argument", ["{0}", "{0}/", "{0}/a*", "{0}/b.yml,{0}/c.txt", "{0}/a"])
-def test_directories_and_patterns(control_plane, tmp_path, argument, recursive):
+def test_directories_and_globs_give_the_same_objects_as_in_kubectl(
+    control_plane, tmp_path, argument, recursive
+):
     names = (
         "b.yml a.yaml a/z.json a/deep/x.yaml a-b.yaml B.yaml 10.yml 9.yml .h.yaml c.txt d.YAML e.yml/f.yml"
     )

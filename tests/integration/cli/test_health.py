@@ -31,7 +31,7 @@ FLAGS = ("--fence-settle=1", "--cool-down=2")
 BINDINGS = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings"
 
 
-def test_doctor_follows_the_installation(own_control_plane):
+def test_doctor_findings_change_as_the_operator_is_installed_broken_and_stopped(own_control_plane):
     cluster, admin = own_control_plane, own_control_plane.kubeconfig
     site = Site(cluster, "default")
     found = doctor(admin)
@@ -70,7 +70,7 @@ def test_doctor_waits_for_a_new_installation(own_control_plane):
     assert re.search(r"^ok +version .*^warning +webhook ", table, re.MULTILINE | re.DOTALL)
 
 
-def test_doctor_judges_drivers_without_an_operator(kubeconfig, site):
+def test_doctor_finds_faults_of_drivers_while_no_operator_runs(kubeconfig, site):
     def slices(driver):
         return doctor(site.cluster.kubeconfig, "--driver", driver)["wrong"]["slices"]
 
@@ -82,7 +82,7 @@ def test_doctor_judges_drivers_without_an_operator(kubeconfig, site):
     assert "lacks the taint" in slices(site.driver)
 
 
-def test_explain_has_the_leaders_settings_and_notices_its_end(kubeconfig, site):
+def test_explain_uses_the_settings_of_the_leader_and_notices_when_it_stops(kubeconfig, site):
     viewer = site.caller("viewer", role="sharing-affinity-view")
     site.publish(site.node("n1"))
     site.run("pod", schedulerName="other")
@@ -105,7 +105,7 @@ def test_explain_has_the_leaders_settings_and_notices_its_end(kubeconfig, site):
     assert said(*alone)[0] == 3, "whether the pod fits depends on nodes"
 
 
-def test_a_leader_that_cannot_write_is_not_healthy(own_control_plane):
+def test_doctor_reports_a_leader_that_may_not_write_allocations(own_control_plane):
     site, role = Site(own_control_plane, "default"), f"{RBAC}/clusterroles/sharing-affinity-operator"
     site.publish(site.node("n1"))
     with running(install(site.cluster), *FLAGS):
@@ -123,7 +123,7 @@ def test_a_leader_that_cannot_write_is_not_healthy(own_control_plane):
         assert "leads, but allocates nothing: no allocation can be written" in found
 
 
-def test_an_operator_that_the_policy_refuses_takes_no_lease(own_control_plane):
+def test_operator_exits_without_the_lease_when_the_policy_would_refuse_its_writes(own_control_plane):
     cluster = own_control_plane
     install(cluster)
     claim = {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "spec": {}}

@@ -21,7 +21,7 @@ def start(site, *names, **spec):
     return [site.allocation(name)[1] for name in names]
 
 
-def test_the_reserve_and_pods_that_sit_badly(site, operator):
+def test_locks_says_whether_an_idle_device_is_a_reserve_or_pods_share_needlessly(site, operator):
     site.declare(allocationPolicy="Spread")
     site.publish(site.node("n1"), ["gpu0", "gpu1", "gpu2"], extractors=[SUBNET])
     assert start(site, "a", "b", "c") == ["gpu0", "gpu1", "gpu0"]

@@ -40,7 +40,7 @@ def kustomization(cli, folder, *raws, **fields):
 
 
 @pytest.mark.parametrize("command", ["simulate", "explain", "capacity", "locks", "lint"])
-def test_the_answer_is_that_for_the_output_of_kubectl(cli, control_plane, command):
+def test_flag_k_gives_the_same_answer_as_the_output_of_kubectl_kustomize(cli, control_plane, command):
     kustomization(cli, "all", *HARDWARE, resources=["objects.yaml", "../overlay"])
     Path("rendered.yaml").write_text(control_plane.kubectl("kustomize", "all"))
     expected = cli.run(command, "-o", "json", "-f", "rendered.yaml")
@@ -48,7 +48,7 @@ def test_the_answer_is_that_for_the_output_of_kubectl(cli, control_plane, comman
     assert cli.run(command, "-o", "json", "-k", "all") == expected
 
 
-def test_files_and_standard_input_beside_a_kustomization(cli, monkeypatch):
+def test_kustomization_can_be_combined_with_files_and_standard_input(cli, monkeypatch):
     content = cli.answer("simulate", "hardware.yaml", "--kustomize", "overlay")
     assert [pod["node"] for pod in content["pods"]] == ["node-a"] * 3
 
@@ -56,7 +56,7 @@ def test_files_and_standard_input_beside_a_kustomization(cli, monkeypatch):
     assert cli.answer("simulate", "-k", "overlay", "-f", "-") == content
 
 
-def test_the_later_flag_counts(cli):
+def test_later_kustomization_replaces_the_objects_of_an_earlier_one(cli):
     for first, second, count in (("base", "overlay", 3), ("overlay", "base", 1)):
         _, out, err = cli.run("simulate", "-o", "json", "-f", "hardware.yaml", "-k", first, "-k", second)
         assert len(json.loads(out)["pods"]) == count
@@ -64,13 +64,13 @@ def test_the_later_flag_counts(cli):
 
 
 @pytest.mark.parametrize("folder", ["pods", "a,b *", "-x"])
-def test_names_of_directories(cli, folder):
+def test_kustomization_directory_may_have_an_unusual_name(cli, folder):
     kustomization(cli, folder, o.claim("p", "A"), o.pod("p"))
     flag = [f"--kustomize={folder}"] if folder[0] == "-" else ["-k", folder]
     assert cli.answer("explain", *flag, "-f", "hardware.yaml", "pod", "p")["node"] == "node-a"
 
 
-def test_a_message_has_the_line_in_the_output_of_kubectl(cli, control_plane):
+def test_error_names_the_line_in_the_output_of_kubectl_kustomize(cli, control_plane):
     kustomization(cli, "bad", *APP, workload("Job", "batch", "blue", parallelism=-1))
     code, _, err = cli.run("simulate", "-k", "bad")
     found = re.fullmatch(r"<kubectl kustomize bad>:(\d+): Job default/batch: spec.parallelism: is .*\n", err)

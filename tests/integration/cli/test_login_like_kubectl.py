@@ -293,7 +293,9 @@ def take_record(endpoints: Endpoints) -> Json:
 
 @pytest.mark.filterwarnings("ignore::urllib3.exceptions.InsecureRequestWarning")
 @pytest.mark.parametrize("case", ACCEPTED.values(), ids=list(ACCEPTED))
-def test_we_arrive_as_kubectl_does(case: Case, kubectl: Any, endpoints: Endpoints) -> None:
+def test_clients_reach_the_server_with_the_same_identity_and_route_as_kubectl(
+    case: Case, kubectl: Any, endpoints: Endpoints
+) -> None:
     run = kubectl(case)
     assert endpoints.arrived, run.stderr
     expected = take_record(endpoints)
@@ -324,7 +326,9 @@ def test_flags_impersonate_as_in_kubectl(case: Case, flags: str, kubectl: Any, e
 
 
 @pytest.mark.parametrize(("case", "message"), REFUSED.values(), ids=list(REFUSED))
-def test_we_refuse_what_kubectl_refuses(case: Case, message: str, kubectl: Any, endpoints: Endpoints) -> None:
+def test_clients_refuse_the_kubeconfigs_that_kubectl_refuses(
+    case: Case, message: str, kubectl: Any, endpoints: Endpoints
+) -> None:
     assert kubectl(case).returncode
     assert not endpoints.arrived
 

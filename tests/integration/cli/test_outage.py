@@ -21,7 +21,7 @@ def cell(cluster, kind, column, *which):
     return row[header.index(column) :].partition(" ")[0]
 
 
-def test_commands_and_tables_show_an_outage(kubeconfig, site, tmp_path):
+def test_commands_and_kubectl_tables_show_that_the_operator_is_down(kubeconfig, site, tmp_path):
     cluster, admin = site.cluster, site.cluster.kubeconfig
     site.publish(node := site.node("n1"))
     (file := tmp_path / "driver.json").write_text(json.dumps(o.affinity_driver([SUBNET], site.driver)))
@@ -70,7 +70,7 @@ def test_commands_and_tables_show_an_outage(kubeconfig, site, tmp_path):
 
 
 @pytest.mark.parametrize("plural", ["sharingaffinitydrivers", "sharingaffinitynodegroups"])
-async def test_a_heartbeat_changes_only_its_own_field(plural, site):
+async def test_heartbeat_patch_changes_no_other_status_field(plural, site):
     """The status of the definition is copied to another group, so that other tests keep theirs."""
     cluster, group = site.cluster, f"{site.tag}.example.com"
     definition = yaml.safe_load((ROOT / f"crds/sharingaffinity.dev_{plural}.yaml").read_text())

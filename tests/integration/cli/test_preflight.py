@@ -33,7 +33,7 @@ def findings(kubeconfig: Path, *flags: str) -> list[Json]:
     return found
 
 
-def test_claims_that_the_policies_refuse(own_control_plane: Cluster) -> None:
+def test_preflight_lists_existing_claims_that_the_policies_would_refuse(own_control_plane: Cluster) -> None:
     """On a cluster without the policies, as before an install."""
     spec: Json = {"devices": {"requests": [{"name": "nic", "exactly": {"deviceClassName": "nic"}}]}}
     tolerant: Json = {"devices": {"requests": [{"name": "nic", "exactly": {"deviceClassName": "nic"}}]}}
@@ -56,7 +56,7 @@ def test_claims_that_the_policies_refuse(own_control_plane: Cluster) -> None:
     assert others == {"API server": "ok", "feature gates": "ok", "permissions": "ok", "pods": "ok"}
 
 
-def test_the_lease_of_an_uninstalled_old_operator_is_no_obstacle(own_control_plane: Cluster) -> None:
+def test_preflight_ignores_the_lease_of_an_uninstalled_old_operator(own_control_plane: Cluster) -> None:
     metadata, spec = {"name": "operator", "namespace": "default"}, {"holderIdentity": "one"}
     own_control_plane.apply(
         {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec}
@@ -64,7 +64,7 @@ def test_the_lease_of_an_uninstalled_old_operator_is_no_obstacle(own_control_pla
     assert wrong(own_control_plane, "version", "--lease=default/operator") == []
 
 
-def test_a_user_who_may_not_install(control_plane: Cluster) -> None:
+def test_preflight_reports_missing_permissions_to_install(control_plane: Cluster) -> None:
     control_plane.kubectl("apply", "--server-side", "-k", str(MANIFESTS / "operator/access"))
     account = control_plane.service_account_kubeconfig("sharing-affinity-system", "sharing-affinity-operator")
     (finding,) = (one for one in findings(account) if one["check"] == "permissions")
@@ -73,7 +73,9 @@ def test_a_user_who_may_not_install(control_plane: Cluster) -> None:
     assert [one["verdict"] for one in findings(account) if one["check"] == "pods"] == ["unknown"]
 
 
-def test_permissions_are_those_of_the_manifests(control_plane: Cluster) -> None:
+def test_preflight_checks_permissions_for_exactly_the_cluster_scoped_kinds_of_the_manifests(
+    control_plane: Cluster,
+) -> None:
     rendered = control_plane.kubectl("kustomize", str(MANIFESTS / "overlays/default"))
     paths = [control_plane.api.resource_path(one).split("/")[1:] for one in load_all(rendered)]
     # /api/VERSION/PLURAL/NAME and /apis/GROUP/VERSION/PLURAL/NAME; those in a namespace are longer.
@@ -90,7 +92,7 @@ def wrong(cluster: Cluster, check: str, *flags: str) -> list[str]:
 @pytest.mark.parametrize(
     ("resource", "little", "enough"), [("pods", "3", "4"), ("limits.memory", "1Gi", "1536Mi")]
 )
-def test_a_quota_for_some_of_the_replicas(
+def test_preflight_reports_a_quota_that_is_too_small_for_all_replicas(
     control_plane: Cluster, namespace: str, resource: str, little: str, enough: str
 ) -> None:
     quotas.limit(control_plane, namespace, {resource: little})
@@ -100,7 +102,7 @@ def test_a_quota_for_some_of_the_replicas(
     assert wrong(control_plane, "quota", "-n", namespace) == []
 
 
-def test_a_quota_that_demands_cpu_limits(control_plane: Cluster, namespace: str) -> None:
+def test_preflight_reports_a_quota_that_requires_cpu_limits(control_plane: Cluster, namespace: str) -> None:
     quotas.limit(control_plane, namespace, {"limits.cpu": "10"})
     wait_for("the quota", lambda: wrong(control_plane, "pods", "-n", namespace))
     operator, webhook = wrong(control_plane, "pods", "-n", namespace)
@@ -111,7 +113,9 @@ def test_a_quota_that_demands_cpu_limits(control_plane: Cluster, namespace: str)
 GKE = "gke.io/optimize-utilization-scheduler"
 
 
-def test_admission_that_changes_the_scheduler(control_plane: Cluster, namespace: str, tmp_path: Path) -> None:
+def test_preflight_reports_admission_that_changes_the_scheduler_name(
+    control_plane: Cluster, namespace: str, tmp_path: Path
+) -> None:
     def found(*flags: str) -> list[str]:
         return wrong(control_plane, "pods", "-n", namespace, *flags)
 
@@ -130,14 +134,18 @@ def test_admission_that_changes_the_scheduler(control_plane: Cluster, namespace:
         assert found(f"--manifests={files['gke']}") == []
 
 
-def test_admission_that_adds_a_scheduling_gate(control_plane: Cluster, namespace: str) -> None:
+def test_preflight_reports_admission_that_adds_a_scheduling_gate(
+    control_plane: Cluster, namespace: str
+) -> None:
     with changing_pods(control_plane, namespace, "schedulingGates", [{"name": "kueue.x-k8s.io/admission"}]):
         operator, _ = wrong(control_plane, "pods", "-n", namespace)
     assert "adds the scheduling gate kueue.x-k8s.io/admission" in operator
     assert "managedJobsNamespaceSelector" in operator
 
 
-def test_tainted_nodes_and_an_unusual_api_server_port(own_control_plane: Cluster, tmp_path: Path) -> None:
+def test_preflight_reports_tainted_nodes_and_a_blocked_api_server_port(
+    own_control_plane: Cluster, tmp_path: Path
+) -> None:
     cluster = own_control_plane
     cluster.add_node("gpu", taints=[{"key": "gpu", "effect": "NoSchedule"}])
     # An API server on loopback does not publish its port.
@@ -168,7 +176,9 @@ def test_tainted_nodes_and_an_unusual_api_server_port(own_control_plane: Cluster
         ("{kind: Deployment, spec: {replicas: two}}", "spec.replicas"),
     ],
 )
-def test_bad_manifests(tmp_path: Path, capsys: pytest.CaptureFixture[str], text: str, problem: str) -> None:
+def test_preflight_exits_with_2_for_invalid_manifests(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], text: str, problem: str
+) -> None:
     (tmp_path / "bad.yaml").write_text(text)
     assert (
         main(["preflight", f"--manifests={tmp_path / 'bad.yaml'}", f"--kubeconfig={tmp_path / 'none'}"]) == 2
@@ -180,7 +190,7 @@ def test_bad_manifests(tmp_path: Path, capsys: pytest.CaptureFixture[str], text:
     ("version", "named"), [("", "0.1.0"), ("0.5.0", "0.5.0"), ("0.6.0", None), (__version__, None)]
 )
 @pytest.mark.parametrize("holder", ["one", ""], ids=["running", "stopped"])
-def test_an_operator_that_is_too_old_for_an_upgrade(
+def test_preflight_reports_an_operator_that_is_too_old_to_upgrade(
     control_plane: Cluster, namespace: str, version: str, named: str | None, holder: str
 ) -> None:
     control_plane.kubectl("apply", "--server-side", "-k", str(MANIFESTS / "operator/access"))

@@ -34,7 +34,7 @@ def shop(plane, leader):
         yield Shop(stage)
 
 
-def test_the_new_pod_starts_first_and_no_workload_is_edited(shop):
+def test_rebalance_starts_the_new_pod_first_and_edits_no_workload(shop):
     shop.fill()
     generations = ("get", "deployments,replicasets", "-o=jsonpath={.items[*].metadata.generation}")
     before, foreseen = shop.kubectl(*generations), shop.rebalance("--dry-run")
@@ -48,7 +48,7 @@ def test_the_new_pod_starts_first_and_no_workload_is_edited(shop):
     assert not shop.rebalance()["moves"]
 
 
-def test_a_new_pod_that_never_gets_ready_changes_nothing(shop):
+def test_move_is_undone_when_the_new_pod_never_becomes_ready(shop):
     shop.fill()
     shop.stage.starting = False
     answer = shop.rebalance("--timeout=1s")
@@ -57,7 +57,7 @@ def test_a_new_pod_that_never_gets_ready_changes_nothing(shop):
     assert ("Warning", "MoveFailed") in shop.events("deployment", "reports")
 
 
-def test_doctor_names_a_killed_move_and_two_runs_finish_it(shop):
+def test_doctor_reports_an_interrupted_move_and_two_parallel_runs_finish_it(shop):
     shop.fill()
     shop.interrupt()
     assert "is not finished" in command(shop.cluster.kubeconfig, "doctor").stdout
@@ -70,7 +70,7 @@ def test_doctor_names_a_killed_move_and_two_runs_finish_it(shop):
     assert len(shop.pods().keys() - shop.before) == len(shop.pods()) == 1
 
 
-def test_a_resumed_move_is_counted(shop):
+def test_rebalance_counts_a_resumed_move_in_its_result(shop):
     shop.fill()
     shop.interrupt()
     assert any(
@@ -81,7 +81,7 @@ def test_a_resumed_move_is_counted(shop):
     assert (len(answer["moves"]), answer["mixedDevices"]) == (1, {"before": 1, "after": 0})
 
 
-def test_a_move_is_no_success_if_the_old_pod_ends_before_the_new_one_is_ready(shop):
+def test_move_fails_when_the_old_pod_ends_before_the_new_pod_is_ready(shop):
     shop.fill()
     shop.stage.starting = False
     process = shop.start("--timeout=4s")
@@ -91,7 +91,7 @@ def test_a_move_is_no_success_if_the_old_pod_ends_before_the_new_one_is_ready(sh
     process.stdout.close()
 
 
-def test_a_released_pod_ends_with_its_deployment(shop):
+def test_pod_released_from_its_replica_set_is_deleted_with_its_deployment(shop):
     shop.fill()
     shop.interrupt()
     shop.kubectl("delete", "deployment/reports")
@@ -106,7 +106,7 @@ def test_a_move_is_undone_if_its_deployment_was_scaled_down(shop):
     eventually("both pods to end", lambda: not shop.pods())
 
 
-def test_a_stateful_set_needs_the_flag(shop):
+def test_stateful_set_pod_moves_only_with_allow_downtime(shop):
     shop.fill("StatefulSet", "Spread")
     assert any("--allow-downtime" in pod["reason"] for pod in shop.rebalance()["stays"])
     assert not shop.stage.evicted
@@ -115,7 +115,7 @@ def test_a_stateful_set_needs_the_flag(shop):
 
 
 @pytest.mark.parametrize("resource", ["pods", "count/resourceclaims.resource.k8s.io"])
-def test_a_full_quota_needs_the_flag(shop, resource):
+def test_pod_moves_only_with_allow_downtime_when_the_quota_is_full(shop, resource):
     shop.fill()
     shop.kubectl("create", "quota", "full", f"--hard={resource}=4")
     eventually("the quota", lambda: "4" in shop.kubectl("get", "quota/full", "-o=jsonpath={.status.used}"))
@@ -133,7 +133,7 @@ def test_a_quota_with_room_for_one_pod_lets_pods_move_one_after_the_other(shop):
     assert ([move["downtime"] for move in answer["moves"]], answer["failed"]) == ([False, False], [])
 
 
-def test_a_scheduling_gate_that_stays_counts_as_a_full_quota(shop):
+def test_move_is_undone_without_failure_when_the_new_pod_keeps_a_scheduling_gate(shop):
     shop.fill()
     gates = [{"name": "example.com/queue"}]
     with changing_pods(shop.cluster, shop.stage.namespace, "schedulingGates", gates):
@@ -161,7 +161,7 @@ def test_up_to_max_surge_pods_move_at_once(shop, surge, at_once):
     assert "UnmanagedPods" not in shop.kubectl("get", "events")
 
 
-def test_a_replacement_gets_the_zone_that_keeps_its_constraint(shop):
+def test_replacement_goes_to_the_zone_that_keeps_its_topology_spread(shop):
     """kube-scheduler counts the old pod, so by itself it would put the new one into the other zone."""
     stage = shop.stage
     shop.kubectl("cordon", f"n-{stage.tag}")
@@ -180,7 +180,7 @@ def test_a_replacement_gets_the_zone_that_keeps_its_constraint(shop):
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
-def test_a_signal_undoes_the_open_moves(shop, number):
+def test_rebalance_undoes_unfinished_moves_on_a_signal(shop, number):
     shop.fill()
     assert shop.interrupt(number) == 130
     eventually("the new pod to end", shop.is_as_before)
@@ -202,7 +202,7 @@ def test_an_undo_leaves_no_deletion_cost_on_a_new_pod_that_stays(shop):
     )
 
 
-def test_a_killed_move_gets_a_warning_and_its_pod_keeps_a_controller(shop):
+def test_killed_rebalance_causes_a_warning_event_and_no_other_controller_adopts_the_pod(shop):
     shop.fill()
     pod = {"nodeSelector": {"pool": "none"}, "containers": [{"name": "main", "image": "none"}]}
     spec = {
@@ -233,7 +233,7 @@ def test_two_runs_that_start_together_finish_all_moves(shop):
 
 
 @pytest.mark.parametrize("pod_hash", ["not a label!", "5c8"])
-def test_a_tenants_bad_mark_stops_no_other_move(shop, pod_hash):
+def test_invalid_move_annotation_on_one_pod_stops_no_other_move(shop, pod_hash):
     shop.fill()
     move = {"version": 1, "replicaSet": f"x-{pod_hash}", "replicaSetUID": "u", "templateHash": pod_hash}
     metadata = {"name": "bad", "labels": {"sharingaffinity.dev/moving": "true"}}
@@ -262,13 +262,13 @@ def test_a_move_of_version_0_7_is_undone_and_made_again(shop):
     assert (len(answer["moves"]), answer["failed"], len(shop.pods())) == (1, [], 1)
 
 
-def test_a_pod_that_has_changed_a_label_of_its_template_moves(shop):
+def test_pod_moves_although_a_label_from_its_template_was_changed(shop):
     shop.fill(labels={"app": "reports", "role": "standby"})
     shop.kubectl("label", "pods", "--selector=app=reports", "--overwrite", "role=leader")
     assert len(shop.rebalance()["moves"]) == 1
 
 
-def test_a_single_writer_never_runs_twice(shop):
+def test_new_pod_is_not_bound_before_the_old_one_ends_when_max_surge_is_zero(shop):
     shop.fill(spec={"strategy": {"rollingUpdate": {"maxSurge": 0}}})
     shop.stage.ending = False
     with ThreadPoolExecutor() as pool:
@@ -281,7 +281,7 @@ def test_a_single_writer_never_runs_twice(shop):
 
 
 @pytest.mark.parametrize("flags", [["--max-moves=1"], []])
-def test_no_eviction_follows_one_that_does_not_recover(shop, flags):
+def test_rebalance_stops_evicting_when_an_evicted_workload_does_not_recover(shop, flags):
     for name in ("first", "second", "third", "fourth"):
         shop.serve("StatefulSet", name, 1)
     shop.stage.publish(shop.stage.node("m"), ["gpu0", "gpu1"], slots=4, extractors=None, fenced=False)
@@ -299,7 +299,7 @@ def test_a_move_that_fails_counts_for_max_moves(shop):
     assert len(shop.rebalance("--max-moves=1", "--timeout=1s")["failed"]) == 1
 
 
-def test_a_dry_run_needs_no_right_to_write(shop):
+def test_dry_run_of_rebalance_needs_no_write_permission(shop):
     shop.fill()
     shop.kubeconfig = shop.stage.caller("reader", role="sharing-affinity-admin")
     assert shop.rebalance("--dry-run")["moves"]

@@ -41,7 +41,9 @@ def must_be_found(answer):
 
 @pytest.mark.parametrize("round_", first(1, range(10)))
 @pytest.mark.parametrize("kind", damage.manifests())
-def test_what_the_server_refuses_does_not_pass(control_plane, namespace, tmp_path, capsys, kind, round_):
+def test_simulate_and_lint_reject_manifests_that_the_api_server_refuses(
+    control_plane, namespace, tmp_path, capsys, kind, round_
+):
     cli, manifests = Cli(tmp_path, capsys), damage.manifests()
     correct = manifests.pop(kind)
     needed = [
@@ -72,7 +74,7 @@ def test_what_the_server_refuses_does_not_pass(control_plane, namespace, tmp_pat
     assert refused > SEEDS / 2
 
 
-def test_what_kubectl_applies_passes(control_plane, namespace, tmp_path, capsys):
+def test_lint_accepts_unusual_manifests_that_kubectl_applies(control_plane, namespace, tmp_path, capsys):
     cli, manifests = Cli(tmp_path, capsys), damage.manifests()
     raws = [damage.with_field(manifests["Deployment"], *change) for change in damage.ODD]
     for kind in ("Deployment", "ResourceClaimTemplate", "DeviceClass"):

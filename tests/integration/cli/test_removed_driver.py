@@ -41,7 +41,9 @@ def follow(site: Site, remedy: str) -> None:
     site.cluster.kubectl(*command.split())
 
 
-def test_a_self_tainting_driver_leaves_one_node_and_then_all(kubeconfig: Path, site: Site, cli: Cli) -> None:
+def test_doctor_prints_a_command_that_deletes_the_slices_of_a_removed_driver(
+    kubeconfig: Path, site: Site, cli: Cli
+) -> None:
     first, *others = nodes = [site.node(name) for name in "abc"]
     for node in nodes:
         site.publish(node)
@@ -63,7 +65,9 @@ def test_a_self_tainting_driver_leaves_one_node_and_then_all(kubeconfig: Path, s
     assert doctor(cli, site) == []
 
 
-def test_an_adopted_driver_leaves_its_object(kubeconfig: Path, site: Site, cli: Cli) -> None:
+def test_doctor_prints_a_command_that_deletes_the_sharing_affinity_driver_of_a_removed_driver(
+    kubeconfig: Path, site: Site, cli: Cli
+) -> None:
     site.declare(SUBNET)
     (wrong,) = doctor(cli, site)
     follow(site, wrong["remedy"])

@@ -136,7 +136,7 @@ def stage(cluster, tmp_path):
     made.close()
 
 
-def test_pods_follow_each_other_and_a_pod_without_claims(stage):
+def test_simulate_predicts_pod_affinity_chains_that_include_a_pod_without_claims(stage):
     def beside(app):
         term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": app}}}
         return {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
@@ -153,7 +153,7 @@ def test_pods_follow_each_other_and_a_pod_without_claims(stage):
     assert "affinity" not in warnings
 
 
-def test_a_check_counts_only_the_pending_pods_of_the_files(stage):
+def test_fail_on_pending_counts_only_the_pods_from_the_files(stage):
     def check(*manifests):
         stage.file.write_text(yaml.safe_dump_all(manifests))
         flags = ("--cluster", "--fail-on-pending", "-n", stage.namespace, "-f", stage.file)
@@ -167,7 +167,7 @@ def test_a_check_counts_only_the_pending_pods_of_the_files(stage):
     assert (check(web), check(db)) == (0, 1)
 
 
-def test_a_new_driver_and_all_kinds_of_workloads(stage):
+def test_simulate_predicts_a_new_driver_with_all_kinds_of_workloads(stage):
     taint = {"key": "special", "effect": "NoSchedule"}
     for name, options in {"a": {}, "b": {"unschedulable": True}, "c": {"taints": [taint]}}.items():
         stage.publish(stage.node(name, **options), ["eth1"], extractors=None, fenced=False)
@@ -243,7 +243,7 @@ def likeness(pod):
         ("StatefulSet", {}, 2, {("web", True): 3}, ["red"]),
     ],
 )
-def test_a_rollout_to_another_subnet(stage, kind, strategy, devices, pods, locks):
+def test_simulate_predicts_a_rollout_to_another_subnet(stage, kind, strategy, devices, pods, locks):
     stage.publish(stage.node("a"), [f"eth{n}" for n in range(devices)])
     stage.predict_and_apply(
         *stage.templates("blue", "red"), workload(kind, "web", "blue", replicas=3, **strategy)
@@ -255,7 +255,7 @@ def test_a_rollout_to_another_subnet(stage, kind, strategy, devices, pods, locks
     assert ("the rollout stops" in found[2]) == (locks == ["blue"])
 
 
-def test_what_apply_keeps(stage):
+def test_simulate_predicts_which_stored_fields_kubectl_apply_keeps(stage):
     stage.publish(stage.node("a"), ["eth1"])
     claim = {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "metadata": {"name": "one"}}
     claim["spec"] = stage.claim_spec("blue")
@@ -287,7 +287,7 @@ def test_what_apply_keeps(stage):
     assert stage.predict_and_apply(*none, workload("Job", "job", "blue", suspend=True))[:2] == ({}, [])
 
 
-def test_a_caller_with_few_rights_gets_an_answer_and_what_it_lacks(stage):
+def test_simulate_names_the_kinds_that_the_caller_may_not_list(stage):
     stage.publish(stage.node("a"), ["eth1"])
     caller = stage.limited("view")
 
@@ -311,7 +311,7 @@ def test_a_caller_with_few_rights_gets_an_answer_and_what_it_lacks(stage):
     assert "cannot list persistentvolumes" in refusal(caller)
 
 
-def test_the_table_has_only_what_the_pending_pods_use_and_the_flag_sets_the_namespace(stage):
+def test_simulate_table_shows_only_the_new_pods_and_uses_the_namespace_flag(stage):
     stage.publish(stage.node("a"))
     stage.predict_and_apply(*stage.templates("blue", "red"), workload("Job", "old", "blue"))
     stage.file.write_text(yaml.safe_dump(workload("Job", "new", "red")))
@@ -331,7 +331,7 @@ def runtime_class(stage, **fields):
     return {**head, "handler": "kata", **fields}
 
 
-def test_a_runtime_class_of_the_cluster(stage):
+def test_simulate_applies_a_runtime_class_of_the_cluster(stage):
     sandbox, taint = {"sandbox": stage.tag}, {"key": "sandbox", "effect": "NoSchedule"}
     stage.publish(stage.node("a"), ["eth1"])
     stage.publish(chosen := stage.node("b", labels=sandbox, taints=[taint]), ["eth1"])
@@ -368,7 +368,7 @@ def test_a_runtime_class_of_the_cluster(stage):
         ("StatefulSet", {"replicas": 2}, 1),
     ],
 )
-def test_a_rollout_to_pods_that_are_refused(stage, kind, spec, left):
+def test_simulate_predicts_a_rollout_whose_new_pods_admission_refuses(stage, kind, spec, left):
     stage.publish(stage.node("a"), ["eth1"])
     stage.predict_and_apply(*stage.templates("blue"), workload(kind, "web", "blue", **spec))
     changed = workload(kind, "web", "blue", {"runtimeClassName": "unknown"}, **spec)
@@ -380,7 +380,7 @@ def test_a_rollout_to_pods_that_are_refused(stage, kind, spec, left):
     eventually("the old pods", lambda: len(stage.pods()) == left)
 
 
-def test_the_bounds_of_autoscalers(stage):
+def test_simulate_applies_the_replica_bounds_of_horizontal_pod_autoscalers(stage):
     stage.publish(stage.node("a"), ["eth1"])
     bounds = {"web": "Deployment", "db": "StatefulSet", "set": "ReplicaSet"}
     manifests = [

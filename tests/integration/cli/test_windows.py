@@ -9,7 +9,7 @@ FLAGS = ("--fence-settle=0",)
 
 
 @pytest.mark.long
-def test_commands_end_as_on_linux(site, operator, tmp_path):
+def test_commands_have_the_same_exit_codes_on_windows_as_on_linux(site, operator, tmp_path):
     admin, node = site.cluster.kubeconfig, site.node("n1")
     site.publish(node, extractors=None, fenced=False)
     site.declare(SUBNET)

@@ -19,7 +19,7 @@ def containers(**resources):
     return [{"name": "main", "image": "none", "resources": {"limits": resources, "claims": [{"name": "c0"}]}}]
 
 
-def test_a_pod_without_room_on_the_node_of_its_claim(operator, site):
+def test_explain_agrees_with_the_scheduler_when_a_pod_does_not_fit_on_the_node_of_its_claim(operator, site):
     site.publish(site.node("n1", allocatable={"cpu": "4"}))
     site.claim("uplink")
     site.pod("first", "uplink", containers=containers(cpu="3"))
@@ -31,7 +31,7 @@ def test_a_pod_without_room_on_the_node_of_its_claim(operator, site):
     assert finding["reason"] in refusal["message"]
 
 
-def test_a_pod_that_waits_for_a_binding_condition(operator, site):
+def test_explain_names_the_binding_condition_that_a_pod_waits_for(operator, site):
     site.publish(site.node("n1"), bindingConditions=["Attached"], bindingFailureConditions=["Failed"])
     site.run("pod")
     eventually("the allocation", lambda: site.allocation("pod"), process=operator)
@@ -55,7 +55,7 @@ def test_a_pod_that_waits_for_a_binding_condition(operator, site):
 
 
 @pytest.mark.parametrize("source", ["plugin", "driver"])
-def test_pods_with_a_gpu_and_a_shared_nic_go_straight_to_the_free_gpus(operator, site, source):
+def test_pods_with_a_gpu_and_a_shared_nic_are_placed_on_the_nodes_with_free_gpus(operator, site, source):
     resource, driver = f"gpu-{site.tag}.example.com/gpu", f"gpu-{site.tag}.example.com"
     for name in ("a", "b"):
         site.publish(site.node(name))

@@ -23,7 +23,7 @@ def costs(stage, app):
     return [pod["metadata"].get("annotations", {}).get(DELETION_COST) for pod in stage.pods(app)]
 
 
-def test_only_pods_that_ask_are_written_and_each_once(installed, stage, tmp_path):
+def test_deletion_cost_is_written_once_and_only_to_pods_that_opt_in(installed, stage, tmp_path):
     stage.nics(stage.node("n1"))
     cluster, kubeconfig = installed
     with (

@@ -7,7 +7,7 @@ from harness.control_plane.operator import SUBNET, answer, eventually, running
 FLAGS = ("--fence-settle=0", "--cool-down=1", "--clean-reserve=0", "--repack=true", "--lock-preemption=evict")
 
 
-def test_they_move_and_are_evicted(stage, installed):
+def test_pods_with_extended_resources_from_before_the_adoption_can_be_moved_and_evicted(stage, installed):
     def serve(app):
         spec = stock.pod(app, terminationGracePeriodSeconds=30, **stage.priority(1))["spec"]
         template = {"metadata": {"labels": {"app": app}}, "spec": spec}

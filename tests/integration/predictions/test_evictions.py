@@ -39,7 +39,7 @@ def evicting_two_holders(stage):
     eventually("the evictions", lambda: stage.evicted == {"large", "small"})
 
 
-def test_the_waiter_takes_its_cpu_back_from_a_rival(stage, operate):
+def test_preemptor_starts_although_another_pod_takes_the_freed_cpu(stage, operate):
     machine(stage)
     with operate():
         stage.hold("a", "large", cpu="5")
@@ -56,7 +56,7 @@ def test_the_waiter_takes_its_cpu_back_from_a_rival(stage, operate):
         assert (stage.pods("rival"), stage.node_of("replacement")) == ([], "")
 
 
-def test_a_plan_outlasts_the_absence_of_its_pool(stage, operate):
+def test_preemption_plan_survives_while_its_pool_is_missing(stage, operate):
     machine(stage, "other")
     with operate() as operator:
         stage.hold("b", "vip", priority=100)
@@ -76,7 +76,7 @@ def test_a_plan_outlasts_the_absence_of_its_pool(stage, operate):
         )
 
 
-def test_two_waiters_do_not_count_on_the_cpu_of_one_node(stage, operate):
+def test_two_preemptors_choose_different_nodes_when_one_node_has_cpu_for_only_one(stage, operate):
     stage.template("x", stage.claim_spec("x"))
     with operate():
         for name, priority in (("n1", 1), ("n2", 2)):
@@ -92,7 +92,7 @@ def test_two_waiters_do_not_count_on_the_cpu_of_one_node(stage, operate):
         stage.until_bound("w", "x")
 
 
-def test_a_pod_whose_place_is_taken_is_told_and_evicts_again(stage, operate):
+def test_preemptor_gets_an_event_and_evicts_again_when_another_pod_takes_its_device(stage, operate):
     machine(stage, devices=("eth1", "eth2"))
     with operate("--reopen-after=3"):
         stage.hold("a", "first")
@@ -139,7 +139,7 @@ def test_a_later_pod_of_higher_priority_shares_the_device_that_is_being_emptied(
         assert (stage.evicted, operator.metric("closings_total")) == ({"a"}, 1)
 
 
-def test_nobody_is_evicted_while_a_clean_device_settles(stage, operate):
+def test_no_pod_is_evicted_while_a_newly_tainted_free_device_becomes_usable(stage, operate):
     machine(stage)
     with operate("--fence-settle=4") as operator:
         stage.hold("a", "holder")
@@ -151,7 +151,7 @@ def test_nobody_is_evicted_while_a_clean_device_settles(stage, operate):
         assert (stage.node_of("urgent"), operator.metric("closings_total")) == (new, 0)
 
 
-def test_a_budget_is_named_and_keeps_a_holder_only_while_that_is_ready(stage, operate):
+def test_disruption_budget_is_named_and_protects_a_pod_only_while_it_is_ready(stage, operate):
     machine(stage)
     spec = {"minAvailable": 1, "unhealthyPodEvictionPolicy": "AlwaysAllow"}
     stage.create(

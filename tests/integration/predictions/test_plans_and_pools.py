@@ -15,7 +15,7 @@ def cpu(amount):
     return {"containers": [{"name": "main", "image": "none", "resources": resources}]}
 
 
-def test_one_plan_closes_the_device_whose_holder_has_the_cpu(operator, site):
+def test_preemption_closes_the_device_of_the_pod_whose_cpu_the_preemptor_needs(operator, site):
     site.publish(site.node("n1", allocatable={"cpu": "8"}))
     for pod, subnet, amount in (("small", "a", "100m"), ("large", "b", "6")):
         site.run(pod, subnet, **cpu(amount))
@@ -30,7 +30,7 @@ def test_one_plan_closes_the_device_whose_holder_has_the_cpu(operator, site):
     assert (site.allocation("waiter"), operator.metric("closings_total")) == (needed, before + 1)
 
 
-def test_a_driver_that_withdraws_its_only_device_stays_ours(operator, site):
+def test_operator_still_handles_a_driver_that_withdraws_its_only_device(operator, site):
     def publish(*devices):
         site.publish(node, devices, extractors=None, fenced=False)
 

@@ -65,7 +65,7 @@ def serve(stage, replicas):
     eventually("ready pods", lambda: all(p["status"]["phase"] == "Running" for p in stage.pods("web")))
 
 
-def test_a_replacement_that_loses_its_room_returns_before_the_waiter_also_under_a_new_leader(stage, operate):
+def test_moved_pod_returns_to_its_old_node_when_its_target_fills_even_after_failover(stage, operate):
     machines(stage)
     with operate():
         serve(stage, 3)

@@ -103,7 +103,7 @@ def verify(site, folder, *flags, run=command, **request):
 
 
 @pytest.mark.parametrize("labels", [[], pytest.param([TIER], marks=pytest.mark.long)], ids=["plain", "label"])
-def test_gpus_whose_default_request_takes_all_memory(site, kubelet, tmp_path, labels):
+def test_verify_passes_on_gpus_whose_default_request_takes_all_memory(site, kubelet, tmp_path, labels):
     adopt(site, kubelet.node, gpus.by_memory(2), extractors=[SUBNET, *labels])
     kubelet.instead["forced"] = kubelet.refuse
 
@@ -124,7 +124,7 @@ def test_gpus_whose_default_request_takes_all_memory(site, kubelet, tmp_path, la
     ],
     ids=["label", "namespace"],
 )
-def test_one_device_and_no_file(site, kubelet, keys, differs):
+def test_verify_tests_a_label_or_namespace_key_with_one_device_and_no_file(site, kubelet, keys, differs):
     """The driver would accept the pod of the last step, because it has the same settings."""
     adopt(site, kubelet.node, gpus.by_memory(1), **keys)
 
@@ -141,13 +141,13 @@ def test_one_device_and_no_file(site, kubelet, keys, differs):
 
 
 @pytest.mark.long
-def test_without_the_signals_that_windows_lacks(site, kubelet, tmp_path):
+def test_verify_runs_without_the_signals_that_windows_lacks(site, kubelet, tmp_path):
     site.publish(kubelet.node)
     code, answer, _ = verify(site, tmp_path, run=windows.command)
     assert (code, [finding["check"] for finding in answer["findings"]]) == (0, STEPS)
 
 
-def test_a_pod_that_ends_is_no_fault_and_no_success(site, kubelet, tmp_path):
+def test_verdict_is_unknown_when_a_test_pod_is_deleted(site, kubelet, tmp_path):
     site.publish(kubelet.node)
     kubelet.instead["first"] = kubelet.remove
 
@@ -172,7 +172,7 @@ def run_trial(site, force=False, kind=trial.Trial):
     return last.check, last.verdict, last.found
 
 
-def test_forty_partitions_that_overlap(site, kubelet):
+def test_verify_runs_on_forty_overlapping_partitions(site, kubelet):
     counters, devices = gpus.partitioned(8)
     adopt(site, kubelet.node, devices, counters)
     assert run_trial(site) == ("refuse", "unknown", "not tested: does the driver refuse other settings?")
@@ -193,7 +193,7 @@ def retrying(site, *answers):
     return Retried
 
 
-def test_a_driver_that_keeps_refusing_equal_settings_is_wrong(site, kubelet, monkeypatch):
+def test_verdict_is_wrong_when_the_driver_keeps_refusing_equal_settings(site, kubelet, monkeypatch):
     monkeypatch.setattr(trial, "RECOVERY", 0)
     site.publish(kubelet.node)
     kubelet.instead["second"] = kubelet.refuse
@@ -201,7 +201,9 @@ def test_a_driver_that_keeps_refusing_equal_settings_is_wrong(site, kubelet, mon
     assert found == ("share", "wrong", "pod second: the driver refuses it: in use")
 
 
-def test_a_driver_may_refuse_settings_that_it_has_never_accepted(site, kubelet, monkeypatch):
+def test_verdict_is_unknown_when_the_driver_refuses_settings_that_it_never_accepted(
+    site, kubelet, monkeypatch
+):
     monkeypatch.setattr(trial, "RECOVERY", 0)
     site.publish(kubelet.node)
     kubelet.instead["other"] = kubelet.refuse
@@ -209,7 +211,7 @@ def test_a_driver_may_refuse_settings_that_it_has_never_accepted(site, kubelet, 
     assert found == ("take over", "unknown", "pod other: the driver refuses it: in use")
 
 
-def test_refusals_that_pass_are_no_fault(site, kubelet):
+def test_verify_continues_after_temporary_errors_of_the_driver(site, kubelet):
     site.publish(kubelet.node)
     kubelet.instead["second"] = kubelet.refuse
     assert (
@@ -217,7 +219,7 @@ def test_refusals_that_pass_are_no_fault(site, kubelet):
     )
 
 
-def test_other_settings_on_the_device_are_wrong(site, kubelet):
+def test_verdict_is_wrong_when_a_pod_with_other_settings_gets_the_used_device(site, kubelet):
     site.publish(kubelet.node)
 
     class Breached(trial.Trial):
@@ -233,7 +235,7 @@ def test_other_settings_on_the_device_are_wrong(site, kubelet):
     assert run_trial(site, kind=Breached)[:2] == ("separate", "wrong")
 
 
-def test_a_rival_takes_the_device(site, kubelet, namespace):
+def test_verdict_is_unknown_when_a_foreign_pod_takes_the_device(site, kubelet, namespace):
     """It has the settings of the first pods, and stays when they end."""
     site.publish(kubelet.node, ["eth1"])
     default = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims"
@@ -251,7 +253,7 @@ def test_a_rival_takes_the_device(site, kubelet, namespace):
     assert run_trial(site) == ("take over", "unknown", "pod other: somebody else's pod uses the devices")
 
 
-def test_a_pod_gets_another_device_when_the_driver_publishes_one(site, kubelet):
+def test_verdict_is_unknown_when_a_test_pod_gets_a_newly_published_device(site, kubelet):
     site.publish(kubelet.node, ["eth1"])
 
     def publish(pod):
@@ -266,7 +268,7 @@ def test_a_pod_gets_another_device_when_the_driver_publishes_one(site, kubelet):
     assert run_trial(site) == ("separate", "unknown", "pod other: it got other devices")
 
 
-def test_the_forced_pod_finds_the_device_free(site, kubelet):
+def test_verdict_is_unknown_when_the_holder_ends_before_the_conflicting_pod_starts(site, kubelet):
     site.publish(kubelet.node)
 
     def evict_and_prepare(pod):
@@ -277,7 +279,7 @@ def test_the_forced_pod_finds_the_device_free(site, kubelet):
     assert run_trial(site, force=True) == ("refuse", "unknown", "pod forced: pod other has ended")
 
 
-def test_admission_refuses_the_pods(site, kubelet):
+def test_verdict_is_unknown_when_admission_refuses_the_test_pods(site, kubelet):
     site.publish(kubelet.node)
     policy = {"metadata": {"name": "none"}, "spec": {"limits": [{"type": "Pod", "min": {"cpu": "1"}}]}}
     site.cluster.request("POST", f"/api/v1/namespaces/{site.namespace}/limitranges", policy)

@@ -54,14 +54,14 @@ def test_pods_that_share_a_claim_have_to_fit_on_its_node(cli, spec, why):
     assert why in " ".join(cli.run("explain", "pods", "-f", file)[1].split())
 
 
-def test_a_pod_that_has_joined_takes_room_from_later_pods(cli):
+def test_pod_that_joins_a_shared_claim_uses_node_cpu_that_later_pods_cannot_have(cli):
     joining = (o.pod(name, ["uplink"], **o.cpu("4")) for name in "ab")
     file = cli.file(*SETTING, *joining, o.claim("c", "A"), o.pod("c", **o.cpu("4")))
     assert outcome(cli, file) == {"a": "node-a", "b": "node-a", "c": "node-b"}
 
 
 @pytest.mark.parametrize(("priority", "node"), [(0, None), (10, "node-a")])
-def test_a_pod_that_joins_may_preempt(cli, priority, node):
+def test_pod_that_joins_an_allocated_claim_can_preempt_a_pod_of_lower_priority(cli, priority, node):
     running = o.pod("old", ["uplink"], nodeName="node-a", **o.cpu("5"))
     pending = o.pod("new", ["uplink"], priority=priority, **o.cpu("5"))
     file = cli.file(*SETTING[:-1], o.allocated(SETTING[-1]), running, pending)

@@ -29,7 +29,7 @@ def crowded(cli):
     return cli.file(*o.equipped("node-a"), o.device_class(), *held, *waiting, *pending("keyless", None))
 
 
-def test_the_table_has_bars_causes_nodes_and_drains(cli, crowded):
+def test_capacity_table_shows_usage_bars_pending_causes_missing_nodes_and_drains(cli, crowded):
     code, out, err = cli.run("capacity", "-f", crowded)
     assert (code, err) == (0, "")
     lines = [" ".join(line.split()) for line in out.splitlines()]
@@ -47,7 +47,7 @@ def test_the_table_has_bars_causes_nodes_and_drains(cli, crowded):
     assert "# subnet=A; evicts 1 pod(s): default/" in out
 
 
-def test_json_and_yaml_have_the_same_answer(cli, crowded):
+def test_capacity_gives_the_same_answer_in_json_and_yaml(cli, crowded):
     content = cli.answer("capacity", "-f", crowded)
     (driver,) = content["drivers"]
     assert driver["scaleUp"] == {"nodes": 2, "pods": 3}
@@ -55,7 +55,7 @@ def test_json_and_yaml_have_the_same_answer(cli, crowded):
     assert yaml.safe_load(cli.run("capacity", crowded, "-o", "yaml")[1]) == content
 
 
-def test_pods_that_fit_count_as_placed(cli):
+def test_capacity_counts_pending_pods_that_fit_as_placed(cli):
     file = cli.file(*o.equipped("node-a"), o.device_class(), *pending("web", "A"), o.pod("lost"))
     content = cli.answer("capacity", "-f", file)
     nic, unknown = content["drivers"]
@@ -64,7 +64,7 @@ def test_pods_that_fit_count_as_placed(cli):
     assert cli.answer("capacity", "-f", file, "--driver", o.DRIVER)["drivers"] == [nic]
 
 
-def test_only_wide_shows_all_locks(cli):
+def test_capacity_shows_more_than_ten_locks_only_in_wide_output(cli):
     held = [raw for n in range(12) for raw in holder(f"p{n}", f"net-{n}", f"node-a/eth{n}")]
     file = cli.file(*o.equipped("node-a", *(f"eth{n}" for n in range(12))), o.device_class(), *held)
     table = cli.run("capacity", "-f", file)[1]
@@ -72,7 +72,7 @@ def test_only_wide_shows_all_locks(cli):
     assert cli.run("capacity", "-f", file, "-o", "wide")[1].count("subnet=net-") == 12
 
 
-def test_bad_input_and_no_access_have_their_exit_codes(cli, crowded):
+def test_capacity_exits_with_2_for_bad_input_and_3_without_access(cli, crowded):
     code, _, err = cli.run("capacity", "-f", crowded, "--driver", o.DRIVER[:-1])
     assert (code, f'did you mean "{o.DRIVER}"' in err) == (2, True)
     assert cli.run("capacity", "-f", str(cli.folder / "missing.yaml"))[0] == 2
@@ -89,7 +89,7 @@ def test_bad_input_and_no_access_have_their_exit_codes(cli, crowded):
         ({"used": 0}, 0, " " * BAR),
     ],
 )
-def test_a_bar_has_one_length_and_hides_no_part(parts, total, drawn):
+def test_usage_bar_has_a_fixed_length_and_shows_even_tiny_parts(parts, total, drawn):
     assert bar(parts, total) == f"[{drawn}]"
 
 
@@ -97,7 +97,9 @@ def test_a_bar_has_one_length_and_hides_no_part(parts, total, drawn):
     ("nodes", "keeps", "flags", "is_short"),
     [(2, True, [], True), (8, True, [], False), (2, False, [], False), (2, True, ["--packing=false"], False)],
 )
-def test_the_pods_that_make_room_short_are_named(cli, nodes, keeps, flags, is_short):
+def test_capacity_names_the_pods_with_several_devices_that_are_short_of_room(
+    cli, nodes, keeps, flags, is_short
+):
     w, large = Warm(nodes, keeps=keeps), {"requests": [o.request(count=2)]}
     w.start("A", app="running", claim=large)
     w.start("B")

@@ -62,7 +62,9 @@ def on_condition(action, kind="DisruptionTarget", **status):
         ([on_condition("ActionOfTomorrow")], 6, ""),
     ],
 )
-def test_rules_count_in_their_order_if_they_may_match(cli, rules, limit, expected):
+def test_drain_suggestion_follows_the_first_pod_failure_policy_rule_that_may_match(
+    cli, rules, limit, expected
+):
     assert drained(cli, *job("a", backoffLimit=limit, podFailurePolicy={"rules": rules})) == expected
 
 
@@ -80,12 +82,12 @@ def test_rules_count_in_their_order_if_they_may_match(cli, rules, limit, expecte
         ({}, {"activeDeadlineSeconds": 600}, ""),
     ],
 )
-def test_two_pods_on_a_device_need_two_retries(cli, status, spec, expected):
+def test_drain_of_two_job_pods_is_suggested_only_with_two_retries_left(cli, status, spec, expected):
     assert drained(cli, *job("aa", status, backoffLimit=2, **spec)) == expected
 
 
 @pytest.mark.parametrize(("limit", "expected"), [(1, ""), (2, "a")])
-def test_a_pod_that_is_ending_uses_a_retry_before_the_status_shows_it(cli, limit, expected):
+def test_terminating_job_pod_uses_a_retry_before_the_job_status_shows_it(cli, limit, expected):
     objects = job("za", backoffLimit=limit)
     objects[1]["metadata"]["deletionTimestamp"] = "2099-01-01T00:00:00Z"
     assert drained(cli, *objects) == expected
@@ -94,17 +96,17 @@ def test_a_pod_that_is_ending_uses_a_retry_before_the_status_shows_it(cli, limit
 @pytest.mark.parametrize(
     ("limit", "failures", "expected"), [(0, 0, ""), (1, 0, "a"), (1, 1, ""), (2, 1, "a")]
 )
-def test_each_index_needs_a_retry_even_if_indexes_may_fail(cli, limit, failures, expected):
+def test_drain_is_suggested_only_if_each_job_index_has_a_retry_left(cli, limit, failures, expected):
     objects = job("aa", {"failed": 9}, failures, backoffLimitPerIndex=limit, maxFailedIndexes=2)
     assert drained(cli, *objects) == expected
 
 
 @pytest.mark.parametrize(("limit", "expected"), [(1, "a"), (2, "a"), (3, "ab")])
-def test_drains_add_up_and_a_later_one_may_hit_a_replacement(cli, limit, expected):
+def test_suggested_drains_share_the_job_retries_and_may_evict_a_replacement_again(cli, limit, expected):
     assert drained(cli, *job("ab", backoffLimit=limit)) == expected
 
 
 @pytest.mark.parametrize(("subnet", "expected"), [("A", "a"), ("B", "ab")])
-def test_only_a_later_drain_of_the_same_lock_may_hit_a_replacement(cli, subnet, expected):
+def test_later_drain_costs_a_job_another_retry_only_if_its_device_has_the_same_lock(cli, subnet, expected):
     others = [*holder("web", subnet, "b/eth1"), *holder("other", subnet, "x/eth1", controller=False)]
     assert drained(cli, *job("a", backoffLimitPerIndex=1), *others) == expected

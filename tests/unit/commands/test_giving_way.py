@@ -1,4 +1,4 @@
-"""Commands say that an unbound pod will give way."""
+"""Commands say that an unbound pod will lose its allocation to a pod of higher priority."""
 
 import pytest
 from harness.builders import objects as o
@@ -18,14 +18,14 @@ def dump(cli):
 
 
 @FLAGS
-def test_explain(cli, dump, flag):
+def test_explain_says_that_an_urgent_pod_takes_the_device_of_an_unbound_pod(cli, dump, flag):
     answer = cli.answer("explain", "pod", "urgent", "-f", dump, flag, code=1)
     assert TAKES in answer["outlook"]["reason"]
     assert not {"plan", "suggestion"} & answer.keys()
 
 
 @FLAGS
-def test_simulate(cli, dump, flag):
+def test_simulate_says_that_an_urgent_pod_takes_the_device_of_an_unbound_pod(cli, dump, flag):
     (urgent,) = (pod for pod in cli.answer("simulate", "-f", dump, flag)["pods"] if pod["name"] == "urgent")
     assert TAKES in urgent["message"]
     assert "plan" not in urgent

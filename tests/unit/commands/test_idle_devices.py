@@ -27,7 +27,7 @@ def reason(cli, w, **options):
     return locks(cli, w, **options)[0].rpartition(" shared. ")[2]
 
 
-def test_a_reserve_is_told_from_pods_that_sit_badly(cli):
+def test_locks_distinguishes_a_reserve_from_pods_that_share_needlessly(cli):
     w = Gpus(1, 3, (o.SUBNET,), spec={})
     w.start(3)
     assert reason(cli, w) == SIT_BADLY
@@ -39,20 +39,20 @@ def test_a_reserve_is_told_from_pods_that_sit_badly(cli):
 
 
 @pytest.mark.parametrize("kind", ["Pod", "DeviceClass", "Node"])
-def test_no_reason_is_guessed_from_a_part_of_the_cluster(cli, kind):
+def test_locks_gives_no_reason_for_idle_devices_when_a_kind_is_missing(cli, kind):
     w = Gpus(1, 2, (o.SUBNET,))
     w.start(2)
     assert reason(cli, w, without=[kind]) == SIT_BADLY
 
 
-def test_a_reserve_for_whole_devices(cli):
+def test_locks_says_that_a_device_is_idle_as_a_reserve_for_whole_device_claims(cli):
     w = Gpus(1, 8)
     w.start(requests=WHOLE)
     w.start(7)
     assert reason(cli, w) == "1 stays idle as a reserve for claims of a whole device."
 
 
-def test_a_pending_pod(cli):
+def test_locks_names_the_pending_pod_for_which_devices_stay_idle(cli):
     w = Gpus(1, 4)
     w.start(**JOB)
     (large,) = w.queue(requests=[o.request(slots="4", count=4)])
@@ -63,13 +63,13 @@ def test_a_pending_pod(cli):
     assert reason(cli, w) == SIT_BADLY
 
 
-def test_a_lock_limit(cli):
+def test_locks_says_that_devices_are_idle_because_of_a_lock_limit(cli):
     w = Gpus(1, 8, (o.SUBNET,), spec=SPREAD | {"lockLimits": {"default": 2}})
     w.start(3)
     assert reason(cli, w) == "7 stay idle because of a lock limit."
 
 
-def test_a_released_node_and_one_that_the_pods_do_not_select(cli):
+def test_locks_explains_idle_devices_on_a_node_being_removed_and_on_an_unselected_node(cli):
     w = Gpus(3, 2, labels=POOL)
     w.show(group := node_group(autoscaler="ClusterAutoscaler", consolidate=True))
     w.show(o.node("n002"), Placeholders().pod_on(parse_node_group(group), "n000", "block") | {"status": {}})
@@ -109,7 +109,7 @@ def test_a_device_whose_claims_consume_nothing_does_not_look_empty(cli):
     assert "d1 Clean ░░░░ 0/4" in locks(cli, w)[0]
 
 
-def test_trials_that_touch_many_devices_queue_no_work_and_so_come_to_an_end(cli, monkeypatch):
+def test_search_for_idle_reasons_ends_after_few_rounds_with_many_devices(cli, monkeypatch):
     w = Gpus(3, 4)
     for node, apps in (("n000", "abcde"), ("n001", "f"), ("n002", "g")):
         for app in apps:

@@ -44,7 +44,7 @@ def preflight(w, *extractors):
 
 
 @pytest.mark.parametrize("command", [("explain", "pod", "waiter"), ("simulate",), ("capacity",)])
-def test_a_waiter_is_told_which_label_differs_or_lacks(cli, command):
+def test_commands_name_the_label_that_a_pending_pod_lacks_or_has_another_value_for(cli, command):
     w = cluster(NEEDED)
     w.start("holder", None, labels=ONLINE)
     w.start("waiter", None, labels=OFFLINE)
@@ -88,7 +88,7 @@ def test_explain_shows_the_namespace_of_a_lock(cli):
         assert text(cli, w, "explain", "pod", pod).endswith("@namespace=default")
 
 
-def test_a_pod_that_lacks_only_capacity_is_not_warned_of_locks(cli):
+def test_pod_that_lacks_only_capacity_gets_no_warning_about_locks(cli):
     w = cluster(TIER)
     for name in "one", "two", "waiter":
         w.start(name, None, labels=ONLINE)
@@ -98,7 +98,7 @@ def test_a_pod_that_lacks_only_capacity_is_not_warned_of_locks(cli):
     assert "for ever" in text(cli, w, "explain", "pod", "other")
 
 
-def test_preflight_asks_for_a_default_or_the_label():
+def test_preflight_advises_a_default_or_the_label_for_pods_without_the_key_label():
     w = cluster()
     w.start("labelled", None, labels=ONLINE)
     w.start("plain", None)
@@ -128,7 +128,7 @@ def test_preflight_names_the_pod_that_is_stuck_on_a_mixed_device(stuck):
     assert remedy.startswith(f"correct or delete pod default/{stuck},")
 
 
-def test_a_plan_that_adds_or_removes_the_key_breaks_nothing():
+def test_adding_or_removing_a_label_key_breaks_no_device():
     w = cluster(TIER)
     w.start("holder", None, labels=ONLINE)
     claims = [
@@ -178,13 +178,13 @@ def test_expand_and_eval_say_that_a_label_has_no_expression(cli):
     assert f"it is the pod label {LABEL}" in err
 
 
-def test_a_list_of_extractors_can_name_a_label():
+def test_extractors_file_can_have_a_pod_label_key():
     listed = yaml.safe_dump({"sharingAffinity": [TIER]})
     expected = parse_affinity_driver(o.affinity_driver([TIER])).extractors
     assert extractors_file.parse(listed, "list") == expected
 
 
-def test_only_the_key_from_a_label_is_called_one(cli):
+def test_explain_names_the_pod_label_only_for_the_key_that_reads_it(cli):
     w = cluster(o.SUBNET, TIER)
     w.start("holder", "A", labels=ONLINE)
     w.start("waiter", "B", labels=OFFLINE)
@@ -192,7 +192,7 @@ def test_only_the_key_from_a_label_is_called_one(cli):
     assert said in text(cli, w, "explain", "pod", "waiter")
 
 
-def test_a_plan_takes_the_label_of_an_older_holder_from_its_pod():
+def test_new_label_key_is_read_from_the_pod_of_an_existing_claim():
     w = cluster()
     w.start("old", None, labels=ONLINE)
     known, after = w.engine.inventory(), parse_affinity_driver(o.affinity_driver([NEEDED])).extractors
@@ -201,7 +201,7 @@ def test_a_plan_takes_the_label_of_an_older_holder_from_its_pod():
     assert (change.breaks, change.devices[0].after.keys) == (False, (("tier", "online"),))
 
 
-def test_a_lock_limit_names_the_label():
+def test_lock_limit_message_names_the_pod_label_of_the_key():
     w = cluster(TIER, devices=2, lockLimits={"default": 1})
     w.start("holder", None, labels=ONLINE)
     w.start("waiter", None, labels=OFFLINE)
@@ -209,7 +209,7 @@ def test_a_lock_limit_names_the_label():
 
 
 @pytest.mark.parametrize("in_template", [False, True])
-def test_a_label_on_the_workload_itself_is_a_warning(cli, in_template):
+def test_key_label_on_the_workload_instead_of_its_pod_template_gets_a_warning(cli, in_template):
     w, deployment = cluster(TIER), workload("Deployment", "chat", "nic")
     deployment["metadata"]["labels"] = ONLINE
     deployment["spec"]["template"]["metadata"]["labels"] |= ONLINE if in_template else {}

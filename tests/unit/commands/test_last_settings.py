@@ -21,7 +21,7 @@ def last_settings(devices):
     return [device.get("lastSetting") for device in devices]
 
 
-def test_locks_shows_last_settings(cli):
+def test_locks_shows_the_last_setting_of_a_clean_device(cli):
     file = cli.file(*VIEWS, *CLUSTER, o.allocated(o.claim("holder", "C"), "eth1"))
     for form in ("table", "wide"):
         head, *body = cli.run("locks", "-f", file, "-o", form)[1].splitlines()
@@ -31,7 +31,7 @@ def test_locks_shows_last_settings(cli):
     assert [last_settings(pool["devices"]) for pool in pools] == [[None, None], [None, {"subnet": "B"}]]
 
 
-def test_simulate_and_explain_choose_the_warm_device(cli):
+def test_simulate_and_explain_prefer_the_device_whose_last_setting_matches(cli):
     file = cli.file(*VIEWS, *CLUSTER, *POD)
     answer = cli.answer("simulate", "-f", file)
     assert answer["starts"] == {"warm": 1, "cold": 0}
@@ -46,7 +46,7 @@ def test_simulate_and_explain_choose_the_warm_device(cli):
         assert ["cold starts", "0", "1"] in wide
 
 
-def test_nothing_shows_without_the_field(cli):
+def test_last_settings_are_not_shown_without_keeps_setting(cli):
     file = cli.file(*VIEWS, *(raw for raw in CLUSTER if raw["kind"] != "SharingAffinityDriver"), *POD)
     assert "starts" not in cli.answer("simulate", "-f", file)
     for command in ("simulate", "locks"):
@@ -70,19 +70,19 @@ def damaged(**fields):
         damaged(status={**VIEWS[1]["status"], "devices": [7, None, {"name": "eth2", "lastSetting": "B"}]}),
     ],
 )
-def test_devices_are_cold_without_a_usable_view(cli, stored):
+def test_devices_have_no_last_setting_when_the_pool_status_is_missing_or_invalid(cli, stored):
     answer = cli.answer("simulate", "-f", cli.file(*CLUSTER, *stored, *POD))
     assert answer["starts"] == {"warm": 0, "cold": 1}
     assert last_settings(answer["devices"]) == [None] * 4
 
 
-def test_a_value_cannot_break_the_tables(cli):
+def test_control_characters_in_a_last_setting_are_escaped_in_tables(cli):
     file = cli.file(*CLUSTER, *views(CLUSTER, {"node-a/eth1": "a\n\x1b[2J"}))
     for command in ("simulate", "locks"):
         assert r"subnet=a\u000a\u001b[2J" in cli.run(command, "-f", file)[1]
 
 
-def test_lint_accepts_the_field_and_the_views(cli):
+def test_lint_accepts_keeps_setting_and_sharing_affinity_pools(cli):
     objects = [
         {**raw, "spec": {**raw["spec"], "keepsSetting": True}} if "sharingAffinity" in raw["spec"] else raw
         for raw in CLUSTER

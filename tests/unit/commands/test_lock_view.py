@@ -44,7 +44,7 @@ def shown(cli, objects, *flags):
     return [" ".join(line.split()) for line in out.splitlines() if line]
 
 
-def test_a_driver_is_shown_before_its_adoption(cli):
+def test_locks_shows_the_devices_of_a_driver_without_sharing_affinity(cli):
     (hint,) = shown(cli, BUSY)
     assert shown(cli, BUSY, hint.split()[-1], "-L", TIER) == [
         "NODE DEVICE STATE USED TIER WORKLOADS",
@@ -61,7 +61,7 @@ def test_a_driver_is_shown_before_its_adoption(cli):
 
 
 @pytest.mark.parametrize(("adoption", "key"), [([], TIER), ([KEY], "tier")])
-def test_a_label_mixes_a_device_once(cli, adoption, key):
+def test_label_that_is_both_a_key_and_a_column_is_reported_as_mixed_only_once(cli, adoption, key):
     (pool,) = cli.answer("locks", "-f", cli.file(*BUSY, *adoption), DRIVER, "-L", TIER)["pools"]
     assert [device.get("mixed") for device in pool["devices"]] == [{key: ["offline", "online"]}, None]
 
@@ -72,14 +72,14 @@ def test_the_table_is_sorted_whatever_order_the_driver_publishes(cli):
     assert [row.split()[1] for row in rows] == ["gpu-0", "gpu-2", "gpu-10"]
 
 
-def test_a_lock_is_left_out_only_if_it_repeats_the_label(cli):
+def test_lock_column_is_hidden_only_if_it_repeats_the_label_column(cli):
     lines = shown(cli, [*BUSY, KEY], "-L", TIER)
     assert "LOCK" not in lines[0]
     assert "1 device(s) have several values of key tier, and take no other workload" in lines
     assert "tier=none █░░░ 1/4 <none>" in shown(cli, [*node(), *replica("a", ""), KEY], "-L", TIER)[1]
 
 
-def test_a_missing_label_is_a_value_but_an_unknown_pod_is_not(cli):
+def test_missing_label_makes_a_device_mixed_but_an_unknown_pod_does_not(cli):
     known, (claim, pod) = [*node(), *replica("a", "online")], replica("b", "")
     assert "Mixed ██░░ 2/4 <none>,online a, b" in shown(cli, [*known, claim, pod], DRIVER, "-L", TIER)[1]
     lines = shown(cli, [*known, claim], DRIVER, "-L", TIER)
@@ -87,13 +87,13 @@ def test_a_missing_label_is_a_value_but_an_unknown_pod_is_not(cli):
     assert "1 shared, 1 with unknown pods." in lines[-1]
 
 
-def test_namesakes_get_their_namespace(cli):
+def test_workloads_with_the_same_name_are_shown_with_their_namespace(cli):
     assert shown(cli, [*BUSY, *replica("chat", "", 2, namespace="b")], DRIVER)[1].endswith(
         "████ 4/4 b/chat, default/chat (2), reports"
     )
 
 
-def test_several_capacities_are_named_and_a_whole_device_is_full(cli):
+def test_locks_names_each_used_capacity_and_shows_a_dedicated_device_as_full(cli):
     claim, pod = replica("a", "")
     claim["status"]["allocation"]["devices"]["results"][0]["consumedCapacity"]["memory"] = "79Gi"
     lines = shown(cli, [*node(), claim, pod, *replica("b", "", device="eth2", share=None)], DRIVER)
@@ -103,12 +103,12 @@ def test_several_capacities_are_named_and_a_whole_device_is_full(cli):
     ]
 
 
-def test_a_device_that_takes_no_pod_is_not_idle(cli):
+def test_tainted_device_counts_as_unusable_not_idle(cli):
     tainted = node(taints=[{"key": "broken", "effect": "NoSchedule"}])
     assert shown(cli, [*tainted, *BUSY[2:]], DRIVER)[-1] == "2 devices: 0 idle, 1 shared, 2 unusable."
 
 
-def test_a_node_is_selected_whatever_its_pool_is_called(cli):
+def test_node_flag_selects_devices_whose_pool_has_another_name(cli):
     rack = o.device_slice([o.device(fence=False)], pool="rack", nodeName="node-b")
     assert shown(cli, [*BUSY, o.node("node-b"), rack], DRIVER, "--node=node-b")[1:] == [
         "node-b rack/eth1 Clean ░░░░ 0/16",
@@ -124,7 +124,7 @@ def test_a_node_is_selected_whatever_its_pool_is_called(cli):
         ("-Ltier=online", "must be the key of a label"),
     ],
 )
-def test_a_wrong_name_is_bad_input(cli, flag, problem):
+def test_locks_exits_with_2_for_a_wrong_driver_node_or_label(cli, flag, problem):
     code, out, err = cli.run("locks", "-f", cli.file(*BUSY), DRIVER, flag)
     assert (code, out) == (2, "")
     assert problem in err
@@ -140,7 +140,9 @@ def test_a_wrong_name_is_bad_input(cli, flag, problem):
         "aks-gpupool{}-31415926-vmss000000",
     ],
 )
-def test_each_device_has_one_line_and_nodes_stay_different(cli, monkeypatch, pattern, adoption, width):
+def test_narrow_table_has_one_line_per_device_and_distinct_node_names(
+    cli, monkeypatch, pattern, adoption, width
+):
     objects = list(adoption)
     for number in range(3):
         objects += node(name := pattern.format(number))
@@ -154,14 +156,14 @@ def test_each_device_has_one_line_and_nodes_stay_different(cli, monkeypatch, pat
     assert all(re.search("Mixed .* 3/4 .* chat", row) for row in rows[::2]), out
 
 
-def test_wide_characters_count_twice(cli, monkeypatch):
+def test_wide_characters_count_as_two_columns_in_the_table(cli, monkeypatch):
     monkeypatch.setattr(formats, "width", lambda: 80)
     file = cli.file(*node(), o.affinity_driver(), o.allocated(o.claim("a", "東" * 40)))
     row = cli.run("locks", "-f", file)[1].splitlines()[1]
     assert 70 < len(row) + row.count("東") <= 80
 
 
-def test_colour_needs_a_terminal_and_adds_nothing(cli, monkeypatch):
+def test_colour_is_used_only_on_a_terminal_and_changes_no_text(cli, monkeypatch):
     argv = "locks", "-f", cli.file(*BUSY, KEY)
     piped = cli.run(*argv)[1]
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
@@ -185,7 +187,7 @@ def test_names_and_values_cannot_control_the_terminal(cli, form):
     assert form != "json" or json.loads(out)["pools"][0]["devices"][0]["lock"] == {"subnet": text}
 
 
-def test_a_preferred_key_that_repeats_the_label_is_left_out(cli):
+def test_preferred_column_is_hidden_if_it_repeats_the_label_column(cli):
     objects = (
         *node(),
         *replica("a", "online"),
@@ -197,7 +199,7 @@ def test_a_preferred_key_that_repeats_the_label_is_left_out(cli):
     assert "None of these pods has the label tier." in lines
 
 
-def test_shortened_names_still_tell_workloads_apart_and_select_their_node(cli, monkeypatch):
+def test_long_workload_name_keeps_both_ends_and_a_node_is_selected_without_its_domain(cli, monkeypatch):
     name = "ip-10-120-130-140.eu-central-1.compute.internal"
     objects = *node(name), *replica("product-recommendation-service-of-the-shop-training", "", on=name)
     monkeypatch.setattr(formats, "width", lambda: 80)

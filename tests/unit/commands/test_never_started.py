@@ -35,7 +35,7 @@ def marked(cli, file):
         ({"since": LATELY, "reason": "Broken"}, "NOT_PREPARED", "Broken"),
     ],
 )
-def test_each_command_shows_the_holder(cli, state, cause, text):
+def test_commands_name_a_pod_that_holds_a_device_but_never_started(cli, state, cause, text):
     file = cluster(cli, *holder("typo", **state))
 
     assert marked(cli, file) == {"typo": [TYPO]}
@@ -58,7 +58,7 @@ def test_each_command_shows_the_holder(cli, state, cause, text):
 
 
 @pytest.mark.parametrize("state", [{"phase": "Running"}, {"since": LATELY}])
-def test_a_holder_that_runs_or_is_just_starting_is_not_shown(cli, state):
+def test_running_or_just_starting_pod_is_not_reported_as_never_started(cli, state):
     file = cluster(cli, *holder("fine", **state))
 
     assert marked(cli, file) == {}
@@ -67,7 +67,7 @@ def test_a_holder_that_runs_or_is_just_starting_is_not_shown(cli, state):
     assert "neverStarted" not in cli.answer("explain", "pod", "fine", "-f", file)
 
 
-def test_a_claim_that_a_running_pod_shares_has_started(cli):
+def test_claim_is_not_reported_as_never_started_if_one_of_its_pods_runs(cli):
     running = o.pod("other", ["typo"], nodeName="node-a", status={"phase": "Running"})
     assert marked(cli, cluster(cli, *holder("typo"), running)) == {}
 
@@ -77,7 +77,7 @@ def test_a_claim_that_a_running_pod_shares_has_started(cli):
     [("B", [], False), ("A", [], True), ("B", ["--lock-preemption=close"], True)],
     ids=["the lock would stay", "it lacks only slots", "the device is closed for it"],
 )
-def test_a_waiter_hears_only_of_holders_that_are_in_its_way(cli, subnet, flags, named):
+def test_explain_names_never_started_pods_only_if_they_block_the_pending_pod(cli, subnet, flags, named):
     file = cluster(cli, *holder("typo", slots="8"), *holder("fine", "Running", slots="8"), subnet=subnet)
 
     content = cli.answer("explain", "pod", "waiter", "-f", file, *flags, code=1)

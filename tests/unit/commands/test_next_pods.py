@@ -66,7 +66,7 @@ def test_lint_counts_the_pods_whose_extended_resource_is_converted(cli, choice, 
 
 
 @pytest.mark.parametrize("in_template", [True, False])
-def test_a_remedy_counts_on_no_label_that_only_the_waiting_pod_has(in_template):
+def test_rollout_remedy_relies_on_a_label_only_if_the_pod_template_has_it(in_template):
     driver = o.affinity_driver([{"name": "tier", "podLabel": "tier"}])
     w = Rolling(o.node(), driver, o.device_slice([o.device()]))
     web = stored(workload("Deployment", "web", "nic", replicas=2, strategy=rolling(1, 0)))

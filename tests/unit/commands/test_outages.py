@@ -56,7 +56,7 @@ def in_locks(cli, file):
         ("Unreachable", True, "pod default/old on node node-a (down) cannot be stopped"),
     ],
 )
-def test_each_command_names_the_holder_its_node_and_the_time(cli, state, down, text):
+def test_commands_name_a_stuck_holder_with_its_node_and_deadline(cli, state, down, text):
     raws = objects(*stuck(state), taints=taints() * down)
     file = cli.file(*raws)
     entry = {
@@ -89,7 +89,7 @@ def test_each_command_names_the_holder_its_node_and_the_time(cli, state, down, t
 
 @pytest.mark.parametrize("year", ["2025", "2026"])
 @pytest.mark.parametrize(("time", "named"), [("05:00:00", False), ("06:04:59", False), ("06:05:00", True)])
-def test_the_youngest_pod_is_the_clock_of_files(cli, year, time, named):
+def test_youngest_pod_in_the_files_sets_the_time_for_finding_stuck_holders(cli, year, time, named):
     file = cli.file(*objects(*stuck(due=f"{year}-03-02T06:00:00Z"), now=f"{year}-03-02T{time}Z"))
     assert bool(in_locks(cli, file)) is named
     content = cli.answer("explain", "pod", "waiter", "-f", file, code=1)
@@ -101,14 +101,14 @@ def test_a_pod_on_a_down_node_is_stuck_within_its_grace_period(cli):
     assert [entry["due"] for entry in in_locks(cli, file)] == [DUE]
 
 
-def test_many_holders_are_counted_and_wide_lists_all(cli):
+def test_locks_names_three_stuck_holders_and_wide_output_names_all(cli):
     file = cli.file(*objects(*(raw for number in range(5) for raw in stuck(name=f"old-{number}"))))
     assert "5 of 5 holder(s) do not end" in (out := cli.run("locks", "-f", file)[1])
     assert (out.count("Terminating"), "and 2 more" in out) == (3, True)
     assert cli.run("locks", "-f", file, "-o", "wide")[1].count("Terminating") == 5
 
 
-def test_a_pod_that_the_caller_may_not_see_is_not_taken_for_gone():
+def test_claim_is_not_reported_as_stuck_when_the_caller_cannot_list_pods():
     engine = World(*objects(*stuck("Gone"))).engine
     assert not outages(engine, lacks=["Pod"])
 
@@ -116,12 +116,12 @@ def test_a_pod_that_the_caller_may_not_see_is_not_taken_for_gone():
 @pytest.mark.parametrize(
     ("state", "cause"), [("Terminating", "DOES_NOT_END"), ("Unreachable", "ON_DOWN_NODE")]
 )
-def test_the_holder_is_told_itself(cli, state, cause):
+def test_explain_of_a_stuck_pod_says_that_it_is_stuck(cli, state, cause):
     file = cli.file(*objects(*stuck(state), taints=taints()))
     assert cli.answer("explain", "pod", "old", "-f", file)["finding"]["cause"] == cause
 
 
-def test_a_pod_that_tolerates_a_down_node_is_warned(cli):
+def test_explain_warns_when_a_pod_would_be_placed_on_a_down_node(cli):
     file = cli.file(*objects(spec=TOLERANT, taints=taints()))
     assert "node node-a of the pod is down" in cli.run("explain", "pod", "waiter", "-f", file)[1]
 
@@ -129,7 +129,7 @@ def test_a_pod_that_tolerates_a_down_node_is_warned(cli):
 @pytest.mark.parametrize(
     ("ready", "down"), [("False", True), (False, True), ("Unknown", True), ("True", False)]
 )
-def test_the_condition_of_a_node_in_a_file_counts_without_a_taint(cli, ready, down):
+def test_node_that_is_not_ready_counts_as_down_even_without_a_taint(cli, ready, down):
     raws = objects()
     raws[1]["status"]["conditions"] = [
         {"type": "DiskPressure", "status": "False"},

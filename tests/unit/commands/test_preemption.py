@@ -43,7 +43,7 @@ def pod_of(content, name):
     ("priority", "flags", "setting"),
     [(0, [], CLOSE), (10, [], EVICT), (10, [CLOSE], EVICT), (0, [CLOSE], "")],
 )
-def test_explain_names_the_setting_that_would_help(cli, priority, flags, setting):
+def test_explain_suggests_the_lock_preemption_mode_that_would_help(cli, priority, flags, setting):
     argv = ("-f", dump(cli, waiting(priority=priority)), *flags)
     content = cli.answer("explain", "pod", "urgent", *argv, code=1)
 
@@ -58,7 +58,9 @@ def test_explain_names_the_setting_that_would_help(cli, priority, flags, setting
     ("mode", "cause", "victims", "row"),
     [("close", "AWAITS_HOLDERS", [], "-"), ("evict", "AWAITS_VICTIMS", LOW, "default/low-1, default/low-2")],
 )
-def test_the_plan_of_a_waiter(cli, stored, mode, cause, victims, row):
+def test_explain_and_simulate_show_the_preemption_plan_of_a_pending_pod(
+    cli, stored, mode, cause, victims, row
+):
     argv = ("-f", dump(cli, waiting(mode if stored else "off")), f"--lock-preemption={mode}")
     plan = {"node": "node-a", "devices": [ETH1], "holders": 2, "evicts": bool(victims), "victims": victims}
 
@@ -73,7 +75,7 @@ def test_the_plan_of_a_waiter(cli, stored, mode, cause, victims, row):
 
 
 @pytest.mark.parametrize("stored", [False, True])
-def test_explain_says_who_keeps_a_pod_out(cli, stored):
+def test_explain_names_the_preemptor_for_which_a_device_is_closed(cli, stored):
     argv = ("explain", "pod", "late", "-f", dump(cli, waiting("close" if stored else "off"), *newcomer()))
 
     assert cli.answer(*argv)["reason"] == "Allocatable"
@@ -83,14 +85,14 @@ def test_explain_says_who_keeps_a_pod_out(cli, stored):
 
 
 @pytest.mark.parametrize(("created", "node"), [("00:00:30", "node-a"), ("00:05:00", None)])
-def test_a_stored_plan_has_its_age(cli, created, node):
+def test_stored_plan_keeps_out_an_equal_priority_pod_only_after_it_has_aged(cli, created, node):
     late = newcomer(10, f"2026-01-01T{created}Z")
     content = cli.answer("simulate", "-f", dump(cli, waiting("close"), *late), CLOSE)
     assert pod_of(content, "late")["node"] == node
 
 
 @pytest.mark.parametrize(("share", "plans"), [("0.25", 1), ("1", 2)])
-def test_the_closed_share(cli, share, plans):
+def test_closed_share_limits_the_number_of_preemption_plans(cli, share, plans):
     world = Preempting("off", *o.equipped("node-a", "eth1", "eth2"))
     for subnet, priority in zip("abcd", (0, 0, 10, 10), strict=True):
         world.start(subnet, subnet, priority)
@@ -98,7 +100,7 @@ def test_the_closed_share(cli, share, plans):
     assert sum("plan" in pod for pod in content["pods"]) == plans
 
 
-def test_an_equal_pod_gets_no_second_plan_beside_a_stored_one(cli):
+def test_pod_gets_no_plan_when_an_equal_pod_already_has_a_stored_one(cli):
     world = Preempting("close", *o.equipped("node-a", "eth1", "eth2"), closed_share=1.0)
     for name, subnet, priority in (("a", "a", 0), ("b", "b", 0), ("c-1", "c", 10), ("c-2", "c", 10)):
         world.start(name, subnet, priority)
@@ -107,7 +109,7 @@ def test_an_equal_pod_gets_no_second_plan_beside_a_stored_one(cli):
     assert [pod["name"] for pod in content["pods"] if "plan" in pod] == ["c-1"]
 
 
-def test_a_long_table_has_the_same_messages_and_one_suggestion(cli):
+def test_explain_of_many_pods_prints_every_message_but_each_suggestion_once(cli):
     world = waiting()
     for number in range(12):
         world.start(f"more-{number}", "c")
@@ -120,7 +122,7 @@ def test_a_long_table_has_the_same_messages_and_one_suggestion(cli):
     assert "pod default/urgent: 2 pod(s) of lower priority" in text
 
 
-def test_simulate_without_the_flag_ignores_plans(cli):
+def test_simulate_ignores_stored_plans_without_lock_preemption(cli):
     off, stored = (cli.run("simulate", "-f", dump(cli, waiting(mode))) for mode in ("off", "evict"))
     assert stored == off
     assert "Closed" not in off[1]
@@ -155,7 +157,7 @@ ZEROS = {"currentHealthy": 0, "desiredHealthy": 0, "disruptionsAllowed": 0, "exp
         ({}, None, "", False),
     ],
 )
-def test_a_budget_without_a_status_gets_one(cli, spec, status, owner, evicts):
+def test_simulate_computes_the_status_of_a_disruption_budget_that_has_none(cli, spec, status, owner, evicts):
     guard = budget("web", 0)
     guard |= {"spec": guard["spec"] | spec, "status": status}
     content = cli.answer("simulate", "-f", dump(cli, waiting(owner=owner), guard), EVICT)
@@ -163,7 +165,7 @@ def test_a_budget_without_a_status_gets_one(cli, spec, status, owner, evicts):
 
 
 @pytest.mark.parametrize("value", ["half", "101%", -1, 1.5, True])
-def test_a_bad_budget_is_named(cli, value):
+def test_simulate_exits_with_2_for_an_invalid_disruption_budget(cli, value):
     guard = budget("web", 0)
     guard |= {"spec": guard["spec"] | {"minAvailable": value}, "status": None}
     code, _, errors = cli.run("simulate", "-f", dump(cli, waiting(), guard), EVICT)
@@ -171,7 +173,7 @@ def test_a_bad_budget_is_named(cli, value):
 
 
 @pytest.mark.parametrize("mode", ["close", "evict"])
-def test_events_name_no_values_and_no_pods_of_other_namespaces(mode):
+def test_preemption_events_reveal_no_key_values_and_no_pods_of_other_namespaces(mode):
     world = Preempting(mode)
     for name, subnet, priority in (
         ("first", "hidden-a", 0),

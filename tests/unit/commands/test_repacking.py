@@ -60,7 +60,7 @@ def test_deployments_that_are_applied_together_run_as_densely_as_packed_ones(cli
     assert (code, out.count("Allocated")) == (0, pods)
 
 
-def test_simulate_plays_repacking(cli):
+def test_simulate_with_repack_moves_a_pod_to_place_a_pending_pod(cli):
     file = cli.file(*machines(3), *running(), *pending_pod(nodeSelector={HOST: "n1"}))
     assert placed(cli.answer("simulate", "-f", file)) == {}
     content = cli.answer("simulate", "-f", file, "--repack=true")
@@ -79,7 +79,7 @@ def test_no_pod_moves_that_could_not_return_within_its_lock_limit(cli, limit, mo
     assert len(cli.answer("simulate", "-f", file, "--repack=true").get("moves", ())) == moves
 
 
-def test_no_pod_moves_to_a_device_on_which_no_pod_starts(cli):
+def test_no_pod_moves_to_a_device_whose_holder_never_started(cli):
     def moved_to(phase):
         status = {"phase": phase, "startTime": "2025-01-01T00:00:00Z"}
         other = o.pod("other", nodeName="n0", status=status), o.allocated(o.claim("other", "A"), pool="n0")
@@ -110,12 +110,12 @@ def test_simulate_makes_all_moves_of_a_plan(cli):
         (prefers_node(HOST, "n1", "n2"), 1),
     ],
 )
-def test_repacking_respects_what_pods_state(cli, holders, moves):
+def test_repacking_respects_do_not_move_annotations_and_placement_preferences(cli, holders, moves):
     file = cli.file(*machines(3), *running(**holders), *pending_pod(nodeSelector={HOST: "n1"}))
     assert len(cli.answer("simulate", "-f", file, "--repack=true")["moves"]) == moves
 
 
-def test_a_budget_in_the_files_holds(cli):
+def test_repacking_respects_a_disruption_budget_in_the_files(cli):
     spec = {"minAvailable": 3, "selector": {"matchLabels": {"app": "web"}}}
     budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "web"}}
     file = cli.file(*machines(3), *running(), *pending_pod(), {**budget, "spec": spec})
@@ -136,14 +136,14 @@ def test_explain_says_that_spreading_holds_devices_and_whether_repacking_helps(c
     assert text in suggestion["reason"]
 
 
-def test_capacity_says_what_repacking_could_win(cli):
+def test_capacity_says_how_many_devices_repacking_could_free(cli):
     file = cli.file(*machines(4), *running(("n0", "n1", "n2", "n3")))
     assert cli.answer("capacity", "-f", file)["drivers"][0]["repacking"] == {"devices": 2, "moves": 2}
     assert "Repacking could free 2 device(s) by moving 2 pod(s)." in cli.run("capacity", "-f", file)[1]
 
 
 @pytest.mark.parametrize("keys", [[TIER], []], ids=["equal keys", "no keys"])
-def test_small_pods_move_together_for_a_large_one_with_their_keys(cli, keys):
+def test_repacking_puts_small_pods_together_to_free_a_device_for_a_large_pod(cli, keys):
     objects = dump("a", "b", per_node=1, keys=keys, policy="Spread")
     large = o.pod("large")
     large["metadata"]["labels"][LABEL] = "offline"

@@ -127,7 +127,7 @@ def patch_image(dump):
     ],
     ids=lambda value: getattr(value, "__name__", ""),
 )
-def test_a_pod_stays_unless_its_replacement_is_known_to_be_alike(cli, kind, change, stay):
+def test_pod_is_not_moved_unless_its_replacement_is_known_to_be_equal(cli, kind, change, stay):
     dump = Dump(kind)
     assert dump.outcome(cli) == (1, 1)
     change(dump)
@@ -146,14 +146,14 @@ def test_a_pod_stays_unless_its_replacement_is_known_to_be_alike(cli, kind, chan
         {"resourceClaims": []},
     ],
 )
-def test_a_replica_set_whose_template_was_edited_keeps_its_pods(cli, fields):
+def test_pods_of_a_replica_set_are_not_moved_after_its_template_was_edited(cli, fields):
     dump = Dump("ReplicaSet")
     dump.spec |= fields
     assert dump.outcome(cli) == (0, 0)
 
 
 @pytest.mark.parametrize(("generation", "outcome"), [(1, (1, 1)), (2, (0, 0))])
-def test_what_admission_has_added_counts_and_a_toleration_by_hand_does_not(cli, generation, outcome):
+def test_replacement_keeps_fields_from_admission_but_not_a_toleration_added_later(cli, generation, outcome):
     dump = Dump("Deployment")
     inject_sidecar(dump)
     dump.target["spec"]["taints"] = dump.pod["spec"]["tolerations"] = [TAINT]
@@ -162,7 +162,7 @@ def test_what_admission_has_added_counts_and_a_toleration_by_hand_does_not(cli, 
 
 
 @pytest.mark.parametrize("status", [{"updateRevision": "web-2"}, {"observedGeneration": 0}])
-def test_no_move_performs_an_update_that_a_stateful_set_holds_back(cli, status):
+def test_stateful_set_pod_is_not_moved_when_that_would_apply_a_pending_update(cli, status):
     dump = Dump("StatefulSet")
     dump.top["spec"]["updateStrategy"], dump.top["metadata"]["generation"] = {"type": "OnDelete"}, 1
     dump.top["status"] |= status
@@ -177,13 +177,13 @@ def test_a_paused_deployment_moves_only_without_a_pending_change(cli, image, mov
     assert dump.outcome(cli)[0] == moves
 
 
-def test_an_opt_out_in_the_template_of_a_replica_set_protects_its_running_pods(cli):
+def test_do_not_move_annotation_in_a_replica_set_template_protects_its_running_pods(cli):
     dump = Dump("ReplicaSet")
     dump.top["spec"]["template"]["metadata"]["annotations"] = {names.DO_NOT_MOVE_ANNOTATION: "true"}
     assert dump.outcome(cli)[0] == 0
 
 
-def test_an_invalid_field_of_a_workload_is_named(cli):
+def test_simulate_names_an_invalid_workload_field_and_moves_no_pod(cli):
     dump = Dump("StatefulSet")
     dump.top["spec"]["minReadySeconds"] = "10s"
     assert dump.outcome(cli) == (0, 0)
@@ -212,7 +212,7 @@ def test_a_pod_moves_only_if_its_replacement_gets_the_same_key_from_a_label(
         assert (Stay.OTHER_LABEL in " ".join(said.split())) != moves
 
 
-def test_the_next_pod_has_the_label_of_its_template_whatever_the_running_one_has():
+def test_replacement_has_the_label_of_the_template_not_of_the_running_pod():
     dump = Dump("StatefulSet")
     dump.labels["tier"], dump.controller["spec"]["template"]["metadata"]["labels"]["tier"] = "by-hand", "a"
     driver = o.affinity_driver([{"name": "tier", "podLabel": "tier", "default": "none"}])
@@ -231,7 +231,9 @@ def test_the_next_pod_has_the_label_of_its_template_whatever_the_running_one_has
         ("apps.kubernetes.io/pod-index", {}, ("StatefulSet",)),
     ],
 )
-def test_a_label_that_only_the_pod_has_comes_again_only_from_its_controller(cli, kind, label, key, moving):
+def test_pod_with_a_key_label_outside_its_template_moves_only_if_the_value_would_return(
+    cli, kind, label, key, moving
+):
     dump = Dump(kind)
     dump.objects = [raw for raw in dump.objects if raw["kind"] != names.SLICE_KIND]
     for raw in (*dump.objects, *dump.pending):
@@ -245,7 +247,7 @@ def test_a_label_that_only_the_pod_has_comes_again_only_from_its_controller(cli,
     assert dump.outcome(cli) == (kind in moving, kind in moving)
 
 
-def test_the_last_ready_pod_of_a_stuck_rollout_stays(cli):
+def test_last_ready_pod_of_a_stuck_rollout_is_not_moved(cli):
     dump = Dump("Deployment")
     claim, crashing, *_ = holder("web-2", "A", "b/eth1")
     crashing["metadata"]["labels"] = {**dump.labels, HASH: "2"}
@@ -260,7 +262,7 @@ def test_a_replica_set_of_an_unknown_workload_is_not_repacked(cli):
     assert dump.outcome(cli) == (0, 1)
 
 
-def test_a_claim_that_could_not_lock_its_old_device_again_is_not_repacked(cli):
+def test_never_set_lock_pod_is_not_repacked(cli):
     dump = Dump("Deployment")
     for raw in (dump.claim, dump.template):
         raw["metadata"]["labels"] = {names.STRATEGY_LABEL: names.NEVER_SET_LOCK}
@@ -312,7 +314,7 @@ def test_a_pod_moves_with_a_claim_from_a_webhook_but_not_with_one_that_its_templ
 
 
 @pytest.mark.parametrize("generation", [1, 2])
-def test_the_next_pod_gets_a_new_claim_from_the_webhook_in_place_of_its_resource(generation):
+def test_replacement_gets_a_new_claim_from_the_webhook_instead_of_its_extended_resource(generation):
     dump = with_named_claim("Deployment", "webhook")
     dump.pod["metadata"]["generation"] = generation
     new = World(*dump.objects).engine.workloads.successor(parse_pod(dump.pod))
@@ -361,7 +363,7 @@ def test_a_pod_from_before_the_conversion_moves_if_it_gets_an_equal_claim(cli, n
     assert dump.outcome(cli) == (moves, moves)
 
 
-def test_a_pod_from_before_the_conversion_is_a_victim(cli):
+def test_pod_with_an_unconverted_extended_resource_can_be_preempted(cli):
     dump = from_before_the_conversion()
     dump.target["spec"], dump.pending[1]["spec"]["priority"] = {"taints": [TAINT]}, 100
     found = cli.answer("simulate", "--lock-preemption=evict", "-f", cli.file(*dump.objects, *dump.pending))
@@ -371,7 +373,7 @@ def test_a_pod_from_before_the_conversion_is_a_victim(cli):
 @pytest.mark.parametrize(
     ("deleted", "moves"), [(None, 1), ("2026-01-01T00:00:30Z", 0), ("2020-01-01T00:00:00Z", 1)]
 )
-def test_nothing_moves_for_a_pod_whose_device_is_being_freed(cli, deleted, moves):
+def test_no_pod_is_moved_when_a_terminating_pod_will_free_a_device(cli, deleted, moves):
     dump, (claim, pod) = Dump("Deployment"), holder("old", "B", "c/eth1", controller=False)
     pod["metadata"]["deletionTimestamp"] = deleted
     dump.objects += [*o.equipped("c", "eth1"), claim, pod]
@@ -379,7 +381,7 @@ def test_nothing_moves_for_a_pod_whose_device_is_being_freed(cli, deleted, moves
 
 
 @pytest.mark.parametrize(("unavailable", "moves"), [(1, 0), (0, 1)])
-def test_pods_move_for_a_rollout_only_if_it_cannot_go_on_by_itself(cli, unavailable, moves):
+def test_pods_are_moved_for_a_rollout_only_if_it_is_otherwise_stuck(cli, unavailable, moves):
     dump = Dump("Deployment")
     old, new = holder("api-1", "B", "c/eth1", "16")[:2], holder("api-2", "B", "c/eth1", "16")[:2]
     for revision, (_, pod) in enumerate((old, new), 1):
@@ -393,7 +395,7 @@ def test_pods_move_for_a_rollout_only_if_it_cannot_go_on_by_itself(cli, unavaila
 @pytest.mark.parametrize(
     ("is_old", "started", "moves"), [(True, None, 0), (True, "2020-01-01T00:00:00Z", 1), (False, None, 1)]
 )
-def test_nothing_moves_for_an_old_pod_that_its_rollout_is_about_to_remove(cli, is_old, started, moves):
+def test_no_pod_is_moved_for_a_pending_old_pod_that_the_rollout_will_delete(cli, is_old, started, moves):
     """The other pod of the Deployment has a device. It is starting, or has long been unready."""
     dump = Dump("Deployment")
     served, waiting = holder("api-1", "B", "c/eth1", "16")[:2], holder("api-2", "B", "c/eth1", "16")[:2]
@@ -415,7 +417,7 @@ def test_nothing_moves_for_an_old_pod_that_its_rollout_is_about_to_remove(cli, i
 
 @pytest.mark.parametrize("kind", ["Deployment", "ReplicaSet", "StatefulSet"])
 @pytest.mark.parametrize(("annotations", "moves"), [({}, 1), ({"karpenter.sh/do-not-disrupt": "true"}, 0)])
-def test_pods_of_a_manifest_have_the_annotations_of_their_template(cli, kind, annotations, moves):
+def test_simulated_pods_inherit_do_not_disrupt_from_their_template(cli, kind, annotations, moves):
     web = workload(kind, "web", "a", {"priority": 10})
     web["spec"]["template"]["metadata"]["annotations"] = annotations
     anchor = o.claim("anchor", "A"), o.pod("anchor", nodeSelector={"kubernetes.io/hostname": "b"})
@@ -426,7 +428,7 @@ def test_pods_of_a_manifest_have_the_annotations_of_their_template(cli, kind, an
 
 
 @pytest.mark.parametrize("command", COMMANDS)
-def test_a_command_names_the_objects_that_its_files_lack(cli, command):
+def test_commands_warn_about_a_controller_that_the_files_lack(cli, command):
     dump = Dump("StatefulSet")
     assert cli.run(*command, "-f", cli.file(*dump.objects, *dump.pending))[2] == ""
     lose_controller(dump)

@@ -24,7 +24,7 @@ def restarting(cli, replicas=1):
 
 
 @pytest.mark.parametrize("replicas", [0, 1])
-def test_locks_names_the_workload_that_wants_its_device_back(cli, replicas):
+def test_locks_shows_a_device_as_reserved_for_a_restarting_workload(cli, replicas):
     file = restarting(cli, replicas)
     (device,) = cli.answer("locks", "-f", file)["pools"][0]["devices"]
     assert device.get("reservations") == ([WEB] if replicas else None)

@@ -25,21 +25,21 @@ def explain(unseen, claim, **spec):
 
 
 @pytest.mark.parametrize("unseen", [*sorted(partial_view.FOR_DEVICES), "Node", "Lease"])
-def test_a_pod_that_seems_to_fit_gets_the_operators_answer(unseen):
+def test_explain_repeats_the_pod_condition_when_the_caller_cannot_list_a_needed_kind(unseen):
     answer = explain(unseen, o.claim("p", "A"))
     assert (answer["node"], answer["message"], answer["devices"]) == (None, "told", [])
 
 
-def test_volumes_matter_only_to_a_pod_with_volumes():
+def test_unreadable_volumes_affect_only_the_answer_for_a_pod_with_volumes():
     assert explain("PersistentVolumeClaim", o.claim("p", "A"))["reason"] == "Allocatable"
     assert explain("PersistentVolumeClaim", o.claim("p", "A"), **VOLUME)["message"] == "told"
 
 
-def test_without_nodes_only_a_refusal_by_devices_holds():
+def test_explain_computes_only_device_refusals_when_nodes_are_unreadable():
     assert [node["cause"] for node in explain("Node", o.claim("p"))["nodes"]] == ["NO_KEYS"]
     assert explain("Node", o.claim("p", "A"), nodeSelector={"zone": "a"})["message"] == "told"
 
 
-def test_an_allocation_outdates_the_condition():
+def test_explain_ignores_the_pod_condition_once_the_claim_is_allocated():
     answer = explain("ResourceClaim", o.allocated(o.claim("p", "A"), "eth1"))
     assert (answer["node"], answer["finding"]["cause"]) == (None, "ALLOCATED")

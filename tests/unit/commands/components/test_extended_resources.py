@@ -75,18 +75,18 @@ PRIORITY = {"matchExpressions": [{"scopeName": "PriorityClass", "operator": "Exi
         (limits(min={NIC: "1"}), f"bounds {NIC}"),
     ],
 )
-def test_rules_that_stop_counting_unless_the_namespace_opts_out(rule, text):
+def test_quota_or_limit_range_that_conversion_breaks_is_reported_unless_the_namespace_opts_out(rule, text):
     assert [one.startswith(f"wrong: {rule['kind']} default/rules {text}") for one in problems(rule)] == [True]
     assert problems(rule, OPTED_OUT) == []
 
 
-def test_rules_that_still_hold():
+def test_quota_or_limit_range_that_conversion_does_not_break_is_not_reported():
     unscoped = namespaced("ResourceQuota", hard={f"requests.{NIC}": "1"})
     other = namespaced("ResourceQuota", hard={"cpu": "1"}, scopes=["Terminating"])
     assert problems(unscoped, other, limits(default={NIC: "1"}, max={"cpu": "1"})) == []
 
 
-def test_nodes_with_a_device_plugin():
+def test_device_plugin_that_offers_the_converted_resource_is_reported():
     nodes = [o.node("plugin", allocatable={NIC: "4"}), o.node("former", allocatable={NIC: "0"})]
     offered = f"a device plugin offers {NIC} on plugin, but not to converted pods"
     assert problems(*nodes, pod("kept", "plugin", x.KEEP)) == [f"warning: {offered}"]
@@ -96,7 +96,7 @@ def test_nodes_with_a_device_plugin():
 PLUGIN = o.node("plugin", allocatable={NIC: "4"})
 
 
-def test_a_pod_that_waits_for_a_device_plugin_is_not_told_to_be_converted():
+def test_remedy_for_a_pod_that_waits_for_a_device_plugin_is_a_separate_resource_name():
     (found,) = extended_resources.findings([parse_class(device_class())], [*POLICIES, PLUGIN, pod("p")])
     assert (found.verdict, "a resource name of its own" in found.remedy) == ("wrong", True)
     own = parse_class(device_class(resource="example.com/own"))
@@ -105,7 +105,7 @@ def test_a_pod_that_waits_for_a_device_plugin_is_not_told_to_be_converted():
     ]
 
 
-def test_a_workload_without_pods_would_lose_the_device_plugin_too():
+def test_workload_without_pods_is_reported_when_conversion_would_take_its_device_plugin():
     def verdict(*more, labels=None, **spec):
         raw = workload("Job", "w", "", {"containers": [x.container({NIC: 1})], "resourceClaims": [], **spec})
         raw["spec"]["template"]["metadata"] = {"labels": labels or {}}
@@ -116,29 +116,29 @@ def test_a_workload_without_pods_would_lose_the_device_plugin_too():
     assert verdict(OPTED_OUT) == verdict(labels=x.KEEP) == verdict(nodeSelector={"dra": "yes"}) == "warning"
 
 
-def test_several_classes_for_one_resource():
+def test_two_converting_classes_for_one_resource_are_reported():
     assert problems(classes=[device_class("stock", labels={})]) == []
     (found,) = problems(classes=[device_class("newer")])
     assert found.startswith(f"wrong: DeviceClasses newer, {o.CLASS} all stand for {NIC}")
 
 
-def test_of_the_pods_from_before_the_label_only_those_that_wait_are_a_problem():
+def test_unconverted_pods_are_reported_only_while_they_are_pending():
     (found,) = problems(pod("waiting"), pod("running", "node-a"), pod("kept", labels=x.KEEP))
     assert found.startswith(f"wrong: pods default/waiting wait with {NIC} unconverted")
 
 
 @pytest.mark.parametrize("missing", range(4))
-def test_each_policy_and_binding_is_needed(missing):
+def test_missing_conversion_policy_or_binding_is_reported(missing):
     (found,) = problems(policies=[one for one in POLICIES if one is not POLICIES[missing]])
     assert ("no policy converts pods" if missing < 2 else f"{GUARD} is missing") in found
 
 
-def test_before_an_install_no_policy_is_expected():
+def test_missing_conversion_policies_are_not_reported_before_the_install():
     (found,) = extended_resources.findings([parse_class(device_class())], [], installed=False)
     assert found.verdict == "ok"
 
 
-def test_a_template_of_somebody_else_that_asks_for_something_else():
+def test_foreign_template_with_a_conversion_name_is_reported_only_if_its_spec_differs():
     made = template("default", [1], parse_class(device_class()))
     same = {**made, "metadata": {"namespace": "default", "name": made["metadata"]["name"]}}
     other = {**same, "spec": {"spec": o.claim("c", "B")["spec"]}}
@@ -146,7 +146,7 @@ def test_a_template_of_somebody_else_that_asks_for_something_else():
     assert [f"default/extended-1.{o.CLASS}" in one for one in problems(other)] == [True]
 
 
-def test_a_conversion_without_a_class():
+def test_conversion_is_reported_when_no_device_class_has_its_label():
     def verdicts(*objects):
         return [one.verdict for one in extended_resources.without_class(objects)]
 
@@ -158,7 +158,7 @@ def test_a_conversion_without_a_class():
     ("rego", "count"),
     [(f'limits["{NIC}"] > 1', 1), (f'limits["{NIC}-fast"]', 0), (f'limits["{NIC}"]; spec.resourceClaims', 0)],
 )
-def test_policies_that_mention_the_resource(rego, count):
+def test_policy_that_mentions_the_converted_resource_but_no_claims_is_reported(rego, count):
     policy = {
         "kind": "ConstraintTemplate",
         "metadata": {"name": "one"},
@@ -167,7 +167,7 @@ def test_policies_that_mention_the_resource(rego, count):
     assert len(list(mentions.findings([policy], [NIC]))) == count
 
 
-def test_each_namespace_is_tried_before_a_second_workload():
+def test_dry_run_samples_cover_each_namespace_before_a_second_workload():
     pods = [pod(name, "node-a", {"app": name[0]}) for name in ("a1", "a2", "b1")]
     for raw in pods:
         raw["metadata"]["ownerReferences"] = [{"name": raw["metadata"]["labels"]["app"]}]
@@ -187,7 +187,7 @@ def replayed(*live, files=(), devices=("eth1",), verdict="wrong"):
     return [one.found for one in found if one.verdict == verdict]
 
 
-def test_a_class_without_pods_is_a_note():
+def test_unconverted_class_gets_only_a_note_when_no_pod_uses_it():
     stock = device_class(labels={})
     note = f"new pods that request {NIC} would wait, unless DeviceClass {o.CLASS} converts the resource"
     assert replayed(stock) == []
@@ -197,14 +197,14 @@ def test_a_class_without_pods_is_a_note():
     assert (shown["status"], note in shown["message"]) == ("False", True)
 
 
-def test_beside_a_device_plugin_the_note_advises_no_conversion():
+def test_note_advises_against_conversion_when_a_device_plugin_offers_the_resource():
     live = (device_class(labels={}), PLUGIN, pod("running", "plugin"), pod("waiting"))
     assert replayed(*live) == []
     (note,) = (one for one in replayed(*live, verdict="ok") if NIC in one)
     assert re.search("keep using the device plugin; .* a resource name of its own", note)
 
 
-def test_running_pods_are_replaced_by_converted_ones():
+def test_preflight_accepts_running_pods_whose_replacements_will_be_converted():
     stock, running = device_class(labels={}), pod("running", "node-a")
     assert len(replayed(stock, running)) == 1
     assert replayed(stock, running, files=[device_class()]) == []
@@ -215,13 +215,13 @@ def test_running_pods_are_replaced_by_converted_ones():
         ]
 
 
-def test_a_class_that_gives_its_claims_no_key():
+def test_preflight_reports_a_converting_class_whose_claims_would_have_no_key():
     of_class, of_pod = replayed(device_class(subnet=None), pod("p", "node-a"))
     assert of_class.startswith(f"DeviceClass {o.CLASS}: ")
     assert of_pod.startswith(f"pod default/p (template extended-1.{o.CLASS}): ")
 
 
-def test_pods_of_two_classes_that_share_a_device_today():
+def test_preflight_reports_running_pods_of_two_classes_that_share_one_device():
     live = []
     for second, subnet in enumerate("ab"):
         owner = pod(subnet, "node-a", resource=f"example.com/{subnet}", second=second)
@@ -248,7 +248,7 @@ def test_pods_of_two_classes_that_share_a_device_today():
     ]
 
 
-def test_the_page_for_nvidia_leads_to_a_clean_preflight(cli):
+def test_manifests_of_the_nvidia_page_pass_preflight(cli):
     page = (recipes.EXAMPLES.parent / "docs/tasks/nvidia.md").read_text()
     blocks = (yaml.safe_load(block) for block in re.findall(r"```yaml title\S+\n(.*?)```", page, re.DOTALL))
     own, driver, short = blocks

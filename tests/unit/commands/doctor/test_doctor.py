@@ -22,7 +22,7 @@ from sharing_affinity.runtime.leader.leader_report import Leader
         ("", doctor.UNKNOWN),
     ],
 )
-def test_cdi_support_of_container_runtimes(version: str, verdict: str) -> None:
+def test_doctor_judges_cdi_support_by_the_container_runtime_version(version: str, verdict: str) -> None:
     assert doctor.runtime(version, "node-a").verdict == verdict
 
 
@@ -35,13 +35,13 @@ def test_cdi_support_of_container_runtimes(version: str, verdict: str) -> None:
         (("list services", "create pods/eviction"), ["eviction", "role"]),
     ],
 )
-def test_the_right_to_evict_is_a_check_of_its_own(missing, wrong):
+def test_doctor_reports_a_missing_eviction_right_separately_from_other_rights(missing, wrong):
     findings = installation.operator(Leader("op", True, missing_permissions=missing))
     assert [finding.check for finding in findings if finding.verdict == doctor.WRONG] == wrong
 
 
 @pytest.mark.parametrize(("version", "verdict"), [(__version__, "ok"), ("0.1.0", "warning"), ("", "warning")])
-def test_the_version_of_the_operator(version, verdict):
+def test_doctor_warns_when_the_operator_has_another_version(version, verdict):
     (finding,) = (one for one in installation.operator(Leader("op", True, version)) if one.check == "version")
     assert finding.verdict == verdict
     assert f"version {version or '(not reported)'}" in finding.found

@@ -16,7 +16,7 @@ def waiting(reason):
     return {"waiting": {"reason": reason}}
 
 
-def test_pods_with_the_same_problem_share_a_line():
+def test_doctor_reports_pods_with_the_same_problem_in_one_finding():
     pods = [pod("b", waiting("ErrImagePull")), pod("a", waiting("ImagePullBackOff"))]
     pods += [
         pod("c", waiting("CrashLoopBackOff"), **FAILED),
@@ -39,5 +39,5 @@ def test_pods_with_the_same_problem_share_a_line():
     ],
     ids=lambda raw: raw["metadata"]["name"],
 )
-def test_other_pods_are_not_named(healthy):
+def test_doctor_does_not_report_starting_or_recovered_pods(healthy):
     assert list(not_started([healthy])) == []

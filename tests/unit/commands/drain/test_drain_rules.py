@@ -20,14 +20,14 @@ def recorded(**metadata):
     return o.claim("a", "a", annotations={names.RECORD_ANNOTATION: record.encode(RECORD)}, **metadata)
 
 
-def test_an_unfinished_write_holds_the_device_but_a_released_claim_does_not():
+def test_claim_holds_its_device_during_an_unfinished_allocation_but_not_after_deallocation():
     begun = parse_holder(recorded(finalizers=[names.DELETE_PROTECTION_FINALIZER]))
     assert (begun.devices, list(obstacles.of_claim(begun))) == ({ETH1}, [])
     assert parse_holder(recorded()) is None
 
 
 @pytest.mark.parametrize("consumers", [[], [marks.GUARD_ENTRY]], ids=["unreserved", "guarded"])
-def test_the_operator_releases_its_own_unused_allocation(consumers):
+def test_drain_waits_for_the_operator_to_deallocate_its_own_unused_claim(consumers):
     raw = o.allocated(recorded(), share=None)
     raw["status"]["reservedFor"] = consumers
     holder = parse_holder(raw)
@@ -35,7 +35,7 @@ def test_the_operator_releases_its_own_unused_allocation(consumers):
     assert obstacles.awaited(holder) == "claim default/a: the operator has to release it"
 
 
-def test_no_eviction_releases_the_claim_of_a_pod_group():
+def test_claim_reserved_for_a_pod_group_blocks_a_drain():
     raw = o.allocated(o.claim("a", "a"))
     group = {"apiGroup": "scheduling.k8s.io", "resource": "podgroups", "name": "gang", "uid": "1"}
     raw["status"]["reservedFor"] = [group]
@@ -43,7 +43,7 @@ def test_no_eviction_releases_the_claim_of_a_pod_group():
     assert "is reserved for podgroups/gang" in obstacle
 
 
-def test_only_a_rule_for_one_device_with_this_taint_is_a_cordon():
+def test_only_a_rule_with_the_cordon_taint_for_one_device_counts_as_a_cordon():
     rule = cordon_of(ETH1, names.RESOURCE_API_VERSION)
     assert cordoned_device(parse_taint_rule(rule)) == ETH1
     for change in (
@@ -66,6 +66,6 @@ def test_only_a_rule_for_one_device_with_this_taint_is_a_cordon():
         ("drain device a/b --dry-run none", "unknown argument none"),
     ],
 )
-def test_bad_arguments(cli, tmp_path, words, said):
+def test_drain_and_uncordon_exit_with_2_for_bad_arguments(cli, tmp_path, words, said):
     code, out, err = cli.run(*words.split(), "--kubeconfig", str(tmp_path / "none"))
     assert (code, out, said in err) == (2, "", True), err

@@ -24,7 +24,7 @@ def pod_of(version, kind):
         (("apps/v1", "ReplicaSet"), ""),
     ],
 )
-def test_a_new_pod_for_a_corrected_template_costs_a_job_a_retry(owner, more):
+def test_advice_to_recreate_a_pod_says_that_a_job_loses_a_retry(owner, more):
     assert _cost([pod_of(*owner), pod_of("apps/v1", "StatefulSet")]) == f"this ends 2 pending pod(s){more}"
 
 

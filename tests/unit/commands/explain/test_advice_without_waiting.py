@@ -44,7 +44,7 @@ def check(cli, world, stays, *flags):
 
 @pytest.mark.parametrize("mode", ["off", "close"])
 @pytest.mark.parametrize("kind", HOLDERS)
-def test_a_locked_device(cli, kind, mode):
+def test_advice_for_a_locked_device_is_to_wait_only_if_its_holder_will_end(cli, kind, mode):
     (holder, stays), world = HOLDERS[kind], Rolling(mode=mode)
     world.start("holder", "a", **holder)
     world.start("waiter", "b")
@@ -55,7 +55,9 @@ def test_a_locked_device(cli, kind, mode):
 
 @pytest.mark.parametrize("mode", ["off", "close"])
 @pytest.mark.parametrize(("subnet", "stays"), [("a", False), ("b", True)], ids=["room", "lock"])
-def test_the_end_of_a_job_beside_a_service_frees_room_but_no_lock(cli, subnet, stays, mode):
+def test_advice_is_to_wait_for_a_job_to_free_capacity_but_not_a_lock_that_a_service_keeps(
+    cli, subnet, stays, mode
+):
     world = Rolling(*nodes("n1", slots="2"), mode=mode)
     world.start("web", "a", **SERVICE)
     world.start("job", "a", **JOB)
@@ -65,7 +67,7 @@ def test_the_end_of_a_job_beside_a_service_frees_room_but_no_lock(cli, subnet, s
 
 
 @service_or_job
-def test_a_full_device(cli, holder, stays):
+def test_advice_for_a_full_device_is_to_wait_only_if_its_holder_will_end(cli, holder, stays):
     world = Rolling(*nodes("n1", slots="1"))
     world.start("holder", "a", **holder)
     world.start("waiter", "a")
@@ -73,7 +75,7 @@ def test_a_full_device(cli, holder, stays):
 
 
 @service_or_job
-def test_a_full_node(cli, holder, stays):
+def test_advice_for_a_full_node_is_to_wait_only_if_the_pod_on_it_will_end(cli, holder, stays):
     world, large = Rolling(), o.cpu("5")
     world.start("holder", "a", **holder, **large)
     world.start("waiter", "a", **large)
@@ -82,7 +84,7 @@ def test_a_full_node(cli, holder, stays):
 
 
 @service_or_job
-def test_a_budget(cli, holder, stays):
+def test_advice_for_a_holder_with_a_disruption_budget_is_to_wait_only_if_it_will_end(cli, holder, stays):
     world = Rolling(*nodes("n1"), budget("web", 0), mode="evict")
     world.start("holder", "a", **holder)
     world.start("waiter", "b", 10)
@@ -92,7 +94,7 @@ def test_a_budget(cli, holder, stays):
 
 
 @service_or_job
-def test_a_withdrawn_device(holder, stays):
+def test_advice_for_a_withdrawn_device_is_to_wait_only_if_its_holder_will_end(holder, stays):
     world = Rolling()
     world.start("holder", "a", **holder)
     world.show(o.metadata_slice(pool="n1", generation=2), o.device_slice([], pool="n1", generation=2))
@@ -102,7 +104,7 @@ def test_a_withdrawn_device(holder, stays):
 
 
 @pytest.mark.parametrize("how", ["terminating", "rolling", "evicted"])
-def test_a_service_that_is_about_to_end_is_worth_the_wait(how):
+def test_advice_is_to_wait_when_a_service_pod_is_about_to_end(how):
     world = Rolling(*nodes("n1"), mode="evict" if how == "evicted" else "off")
     world.refusing = {"holder"}
     world.start("holder", "a", **SERVICE)
@@ -116,7 +118,7 @@ def test_a_service_that_is_about_to_end_is_worth_the_wait(how):
 
 
 @pytest.mark.parametrize("last", [[SERVICE], [JOB], [JOB, SERVICE]], ids=["web", "job", "both"])
-def test_the_nodes_without_a_verdict_of_their_own_count_too(last):
+def test_advice_considers_holders_on_nodes_that_the_answer_does_not_list(last):
     names = [f"n{number:02}" for number in range(DETAIL + 4)]
     world = Rolling(*nodes(*names))
     for name in names[:-1]:
@@ -129,7 +131,7 @@ def test_the_nodes_without_a_verdict_of_their_own_count_too(last):
     assert (STAY in answer.message) == (SERVICE in last)
 
 
-def test_a_job_that_has_gone_is_no_reason_to_wait():
+def test_advice_is_not_to_wait_for_a_job_that_has_already_ended():
     world, large = Rolling(), o.cpu("5")
     world.start("job", "a", **JOB)
     world.end("job")
@@ -157,7 +159,7 @@ COMMANDS = {"node": "`kubectl uncordon z`", "device": "`kubectl sharing-affinity
 
 @pytest.mark.parametrize("locked_nodes", [1, DETAIL + 4])
 @pytest.mark.parametrize("what", COMMANDS)
-def test_a_cordon_that_keeps_the_pod_from_running_comes_first(cli, what, locked_nodes):
+def test_advice_starts_with_uncordon_when_a_cordon_blocks_the_pod(cli, what, locked_nodes):
     world, cordon = cordoned(what, locked_nodes)
     world.show(cordon)
     assert not world.start("waiter", "b")
@@ -173,7 +175,7 @@ def test_a_cordon_that_keeps_the_pod_from_running_comes_first(cli, what, locked_
 
 @pytest.mark.parametrize("obstacle", ["lock", "cpu", "two devices"])
 @pytest.mark.parametrize("what", COMMANDS)
-def test_a_cordon_is_not_named_if_its_end_would_not_help(what, obstacle):
+def test_advice_omits_uncordon_when_the_pod_would_still_not_fit(what, obstacle):
     world, cordon = cordoned(what)
     large = o.cpu("5")
     assert world.start("there", "a" if obstacle == "lock" else "b", **on("z"), **large)

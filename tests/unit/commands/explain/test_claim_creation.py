@@ -27,12 +27,12 @@ OVER_QUOTA = Cause.CLAIM_OVER_QUOTA(template="gpus", problem=QUOTA)
         (BOTH, ["", "PodResourceClaim other: broken"], None),
     ],
 )
-def test_the_newest_event_counts_that_can_still_be_true(templates, messages, expected):
+def test_missing_claim_is_explained_by_the_newest_event_that_can_still_be_true(templates, messages, expected):
     assert failure(parse_pod(o.pod("p", resourceClaims=ENTRIES)), templates, messages) == expected
 
 
 @pytest.mark.parametrize("templates", [set(), None])
-def test_the_owner_is_not_asked_to_create_a_template_of_the_operator(templates):
+def test_missing_template_of_the_operator_has_its_own_cause(templates):
     name = "extended-1.gpu.example.com"
     pod = parse_pod(o.pod("p", resourceClaims=[{"name": "gpu", "resourceClaimTemplateName": name}]))
     assert failure(pod, templates, [MISSING]) == Cause.MISSING_EXTENDED_TEMPLATE(template=name)

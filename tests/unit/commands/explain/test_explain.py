@@ -61,7 +61,7 @@ def pods(**spec: Any) -> Callable[[list[Json]], list[Json]]:
         ),
     ],
 )
-def test_every_pending_pod_gets_an_answer(
+def test_explain_names_cause_actor_and_advice_for_every_pending_pod(
     cli: Cli, change: Callable[[list[Json]], list[Json]], cause: str, actor: str, names: str
 ) -> None:
     objects = [raw for raw in yaml.safe_load_all(EXAMPLE.read_text()) if raw]
@@ -75,7 +75,7 @@ def test_every_pending_pod_gets_an_answer(
     assert content["finding"]["advice"]
 
 
-def test_a_pod_that_cannot_run_where_its_shared_claim_is(cli: Cli) -> None:
+def test_explain_says_that_a_pod_cannot_run_on_the_node_of_its_shared_claim(cli: Cli) -> None:
     """Another pod of the claim was allocated first."""
     claim = o.allocated(o.claim("shared", "A"), "eth1")
     pod = o.pod("second", ["shared"], nodeSelector={"zone": "other"})
@@ -121,7 +121,7 @@ def config(**fields: Any) -> Json:
         ([refused(HELD, "set up for another subnet"), o.pod("p", **BOUND)], ["set up for another subnet"]),
     ],
 )
-def test_answers_name_the_mistake(cli: Cli, objects: list[Json], expected: list[str]) -> None:
+def test_explain_names_the_mistake_in_a_claim(cli: Cli, objects: list[Json], expected: list[str]) -> None:
     every = [o.node(), o.device_class(), o.metadata_slice(), o.device_slice(), o.pod("p"), *objects]
     out = cli.run("explain", "pod", "p", "-f", cli.file(*every))[1]
 
@@ -130,7 +130,7 @@ def test_answers_name_the_mistake(cli: Cli, objects: list[Json], expected: list[
 
 
 @pytest.mark.parametrize("others", [[], [{"name": "held", "resourceClaimName": "p"}]])
-def test_a_bound_pod_whose_template_is_missing_has_no_claim(cli, others):
+def test_explain_names_the_missing_template_of_a_bound_pod(cli, others):
     entries = [*others, {"name": "nic", "resourceClaimTemplateName": "absent"}]
     pod = o.pod("p", resourceClaims=entries, **BOUND)
     file = cli.file(*o.equipped("node-a"), o.device_class(), HELD, pod)
@@ -139,7 +139,7 @@ def test_a_bound_pod_whose_template_is_missing_has_no_claim(cli, others):
     assert (content["node"], content["message"]) == (None, "ResourceClaimTemplate absent does not exist")
 
 
-def test_a_gate_that_is_off_is_not_the_drivers_fault(cli: Cli) -> None:
+def test_explain_blames_a_disabled_feature_gate_on_the_administrator_not_the_driver(cli: Cli) -> None:
     raws = [o.node(), o.device_class(), o.metadata_slice(), o.device_slice(), o.claim("p", "A"), o.pod("p")]
     gates = ("--feature-gates", "DRASharingAffinity=false")
     out = cli.run("explain", "pod", "p", "-f", cli.file(*raws), *gates)[1]

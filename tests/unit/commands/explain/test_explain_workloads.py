@@ -45,7 +45,7 @@ def sizes(content):
     return [(len(group["pods"]), group["answer"]["node"] is not None) for group in content["groups"]]
 
 
-def test_equal_answers_are_grouped_and_problems_come_first(cli):
+def test_pods_with_equal_answers_are_grouped_and_problems_come_first(cli):
     file = cluster(cli, workload("Deployment", "web", "a", replicas=7), workload("Job", "web-2", "absent"))
     content = cli.answer("explain", "deployment/web", "-f", file, code=1)
 
@@ -61,7 +61,7 @@ def test_equal_answers_are_grouped_and_problems_come_first(cli):
     assert all(name in wide for group in names(content) for name in group)
 
 
-def test_the_names_of_their_claims_do_not_keep_replicas_apart(cli, monkeypatch):
+def test_replicas_form_one_group_although_their_claim_names_differ(cli, monkeypatch):
     whole, explain = [], grouped_answers.explanation
 
     def counting(simulation, key, brief=False):
@@ -76,7 +76,7 @@ def test_the_names_of_their_claims_do_not_keep_replicas_apart(cli, monkeypatch):
     assert len(whole) == 1
 
 
-def test_different_problems_stay_apart(cli):
+def test_pods_with_different_problems_form_separate_groups(cli):
     file = cluster(
         cli, *(owned(pod(f"p{n}", absent), "Other", "o", app="x") for n, absent in enumerate("uvu"))
     )
@@ -92,7 +92,7 @@ def test_different_problems_stay_apart(cli):
         ("DaemonSet", "ds/web"), ("ReplicaSet", "rs web"), ("Job", "job.batch/web"),
     ],
 )  # fmt: skip
-def test_spellings(cli, kind, words):
+def test_explain_accepts_the_kubectl_spellings_of_a_workload(cli, kind, words):
     file = cluster(cli, workload(kind, "web", "a"))
     content = cli.answer("explain", *words.split(), "-f", file)
 
@@ -112,7 +112,7 @@ def test_folders_and_namespaces_may_be_named_like_kinds(cli, monkeypatch):
         assert sizes(cli.answer("explain", "-n", "jobs", "-f", *files, "deploy", "web")) == [(1, True)]
 
 
-def test_the_pods_of_a_dump_belong_to_their_owners(cli):
+def test_explain_finds_the_pods_of_a_workload_by_their_owner_references(cli):
     done = {"status": {"phase": "Succeeded"}}
     manual = owned(workload("Job", "manual", "a"), "CronJob", "night")
     file = cluster(
@@ -155,7 +155,7 @@ def ended(kind):
         (cron_job(), 1, "it has no pods, because the manifest of a CronJob is not simulated"),
     ],
 )
-def test_a_workload_without_pods(cli, raw, code, said):
+def test_explain_says_why_a_workload_has_no_pods(cli, raw, code, said):
     found, out, _ = cli.run("explain", raw["kind"], "web", "-f", cluster(cli, raw))
     assert found == code
     assert out.startswith(f"{raw['kind']} default/web: {said}")
@@ -169,7 +169,7 @@ def test_a_workload_without_pods(cli, raw, code, said):
         ("deploy/other/web", 'namespace "default" has one'),
     ],
 )
-def test_an_unknown_workload(cli, words, said):
+def test_explain_suggests_a_similar_workload_for_an_unknown_name(cli, words, said):
     code, _, err = cli.run("explain", words, "-f", cluster(cli, workload("Deployment", "web", "a")))
     assert code == 2
     assert said in err
@@ -182,7 +182,7 @@ def test_an_unknown_workload(cli, words, said):
         ("app in (a, b),example.com/n>1", "b"), ("app notin (b),example.com/n<2", "a"), ("app=", ""),
     ],
 )  # fmt: skip
-def test_selectors(cli, selector, expected):
+def test_explain_selects_pods_by_label_selector(cli, selector, expected):
     labels = {"a": {"app": "a", "example.com/n": "1"}, "b": {"app": "b", "example.com/n": "2"}, "c": {}}
     file = cluster(cli, *(owned(pod(name), "Other", "o", **mine) for name, mine in labels.items()))
     content = cli.answer("explain", "pods", "-l", selector, "-f", file)
@@ -191,7 +191,7 @@ def test_selectors(cli, selector, expected):
     assert content["message"] == ("" if expected else 'no pods match the selector in namespace "default"')
 
 
-def test_a_selector_in_all_namespaces(cli):
+def test_explain_applies_a_selector_to_all_namespaces_or_to_one(cli):
     pods = (o.pod("web", namespace=name, resourceClaims=[], **RUNS) for name in ("one", "two"))
     file = cluster(cli, *pods)
     assert names(cli.answer("explain", "-l", "app=web", "-A", "-f", file)) == [["web"], ["web"]]
@@ -208,7 +208,7 @@ def test_a_selector_in_all_namespaces(cli):
         (["leaderworkerset/web"], "LeaderWorkerSet", ["web-0", "web-0-0"]),
     ],
 )
-def test_the_controller_of_another_project_is_found_by_the_owners_of_its_pods(cli, words, kind, pods):
+def test_explain_finds_a_custom_workload_kind_through_the_owners_of_pods(cli, words, kind, pods):
     def made(pod_name, kind, name, *owner):
         controller = owned(workload(kind, name, "a", {"resourceClaims": []}), *owner)
         return controller, owned(pod(pod_name, resourceClaims=[], **RUNS), kind, name, app=name)
@@ -229,6 +229,6 @@ def test_the_controller_of_another_project_is_found_by_the_owners_of_its_pods(cl
     assert sorted(name for group in names(content) for name in group) == pods
 
 
-def test_a_word_that_is_neither_namespace_nor_kind_is_not_found(cli):
+def test_explain_reports_not_found_for_a_prefix_that_is_neither_namespace_nor_kind(cli):
     code, _, error = cli.run("explain", "rollout/web", "-f", cluster(cli, pod("web")))
     assert (code, 'pod "web" not found in namespace "rollout"' in error) == (2, True)

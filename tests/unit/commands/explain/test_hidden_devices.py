@@ -50,7 +50,7 @@ def hidden(cli, file):
 @pytest.mark.parametrize(
     ("more", "state"), [([], "clean"), ([holder("node-b", "B")], "locked to the same values")]
 )
-def test_the_device_and_the_rule_are_named(cli, spec, rule, more, state):
+def test_explain_names_a_usable_device_and_the_node_rule_that_excludes_it(cli, spec, rule, more, state):
     found = hidden(cli, cluster(cli, spec, *more))
     assert found["reason"] == f"the pod's {rule} excludes node node-b, where device node-b/eth1 is {state}"
 
@@ -60,7 +60,7 @@ def test_the_device_and_the_rule_are_named(cli, spec, rule, more, state):
     [([holder("node-b", "C")], {}), ([], {"unschedulable": True}), ([], {"allocatable": {"pods": "0"}})],
     ids=["other lock", "cordoned", "full"],
 )
-def test_a_node_that_would_not_help_is_not_named(cli, more, node):
+def test_explain_omits_an_excluded_node_on_which_the_pod_would_not_fit(cli, more, node):
     assert hidden(cli, cluster(cli, ON_A, *more, **node)) is None
 
 
@@ -74,19 +74,19 @@ def test_a_node_that_would_not_help_is_not_named(cli, more, node):
         (TOPOLOGY, {HOST: "node-a"}, "HIDDEN_BY_SELECTOR"),
     ],
 )
-def test_kueue_is_named_only_for_its_own_labels(cli, annotations, selector, cause):
+def test_explain_blames_kueue_only_for_node_selectors_that_kueue_has_set(cli, annotations, selector, cause):
     assert hidden(cli, cluster(cli, {"nodeSelector": selector}, annotations=annotations))["cause"] == cause
 
 
 @pytest.mark.parametrize("target", [("pod", "p"), ("pods",)])
-def test_the_owner_is_not_sent_to_a_selector_of_kueue(cli, target):
+def test_explain_does_not_advise_changing_a_node_selector_that_kueue_has_set(cli, target):
     spec, third = {"nodeSelector": {HOST: "node-a", "zone": "a"}}, o.equipped("node-c", labels={"zone": "a"})
     out = cli.run("explain", *target, "-f", cluster(cli, spec, *third, annotations=ADMITTED | TOPOLOGY))[1]
     assert f"scheduling set the pod's node selector ({HOST}), which excludes node node-c" in out
     assert "check nodeSelector" not in out
 
 
-def test_kueue_is_named_for_the_objects_of_a_cluster(cli):
+def test_explain_blames_kueue_also_for_objects_from_a_live_cluster(cli):
     objects = yaml.safe_load_all(Path(cluster(cli, ON_A, annotations=ADMITTED | TOPOLOGY)).read_text())
     simulation = _live.of_objects(list(objects), Options(fence_settle=0.0), EPOCH)
     assert explanation(simulation, ("default", "p"))["hidden"]["cause"] == "HIDDEN_BY_KUEUE"

@@ -6,7 +6,7 @@ from sharing_affinity.commands.explain.missing_keys import lines
 
 
 @pytest.mark.parametrize(("otherwise", "blamed"), [('""', True), ('parameters.?subnet.orValue("")', False)])
-def test_an_api_version_is_blamed_only_if_no_branch_reads_it(otherwise, blamed):
+def test_hint_names_the_api_version_only_if_no_branch_of_the_extractor_handles_it(otherwise, blamed):
     expression = f'parameters.apiVersion == "nic/v2" ? parameters.?subnetID.orValue("") : {otherwise}'
     request = {
         "claim": "web",

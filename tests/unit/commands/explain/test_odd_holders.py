@@ -1,4 +1,4 @@
-"""``locks`` and ``explain`` name the odd holder first, however many others there are."""
+"""``locks`` and ``explain`` first name the holder with other keys, however many holders there are."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from harness.builders import objects as o
 
 
 @pytest.mark.parametrize("argv", [("locks",), ("explain", "pod", "waits"), ("explain", "pod", "a-0")])
-def test_the_odd_holder_comes_first(cli, argv):
+def test_holder_whose_keys_differ_from_the_majority_is_listed_first(cli, argv):
     held = [o.allocated(o.claim(f"a-{i}", "A")) for i in range(5)] + [o.allocated(o.claim("zed", "B"))]
     pods = (
         o.pod("a-0", nodeName="node-a", status={"phase": "Running"}),

@@ -37,13 +37,13 @@ def suggestion(cli, raws, *flags):
 
 
 @pytest.mark.parametrize("flag", [EVICT, REPACK, "--lock-preemption=close"])
-def test_a_gang_gets_no_plan(cli, flag):
+def test_explain_says_that_a_pod_in_a_pod_group_cannot_preempt_or_repack(cli, flag):
     raws = [*replicas(3), gang(2), *pending_pod(**MEMBER), *pending_pod("second", **MEMBER)]
     assert "because it is in PodGroup train" in suggestion(cli, raws, flag)["reason"]
     assert suggestion(cli, raws) == {}
 
 
-def test_a_gang_that_lacks_no_device_is_not_blamed(cli):
+def test_explain_does_not_blame_the_pod_group_when_no_node_matches_the_pod(cli):
     raws = [*replicas(1), gang(1), *pending_pod(nodeSelector={"zone": "none"}, **MEMBER)]
     assert suggestion(cli, raws, EVICT) == {}
 
@@ -53,7 +53,7 @@ def test_the_advice_to_delete_a_gang_counts_its_pods(cli):
     assert "delete the 2 pod(s) of the group" in str(suggestion(cli, raws, EVICT))
 
 
-def test_a_gang_is_not_evicted(cli):
+def test_explain_says_that_holders_in_a_pod_group_are_not_evicted(cli):
     holders = [*replicas(1, **MEMBER), gang(1)]
     assert (
         "evicts no pod of PodGroup default/train"
@@ -62,13 +62,13 @@ def test_a_gang_is_not_evicted(cli):
     assert suggestion(cli, [*holders, *pending_pod(priority=0)], EVICT) == {}
 
 
-def test_a_gang_is_not_moved(cli):
+def test_explain_says_that_holders_in_a_pod_group_are_not_moved(cli):
     raws = [*replicas(3, **MEMBER), gang(3), *pending_pod()]
     assert "stays because it is in PodGroup default/train" in suggestion(cli, raws, REPACK)["reason"]
 
 
 @pytest.mark.parametrize("flags", [[], ["--lock-preemption=close"]])
-def test_a_budget_stops_repacking(cli, flags):
+def test_explain_names_the_disruption_budget_that_stops_repacking(cli, flags):
     def with_budget(available):
         head = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "web"}}
         spec = {"minAvailable": available, "selector": {"matchLabels": {"app": "web"}}}

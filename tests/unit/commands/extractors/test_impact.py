@@ -99,7 +99,7 @@ def test_predicted_locks_equal_those_of_the_operator(
         assert told == as_the_operator_sees_it(claims, extractors)
 
 
-def test_idle_devices_change_freely_and_held_ones_name_their_holders() -> None:
+def test_new_key_breaks_only_devices_in_use_and_their_holders_are_named() -> None:
     old = {"kind": "NICConfig", "subnetID": "a"}
     claims = [holder("one", "eth1", old, {"subnet": "a"}), holder("two", "eth1", old, {"subnet": "a"})]
     change = changed(claims, (SUBNET,), (SUBNET, VLAN))
@@ -130,7 +130,7 @@ def test_removing_a_key_closes_devices_allocated_with_it() -> None:
     assert change.devices[0].after.doubt == ("was allocated with subnet=a, vlan=7 and would yield subnet=a")
 
 
-def test_first_extractors_of_a_pool_in_use() -> None:
+def test_first_extractors_break_a_used_device_only_if_its_holders_disagree() -> None:
     agreeing = [holder(name, "eth1", {"subnetID": "a"}, None) for name in "xy"]
     change = changed(agreeing, (), (SUBNET,))
     assert (change.devices[0].after.state, change.devices[0].after.keys) == (
@@ -143,7 +143,7 @@ def test_first_extractors_of_a_pool_in_use() -> None:
     assert change.devices[0].after.doubt == "its holders yield different keys"
 
 
-def test_a_device_that_is_already_closed_does_not_block_a_change() -> None:
+def test_device_with_an_unknown_lock_does_not_block_a_change_of_extractors() -> None:
     claims = [holder("x", "eth1", {}, None)]
     assert not changed(claims, (SUBNET,), (NEW_ONLY,)).breaks
 
@@ -158,7 +158,7 @@ def test_idle_pools_come_first_and_removed_devices_are_listed_while_held() -> No
     assert all(change.same for change in found)
 
 
-def test_pending_claims_that_would_have_no_key() -> None:
+def test_pending_claims_that_would_lose_their_key_are_listed() -> None:
     waiting = [
         parse_claim(objects.claim(name, configs=[objects.config(config)]))
         for name, config in (("old", {"subnetID": "a"}), ("new", {"subnet": "a"}), ("none", {}))
@@ -168,7 +168,7 @@ def test_pending_claims_that_would_have_no_key() -> None:
     ]
 
 
-def test_a_preferred_key_breaks_no_device_and_strands_no_claim() -> None:
+def test_adding_or_removing_a_preferred_key_affects_no_device_or_pending_claim() -> None:
     claims = [holder(f"c{n}", "eth1", {"subnetID": "A", "vlan": n}, {"subnet": "A"}) for n in (1, 2)]
     claims.append(holder("without", "eth1", {"subnetID": "A"}, {"subnet": "A"}))
     plain, with_key = (SUBNET,), (SUBNET, Extractor("vlan", UNGUARDED.expression, preferred=True))

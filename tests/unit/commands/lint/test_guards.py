@@ -29,19 +29,21 @@ def warnings(cli):
         ("parameters.a + 'x'", "parameters.?a.hasValue() ? parameters.a + 'x' : \"\""),
     ],
 )
-def test_an_unguarded_extractor_gets_one_suggestion(warnings, expression, guarded):
+def test_lint_suggests_a_presence_check_for_an_extractor_that_fails_on_a_missing_field(
+    warnings, expression, guarded
+):
     (warning,) = warnings(expression)
     assert yaml.safe_load(warning.partition("; write ")[2]) == guarded
     assert warnings(guarded) == []
 
 
-def test_an_expression_with_branches_is_not_rewritten(warnings):
+def test_lint_advises_a_presence_check_without_rewriting_an_expression_with_branches(warnings):
     expression = 'object.kind == "K" ? object.id : "other"'
     (warning,) = warnings(expression)
     assert warning.endswith('read the field only if parameters.?id.hasValue(), and return "" otherwise')
     assert warnings(expression.replace("object.id", '(parameters.?id.hasValue() ? object.id : "")')) == []
 
 
-def test_a_preferred_key_gets_a_suggestion_too(cli):
+def test_lint_suggests_a_fix_for_a_preferred_key_that_fails_on_a_missing_field(cli):
     driver = o.affinity_driver([{"name": "key", "expression": "parameters.on", "preferred": True}])
     assert 'replace the expression with `field: "on"`' in cli.run("lint", cli.file(driver))[2]

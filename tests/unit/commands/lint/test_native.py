@@ -23,11 +23,11 @@ def findings(cli: Cli, *raws: Json) -> list[tuple[str, str, str]]:
     return [(finding["kind"], finding["path"], finding["message"]) for finding in found]
 
 
-def test_portable_extractors(cli: Cli) -> None:
+def test_native_lint_accepts_portable_extractors(cli: Cli) -> None:
     assert findings(cli, o.metadata_slice([PORTABLE]), o.claim("c", "A")) == []
 
 
-def test_differences_to_the_native_field_are_reported(cli: Cli) -> None:
+def test_native_lint_reports_an_invalid_key_name_and_the_variable_object(cli: Cli) -> None:
     metadata = o.metadata_slice([o.SUBNET, {**PORTABLE, "name": "example.com/Subnet"}])
     (_, path, name), (kind, other, variable) = sorted(findings(cli, metadata), reverse=True)
     assert kind == "SharingAffinitySlice"
@@ -38,7 +38,7 @@ def test_differences_to_the_native_field_are_reported(cli: Cli) -> None:
 
 @pytest.mark.parametrize("extractors", [o.metadata_slice([PORTABLE]), o.affinity_driver([PORTABLE])])
 @pytest.mark.parametrize(("default", "conflicts"), [("A", False), ("B", True)])
-def test_a_claim_that_overrides_its_class_is_reported(
+def test_native_lint_reports_a_claim_that_overrides_a_key_of_its_class(
     cli: Cli, default: str, conflicts: bool, extractors: Json
 ) -> None:
     objects = [extractors, o.device_class(config=[o.nic(default)]), o.claim("c", "A")]
@@ -49,7 +49,7 @@ def test_a_claim_that_overrides_its_class_is_reported(
         assert "set different values for sharing affinity key subnet" in message
 
 
-def test_default_and_precedence_are_named_with_the_claims_that_need_them(cli: Cli) -> None:
+def test_native_lint_reports_default_and_precedence_and_the_claims_that_need_them(cli: Cli) -> None:
     extractor = {**PORTABLE, "expression": 'parameters.?subnetID.orValue("")', "default": "A"}
     driver = o.affinity_driver([extractor], configPrecedence="Last")
     twice = o.claim("twice", configs=[o.config(o.nic("A")), o.config(o.nic("B"))])
@@ -63,14 +63,14 @@ def test_default_and_precedence_are_named_with_the_claims_that_need_them(cli: Cl
     ]
 
 
-def test_preferred_keys_are_reported(cli: Cli) -> None:
+def test_native_lint_reports_preferred_keys(cli: Cli) -> None:
     tier = {"name": "tier", "expression": "parameters.tier", "preferred": True}
     ((_, path, message),) = findings(cli, o.affinity_driver([PORTABLE, tier]), o.claim("c", "A"))
     assert path == "spec.sharingAffinity[1].preferred"
     assert "no preferred keys" in message
 
 
-def test_never_set_lock_is_reported_wherever_the_label_is(cli: Cli) -> None:
+def test_native_lint_reports_never_set_lock_on_claims_and_templates(cli: Cli) -> None:
     labels = {"sharingaffinity.dev/strategy": "NeverSetLock"}
     claim = o.claim("c", "A", labels=labels)
     own = {**claim, "kind": "ResourceClaimTemplate", "spec": {"spec": claim["spec"]}}

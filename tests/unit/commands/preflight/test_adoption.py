@@ -80,7 +80,7 @@ TWO_CONFIGS = {"configs": [o.config(o.nic("A")), o.config(o.nic("B"))]}
     ids=["no config", "kind", "two configs", "aligned", "two drivers", "first choice", "lost second choice"],
 )
 @pytest.mark.parametrize("subject", ["pod", "claim", "template"])
-def test_a_workload_is_listed_until_its_remedy_is_applied(subject, claim, remedy, cured_by):
+def test_preflight_lists_a_workload_until_its_remedy_is_applied(subject, claim, remedy, cured_by):
     claim = {"subnet": "A", **claim}
     objects = {
         "pod": [o.claim("web", **claim), o.pod("web")],
@@ -106,11 +106,11 @@ def test_a_workload_is_listed_until_its_remedy_is_applied(subject, claim, remedy
     ],
     ids=["equal keys", "other driver", "admin", "second choice", "too large", "no node", "finished"],
 )
-def test_what_the_adoption_does_not_change_is_not_listed(objects):
+def test_preflight_does_not_list_workloads_that_the_adoption_does_not_affect(objects):
     assert wrong(*objects) == []
 
 
-def test_pods_of_another_scheduler():
+def test_preflight_lists_pods_of_a_scheduler_that_the_operator_does_not_serve():
     pod = running("batch", "A", schedulerName="volcano")
     (found,) = wrong(*pod)
     assert found.startswith("pod default/batch: scheduler volcano")
@@ -118,7 +118,7 @@ def test_pods_of_another_scheduler():
     assert wrong(*pod, scheduler_names=frozenset({"volcano"})) == []
 
 
-def test_extended_resources_unless_a_device_plugin_serves_them():
+def test_preflight_lists_pods_with_extended_resources_unless_a_device_plugin_serves_them():
     container = {"name": "main", "resources": {"limits": {"example.com/nic": "1"}}}
     objects = [
         o.device_class(extendedResourceName="example.com/nic"),
@@ -133,7 +133,7 @@ def test_extended_resources_unless_a_device_plugin_serves_them():
     assert wrong(*objects, files=(NIC, o.device_class())) == []
 
 
-def test_a_claim_that_tolerates_everything():
+def test_preflight_lists_a_template_that_tolerates_every_taint():
     (found,) = wrong(template("t", "A", requests=[o.request(tolerations=[{"operator": "Exists"}])]))
     assert (
         found
@@ -141,7 +141,7 @@ def test_a_claim_that_tolerates_everything():
     )
 
 
-def test_an_expression_that_fails_on_a_claim():
+def test_preflight_reports_an_extractor_that_fails_on_an_existing_claim():
     strict = o.affinity_driver([{"name": "subnet", "expression": "parameters.subnetID"}])
     fails, found = wrong(o.claim("c", configs=[o.config(o.nic())]), files=(strict,))
     assert "extractor subnet fails on ResourceClaim default/c" in fails
@@ -149,7 +149,7 @@ def test_an_expression_that_fails_on_a_claim():
     assert '""' not in found  # with a default, that would let the config through
 
 
-def test_of_three_settings_on_two_devices_the_youngest_would_wait():
+def test_preflight_lists_the_youngest_pod_when_three_settings_need_two_devices():
     pods = [*running("c", "C", second=3), *running("a", "A", second=1), *running("b", "B", second=2)]
     mixed, apart, device, pod = wrong(*pods)
     assert "1 of 2 devices are mixed in key subnet" in mixed
@@ -158,7 +158,7 @@ def test_of_three_settings_on_two_devices_the_youngest_would_wait():
     assert pod.startswith("pod default/c: device is locked to other values")
 
 
-def test_replicas_are_named_by_their_deployment_and_judged_by_todays_template():
+def test_preflight_groups_replicas_by_deployment_and_checks_the_current_template():
     objects = [template("nic")]
     for name in ("web-5d-a", "web-5d-b"):
         claim, pod = running(name, None, resourceClaims=[{"name": "nic", "resourceClaimTemplateName": "nic"}])
@@ -172,7 +172,7 @@ def test_replicas_are_named_by_their_deployment_and_judged_by_todays_template():
     assert wrong(*objects, files=WITH_DEFAULT) == []
 
 
-def test_a_replica_is_judged_by_the_pod_that_its_controller_would_make_now():
+def test_preflight_checks_the_pod_that_the_controller_would_create_now():
     claim, pod = running("db-0", "A")
     pod["metadata"]["ownerReferences"] = [
         {"kind": "StatefulSet", "name": "db", "uid": "db", "controller": True}
@@ -184,7 +184,7 @@ def test_a_replica_is_judged_by_the_pod_that_its_controller_would_make_now():
     assert finding.startswith("StatefulSet default/db (template keyless; pods db-0): claim has no")
 
 
-def test_a_pool_that_nobody_would_allocate_from():
+def test_preflight_reports_a_pool_with_an_unknown_device_field_and_its_pods():
     newer = o.device_slice([o.device(fence=False, ofTomorrow=1)])
     pools, pod = wrong(newer, *running("a", "A"))
     assert "pool node-a: slice node-a-dev uses" in pools
@@ -192,12 +192,12 @@ def test_a_pool_that_nobody_would_allocate_from():
     assert pod.startswith("pod default/a")
 
 
-def test_a_misspelt_driver():
+def test_preflight_suggests_the_right_name_for_a_misspelt_driver():
     (found,) = wrong(files=(o.affinity_driver([SUBNET], "net.exampel.com"),))
     assert f'no DeviceClass names it; did you mean "{o.DRIVER}"?' in found
 
 
-def test_the_condition_names_workloads_but_no_values_and_the_engine_stays_as_it_was():
+def test_replay_names_workloads_but_no_key_values_and_leaves_the_engine_unchanged():
     claim = o.claim("web", configs=[o.config(o.nic("secret-1")), o.config(o.nic("secret-2"))])
     w = World(*CLUSTER, NIC, claim, o.pod("web"), *running("a", "A"))
     before = memory.fingerprint(w.engine)
@@ -217,14 +217,14 @@ def test_a_replay_that_runs_out_of_time_never_says_that_nothing_is_affected():
     assert len(statuses) > 10
 
 
-def test_a_claim_that_only_joins_is_not_blamed_for_empty_devices():
+def test_preflight_accepts_a_never_set_lock_claim_although_no_device_is_locked():
     labels = {"sharingaffinity.dev/strategy": "NeverSetLock"}
     assert wrong(template("batch", "A", labels=labels), o.claim("c", "A", labels=labels), o.pod("c")) == []
     (found,) = wrong(template("batch", labels=labels))
     assert "no value for sharing affinity key subnet" in found
 
 
-def test_a_displaced_pod_that_only_joins_follows_a_younger_one_that_sets_the_lock():
+def test_replay_lets_a_never_set_lock_pod_join_the_lock_of_a_younger_pod():
     claim, pod = running("joiner", "B", second=1)
     claim["metadata"]["labels"] = {"sharingaffinity.dev/strategy": "NeverSetLock"}
     pods = *running("first", "A"), claim, pod, *running("setter", "B", second=2)
@@ -234,7 +234,7 @@ def test_a_displaced_pod_that_only_joins_follows_a_younger_one_that_sets_the_loc
     assert alone.startswith("pod default/joiner: a new pod in its place would")
 
 
-def test_an_unknown_strategy_in_a_template_is_named():
+def test_preflight_reports_an_unknown_strategy_in_a_template():
     typo = template("typo", "A")
     typo["spec"]["metadata"] = {"labels": {"sharingaffinity.dev/strategy": "Never"}}
     (found,) = wrong(template("good", "A"), typo)
@@ -242,7 +242,7 @@ def test_an_unknown_strategy_in_a_template_is_named():
 
 
 @pytest.mark.parametrize("down", [False, True])
-def test_a_displaced_pod_does_not_count_on_a_down_node(down):
+def test_preflight_does_not_count_a_down_node_as_room_for_a_displaced_pod(down):
     spare = o.node("b", taints=taints() * down), o.device_slice([o.device(fence=False)], pool="b")
     mixed = [*running("one", "A"), *running("two", "B", second=1, **TOLERANT), *running("three", "C", "eth2")]
     assert any(line.startswith("pod default/two") for line in wrong(*spare, *mixed)) is down
@@ -262,7 +262,7 @@ def test_a_misspelt_key_with_a_default_is_a_warning_although_no_pod_would_wait()
 
 
 @pytest.mark.parametrize(("spec", "policy"), [({}, "Pack"), ({"allocationPolicy": "Spread"}, "Spread")])
-def test_one_line_names_the_allocation_policy(spec, policy):
+def test_preflight_names_the_allocation_policy_in_one_finding(spec, policy):
     proposal = Proposal((o.DRIVER,), (o.affinity_driver([], **spec),))
     (line,) = (one for one in findings(CLUSTER, proposal, Options(), "default") if one.check == "placement")
     assert (line.verdict, line.found.partition(":")[0]) == (

@@ -64,7 +64,7 @@ def wrong(live, *files):
 
 @pytest.mark.parametrize("source", ["template", "claim", "converted"])
 @pytest.mark.parametrize("driver", ["self-tainting", "adopted", "in the file"])
-def test_a_new_config_needs_a_clean_device(driver, source):
+def test_changed_class_config_is_reported_unless_a_clean_device_exists(driver, source):
     pods, more = replicas(0, 0, source=source), [DRIVER] if driver == "in the file" else []
     (found,) = wrong([*cluster(1, driver), *pods], device_class("v2"), *more)
     assert found.startswith(f"StatefulSet default/web (pods web-0, web-1): {OLD_LOCKS} => add clean devices")
@@ -73,11 +73,11 @@ def test_a_new_config_needs_a_clean_device(driver, source):
 
 
 @pytest.mark.parametrize(("clean", "ok"), [(1, False), (2, True)])
-def test_the_clean_devices_must_be_enough_for_any_order(clean, ok):
+def test_class_change_needs_enough_clean_devices_for_any_replacement_order(clean, ok):
     assert (wrong([*cluster(3 + clean), *replicas(0, 0, 1, 1, 2, 2)], device_class("v2")) == []) == ok
 
 
-def test_each_workload_of_a_device_is_named():
+def test_class_change_lists_each_workload_on_an_affected_device():
     found = wrong([*cluster(1), *replicas(0, app="a"), *replicas(0, app="b")], device_class("v2"))
     assert [one.partition(" (")[0] for one in found] == ["StatefulSet default/a", "StatefulSet default/b"]
 
@@ -93,12 +93,12 @@ def test_each_workload_of_a_device_is_named():
     ],
     ids=["only holder", "no key", "the claim wins", "same devices", "waits anyway"],
 )
-def test_a_harmless_change_is_ok(pods, proposed):
+def test_harmless_class_change_is_not_reported(pods, proposed):
     assert wrong([*cluster(1), *pods], proposed) == []
 
 
 @pytest.mark.parametrize("driver", ["self-tainting", "adopted"])
-def test_new_selectors_need_room_on_their_devices(driver):
+def test_changed_class_selectors_are_reported_when_the_selected_devices_lack_room(driver):
     live = [*cluster(3, driver), *replicas(0, 0, 1)]
     (found,) = wrong(live, device_class(only=[1]))
     assert found.startswith("StatefulSet default/web (pods web-1)")
@@ -118,7 +118,7 @@ def test_new_selectors_need_room_on_their_devices(driver):
     ],
     ids=["no device", "no key"],
 )
-def test_a_class_that_serves_no_claim_is_listed_with_all_its_users(proposed, remedy):
+def test_class_change_that_breaks_all_claims_is_listed_with_all_workloads_of_the_class(proposed, remedy):
     found = wrong([*cluster(2), *replicas(0), *replicas(app="idle")], proposed)
     assert [" ".join(one.split()[:2]).rstrip(":") for one in found] == [
         f"DeviceClass {o.CLASS}",
@@ -128,12 +128,12 @@ def test_a_class_that_serves_no_claim_is_listed_with_all_its_users(proposed, rem
     assert all(CHANGE in one and f"=> {remedy}" in one for one in found)
 
 
-def test_a_claim_of_several_pods_needs_room_only_once():
+def test_class_change_counts_a_claim_of_several_pods_only_once():
     pods = [o.pod(name, ["web-0"], nodeName="node-a", status=BOUND) for name in "abc"]
     assert wrong([*cluster(1), *replicas(0, source="claim"), *pods], device_class("v2")) == []
 
 
-def test_a_file_needs_a_class_or_a_driver(tmp_path):
+def test_preflight_rejects_a_file_without_a_device_class_or_a_driver(tmp_path):
     file = tmp_path / "objects.yaml"
     file.write_text(yaml.safe_dump(o.device_class()))
     assert adoption.read([str(file)]).drivers == ()

@@ -61,7 +61,7 @@ def doctor(w, read):
 
 @pytest.mark.parametrize("seeds", first(1, [range(6), range(6, 150)]), ids=["some", "many"])
 @pytest.mark.parametrize(("name", "spec"), recipes())
-def test_mixed_settings_come_with_a_warning_and_right_recipes_without(name, spec, seeds):
+def test_damaged_driver_that_mixes_settings_gets_a_warning_and_a_correct_one_does_not(name, spec, seeds):
     right, every = parse_affinity_driver(driver(spec)), settings_of(name, spec)
     read = history.extended((), right.extractors)
     before = started(spec, every)
@@ -86,7 +86,7 @@ def test_mixed_settings_come_with_a_warning_and_right_recipes_without(name, spec
             assert doctor(after, ()), (seed, wrong, settings)
 
 
-def test_the_damage_does_mix_settings():
+def test_removing_all_extractors_mixes_settings_in_the_recipes():
     """Otherwise the test above would pass without any check."""
     mixed = 0
     for name, spec in (recipe.values for recipe in recipes()):

@@ -51,7 +51,7 @@ def passes(*live, **options):
 
 
 @pytest.mark.parametrize("kind", IDLE)
-def test_an_extended_resource_needs_the_conversion(kind):
+def test_idle_workload_with_an_extended_resource_is_reported_unless_converted(kind):
     (found,) = check(idle(kind, ASKS))
     assert found.startswith(f"wrong {kind} default/w: the pod requests extended resource {RESOURCE}")
     converting = o.device_class(config=[o.nic("A")], extendedResourceName=RESOURCE)
@@ -61,25 +61,25 @@ def test_an_extended_resource_needs_the_conversion(kind):
 
 @pytest.mark.parametrize("kind", IDLE)
 @pytest.mark.parametrize("pod", [{}, {"nodeSelector": {"pool": "empty"}}], ids=["any node", "no node"])
-def test_a_claim_template_is_named_with_its_workload(kind, pod):
+def test_idle_workload_is_reported_with_its_claim_template_that_lacks_a_key(kind, pod):
     (found,) = check(idle(kind, pod), claims(None))
     assert found.startswith(f"wrong {kind} default/w (template nic): ")
     assert passes(idle(kind, pod), claims("A"))
 
 
-def test_another_scheduler_is_found():
+def test_idle_workload_with_another_scheduler_is_reported():
     (found,) = check(idle("CronJob", {"schedulerName": "volcano"}), claims("A"))
     assert found.startswith("wrong CronJob default/w: scheduler volcano cannot allocate")
 
 
-def test_a_device_plugin_helps_only_on_the_selected_nodes():
+def test_idle_workload_can_rely_on_a_device_plugin_only_on_nodes_that_it_selects():
     plugin = o.node("plugin", allocatable={RESOURCE: "4"})
     assert passes(idle("Deployment", ASKS), plugin)
     elsewhere = {**ASKS, "nodeSelector": {"kubernetes.io/hostname": "node-a"}}
     assert check(idle("Deployment", elsewhere), plugin)[0].startswith("wrong Deployment default/w")
 
 
-def test_a_changed_class_is_tried_too():
+def test_idle_workload_is_checked_against_a_changed_device_class():
     changed = o.device_class(selectors=[o.cel("false")])
     (found,) = check(DRIVER, o.fence_rule(), idle("CronJob", {}), claims("A"), files=(changed,))
     assert found.startswith("wrong CronJob default/w (template nic): after the change of DeviceClass")
@@ -98,24 +98,24 @@ def owner(kind):
     ],
     ids=["old revision", "deleted", "complete"],
 )
-def test_a_workload_that_makes_no_more_pods_is_left_out(raw):
+def test_preflight_skips_a_workload_that_creates_no_more_pods(raw):
     assert passes(raw)
 
 
 @pytest.mark.parametrize("paused", [False, True])
-def test_a_pod_stands_for_its_deployment_unless_that_is_paused(paused):
+def test_template_of_a_deployment_with_pods_is_checked_only_if_it_is_paused(paused):
     pod = o.pod("w-1-a", nodeName="node-a", resourceClaims=[])
     pod["metadata"] |= {"labels": {"pod-template-hash": "1"}, "ownerReferences": owner("ReplicaSet")}
     pod["metadata"]["ownerReferences"][0]["name"] = "w-1"
     assert passes(pod, stored(workload("Deployment", "w", "", ASKS, paused=paused))) is not paused
 
 
-def test_nothing_is_promised_for_what_was_not_read():
+def test_summary_covers_only_the_workloads_that_could_be_read():
     assert check(lacks=["CronJob"])[0].startswith("ok of those that were read, none would wait")
     unknown, summary = check(idle("Deployment", {"containers": "none"}))
     assert unknown.startswith("unknown not replayed: ")
     assert summary.startswith("ok of those that were read, none would wait")
 
 
-def test_the_summary_counts_the_objects():
+def test_preflight_summary_counts_the_checked_objects():
     assert check(claims("a"))[0].startswith("ok no workload would wait; checked 1 object. ")

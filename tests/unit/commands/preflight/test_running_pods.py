@@ -53,24 +53,24 @@ def of_mixing(found):
     return [(one.verdict, one.found.partition(": ")[2]) for one in found if one.check == "mixed"]
 
 
-def test_full_devices_of_one_tier_each_are_adopted_without_a_warning():
+def test_preflight_gives_no_warning_for_full_devices_that_are_not_mixed():
     found = preflight(busy("aaaa", "bbbb"), TIER)
     assert {one.verdict for one in found} == {"ok"}
     assert of_mixing(found) == [("ok", "no device is mixed")]
 
 
-def test_the_majority_of_a_device_with_mixed_settings_cannot_be_replaced_either():
+def test_majority_pods_of_a_mixed_device_are_listed_unless_a_clean_device_exists():
     assert waiting(preflight(busy("aab", "b"), o.SUBNET)) == ["a00", "a01"]
     assert waiting(preflight(busy("aab", "b", ""), o.SUBNET)) == []
 
 
 @pytest.mark.parametrize("devices", [("aab", "b"), ("aabb", "")])
-def test_pods_with_mixed_labels_can_be_replaced(devices):
+def test_preflight_lists_no_workload_when_devices_are_mixed_only_by_labels(devices):
     found = preflight(busy(*devices), TIER)
     assert any("no workload would wait" in one.found for one in found)
 
 
-def test_a_replacement_also_needs_the_cpu_of_its_new_node():
+def test_preflight_lists_a_pod_whose_replacement_lacks_cpu_on_the_other_node():
     assert waiting(preflight(busy("ab", "aa", "b", cpu="1"), o.SUBNET)) == []
     assert waiting(preflight(busy("ab", "aa", "b", cpu="2"), o.SUBNET)) == ["a00"]
 
@@ -89,12 +89,12 @@ def test_the_advice_for_mixed_labels_is_to_separate_the_pods(key):
 
 @pytest.mark.parametrize("policy", ["Pack", "Spread"])
 @pytest.mark.parametrize("key", [TIER, PREFERRED])
-def test_pods_that_do_not_fit_apart(key, policy):
+def test_preflight_warns_when_separated_pods_would_not_all_fit(key, policy):
     _, apart = of_mixing(preflight(busy("abcd", "", ""), key, allocationPolicy=policy))
     assert apart == ("warning", "the pods do not fit when kept apart: no room is left for default/d03")
 
 
-def test_what_the_stored_object_causes_already_is_only_a_warning():
+def test_problem_that_the_stored_driver_already_causes_is_only_a_warning():
     found = preflight([*busy("aab", "b"), o.affinity_driver()], o.SUBNET, allocationPolicy="Spread")
     assert (waiting(found), waiting(found, "warning")) == ([], ["a00", "a01"])
     assert not any("no workload would wait" in one.found for one in found)
@@ -103,7 +103,7 @@ def test_what_the_stored_object_causes_already_is_only_a_warning():
 @pytest.mark.parametrize(
     ("other", "unavailable", "stops"), [("b", 0, True), ("b", 1, False), ("bbbb", 0, False)]
 )
-def test_a_rollout_that_only_the_key_would_stop_is_a_warning(other, unavailable, stops):
+def test_preflight_warns_when_the_new_key_would_stop_the_next_rollout(other, unavailable, stops):
     objects = busy("aaaa", other)
     claim, pod = (raw for raw in objects if raw["metadata"]["name"] == "a00")
     pod["metadata"]["labels"]["pod-template-hash"] = "5d"
@@ -118,7 +118,7 @@ def test_a_rollout_that_only_the_key_would_stop_is_a_warning(other, unavailable,
     assert said == [NONE_CLEAN] * (len(other) < 4) + rollout
 
 
-def test_the_advice_names_what_would_keep_replaced_pods_together():
+def test_advice_names_the_setting_or_shared_claim_that_would_keep_a_device_mixed():
     def remedy(objects, **spec):
         return next(one.remedy for one in preflight(objects, PREFERRED, **spec) if one.check == "mixed")
 
@@ -139,7 +139,7 @@ def test_pods_with_an_unconverted_extended_resource_need_devices_too():
     assert of_mixing(preflight(objects, PREFERRED))[1][1].endswith("they need 2 of 2 devices")
 
 
-def test_locks_shows_where_a_preferred_value_is_alone(tmp_path, capsys):
+def test_locks_shows_a_preferred_value_only_if_all_holders_of_the_device_have_it(tmp_path, capsys):
     cli = Cli(tmp_path, capsys)
     file = cli.file(*busy("aa", "ab"), o.affinity_driver([PREFERRED]))
     pools = cli.answer("locks", "-f", file)["pools"]
@@ -147,7 +147,7 @@ def test_locks_shows_where_a_preferred_value_is_alone(tmp_path, capsys):
     assert "n0 gpu Locked tier=a " in " ".join(cli.run("locks", "-f", file)[1].split())
 
 
-def test_a_pod_that_kube_scheduler_could_not_replace_is_not_listed():
+def test_preflight_omits_a_pod_that_could_not_be_replaced_even_without_the_driver():
     cordoned = o.node("n0") | {"spec": {"unschedulable": True}}
     found = preflight([*busy("aa", "bbbb"), cordoned], TIER)
     assert [(one.verdict, one.found.partition(",")[0]) for one in found if one.verdict != "ok"] == [
@@ -164,7 +164,7 @@ def test_a_pod_that_kube_scheduler_could_not_replace_is_not_listed():
     ],
     ids=["older holders", "preferred", "relabelled"],
 )
-def test_all_reporters_agree_on_a_mixed_device_and_raise_no_alarm(
+def test_commands_and_conditions_agree_on_a_mixed_device_and_report_no_error(
     tmp_path, capsys, at_first, label, key, lock
 ):
     w = Preempting("off", o.node(), o.affinity_driver(at_first), o.device_slice([o.device()]))

@@ -27,7 +27,7 @@ def stays(answer):
     return {pod["name"]: pod["reason"] for pod in answer["stays"]}
 
 
-def test_the_table_has_each_move_and_the_gain(cli):
+def test_rebalance_table_shows_each_move_and_the_counts_before_and_after(cli):
     code, out, _ = cli.run(
         "rebalance", "--dry-run", "-f", cli.file(*dump("AAb", "", "", "", policy="Spread"))
     )
@@ -43,11 +43,11 @@ def test_the_table_has_each_move_and_the_gain(cli):
     )
 
 
-def test_the_fewest_pods_move_and_pack_spreads_none(cli):
+def test_rebalance_with_pack_moves_only_the_minority_of_a_mixed_device(cli):
     assert moves(foreseen(cli, dump("AAAb", "cc", ""))) == [("offline-b-0", "gpu1")]
 
 
-def test_the_keepers_leave_if_only_they_have_room(cli):
+def test_majority_pods_move_when_only_they_have_room_elsewhere(cli):
     answer = foreseen(cli, dump("AAb", "C"))
     assert moves(answer) == [("online-a-0", "gpu1"), ("online-a-1", "gpu1")]
 
@@ -58,13 +58,13 @@ def test_no_pod_moves_to_another_mixed_device(cli):
     assert sorted(stays(answer)) == ["offline-b-0", "online-c-0"]
 
 
-def test_the_others_leave_a_job(cli):
+def test_other_pods_move_away_when_a_job_pod_mixes_their_device(cli):
     answer = foreseen(cli, dump("AAb", "", kinds={"b": "Job"}), "--allow-downtime")
     assert ([name for name, _ in moves(answer)], stays(answer)) == (["online-a-0", "online-a-1"], {})
 
 
 @pytest.mark.parametrize("keys", [[TIER], [TIER | {"preferred": True}]], ids=["required", "preferred"])
-def test_a_required_key_is_separated_too(cli, keys):
+def test_rebalance_separates_pods_by_required_and_preferred_keys(cli, keys):
     assert foreseen(cli, dump("Ab", "", "", keys=keys))["mixedDevices"] == {"before": 1, "after": 0}
 
 
@@ -95,7 +95,7 @@ def service(**selector):
         ({}, [service()], ""),
     ],
 )
-def test_downtime_needs_the_flag(cli, options, more, reason):
+def test_move_with_downtime_needs_allow_downtime(cli, options, more, reason):
     options = options | {"kinds": {"A": "Job"} | options.get("kinds", {})}
     objects = [*dump("Ab", "", **options), *more]
     without = foreseen(cli, objects)
@@ -111,7 +111,7 @@ def pod_of(objects, name):
     return find(objects, "Pod", name)
 
 
-def test_a_kueue_queue_counts_as_downtime(cli):
+def test_pod_in_a_kueue_queue_moves_only_with_allow_downtime(cli):
     objects = dump("Ab", "", kinds={"A": "Job"})
     pod_of(objects, "offline-b-0")["metadata"]["labels"]["kueue.x-k8s.io/managed"] = "true"
     assert "Kueue queue, so it would be down" in stays(foreseen(cli, objects))["offline-b-0"]
@@ -125,7 +125,7 @@ def test_no_pod_is_evicted_only_for_a_less_used_device(cli):
     assert stays(answer)["offline-c-0"].endswith("a less used device is not worth downtime")
 
 
-def test_the_caller_can_give_up_empty_dirs_but_no_host_path(cli):
+def test_delete_emptydir_data_lets_pods_with_empty_dirs_move_but_not_with_host_paths(cli):
     def cluster(source):
         return dump(
             "Ab", "", per_node=1, kinds={"A": "Job"}, pods={"b": {"volumes": [{"name": "d", **source}]}}
@@ -137,7 +137,7 @@ def test_the_caller_can_give_up_empty_dirs_but_no_host_path(cli):
     assert stays(answer)["offline-b-0"] == "its data is in a hostPath of its node"
 
 
-def test_the_neighbours_leave_if_a_pod_would_be_placed_worse(cli):
+def test_majority_pods_move_when_the_minority_pod_would_get_a_worse_place(cli):
     assert [name for name, _ in moves(foreseen(cli, dump("AAb", "b", "C", per_node=1)))] == [
         "online-a-0",
         "online-a-1",
@@ -206,7 +206,7 @@ def open_a_move(objects):
         (relabel, "label"),
     ],
 )
-def test_the_output_says_why_a_pod_may_not_move(cli, change, reason):
+def test_rebalance_says_why_a_pod_cannot_move(cli, change, reason):
     change(objects := dump("Ab", "", kinds={"A": "Job"}))
     answer = foreseen(cli, objects, "--allow-downtime")
     assert not answer["moves"]
@@ -214,27 +214,27 @@ def test_the_output_says_why_a_pod_may_not_move(cli, change, reason):
     assert "Job" in stays(answer)["online-a-0"]
 
 
-def test_a_lock_limit_is_named(cli):
+def test_rebalance_names_the_lock_limit_that_prevents_a_move(cli):
     objects = dump("Ab", "", "", keys=[TIER], kinds={"A": "Job"})
     objects[1]["spec"]["lockLimits"] = {"default": 1}
     assert "lock limit" in stays(foreseen(cli, objects))["offline-b-0"]
 
 
-def test_a_pod_that_is_ending_mixes_no_device(cli):
+def test_terminating_pod_does_not_make_a_device_mixed(cli):
     objects = dump("Ab", "")
     pod_of(objects, "offline-b-0")["metadata"]["deletionTimestamp"] = "2030-01-01T00:00:00Z"
     answer = foreseen(cli, objects)
     assert (answer["moves"], answer["mixedDevices"]["after"]) == ([], 0)
 
 
-def test_spread_levels_the_devices_and_keeps_the_last_one_for_another_tier(cli):
+def test_spread_balances_the_devices_and_keeps_one_clean_for_other_key_values(cli):
     answer = foreseen(cli, dump("AAAA", "BBBB", "", "", "", policy="Spread"))
     assert sorted(Counter(device for _, device in moves(answer)).values()) == [2, 2]
     without_key = foreseen(cli, dump("AAAA", "", "", "", policy="Spread", keys=()))
     assert without_key["sharingPods"] == {"before": 4, "after": 0}
 
 
-def test_a_level_cluster_stays_as_it_is(cli):
+def test_rebalance_moves_nothing_in_a_balanced_cluster(cli):
     answer = foreseen(cli, dump("AA", "B", "C", policy="Spread", keys=()))
     assert (answer["moves"], answer["stays"]) == ([], [])
 
@@ -258,14 +258,14 @@ def test_no_move_takes_a_clean_device_that_a_waiting_pod_needs(cli, policy):
 
 
 @pytest.mark.parametrize("policy", ["Pack", "Spread"])
-def test_a_pod_that_cannot_start_anyway_blocks_no_move(cli, policy):
+def test_pending_pod_that_cannot_start_anyway_blocks_no_move(cli, policy):
     objects = [*dump("Ab", "", "", policy=policy), *needing_whole_gpus(3)]
     assert foreseen(cli, objects)["mixedDevices"]["after"] == 0
 
 
 @pytest.mark.parametrize("kind", ["CronJob", "Deployment"])
 @pytest.mark.parametrize(("count", "targets"), [(1, 2), (2, 1), (3, 0), (4, 3)])
-def test_a_workload_without_pods_keeps_the_room_that_it_has(cli, kind, count, targets):
+def test_rebalance_keeps_the_free_devices_that_a_workload_without_pods_needs(cli, kind, count, targets):
     objects = dump("AAAA", "", "", "", policy="Spread", keys=())
     objects.append(apps.template("whole", needing_whole_gpus(count)[0]["spec"]))
     if kind == "CronJob":
@@ -283,14 +283,14 @@ def test_a_workload_without_pods_keeps_the_room_that_it_has(cli, kind, count, ta
     assert any(f"{kind} default/nightly would wait" in one for one in stays(answer).values()) == (count < 4)
 
 
-def test_pods_share_the_devices_that_a_workload_without_pods_does_not_need(cli):
+def test_rebalance_spreads_pods_over_the_devices_that_idle_workloads_do_not_need(cli):
     objects = dump("AAAA", "", "", policy="Spread", keys=())
     objects.append(apps.template("whole", needing_whole_gpus(1)[0]["spec"]))
     objects.append(apps.workload("Deployment", "nightly", "whole", replicas=0))
     assert [device for _, device in moves(foreseen(cli, objects))] == ["gpu1", "gpu1"]
 
 
-def test_a_pod_that_stays_for_its_preference_is_told_so(cli):
+def test_rebalance_says_that_a_pod_stays_because_of_its_preferred_node_affinity(cli):
     term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n0"]}]}
     wish = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": term}]}
     pods = {"b": {"affinity": {"nodeAffinity": wish}}}
@@ -298,7 +298,7 @@ def test_a_pod_that_stays_for_its_preference_is_told_so(cli):
     assert stays(answer)["offline-b-0"] == "its replacement would get a node that it prefers less"
 
 
-def test_a_run_can_be_limited(cli):
+def test_max_moves_and_namespace_limit_a_rebalance(cli):
     objects = dump("AAAb", "CCCd", "EEEf", "")
     assert len(foreseen(cli, objects, "--max-moves=2")["moves"]) == 2
     assert not foreseen(cli, [*objects, o.pod("other", namespace="other", resourceClaims=[])], "-n", "other")[
@@ -314,14 +314,14 @@ def test_a_run_can_be_limited(cli):
         (["--dry-run", "-n", "defualt"], 'did you mean "default"'),
     ],
 )
-def test_mistakes_end_with_2(cli, flags, says):
+def test_rebalance_exits_with_2_for_wrong_flags(cli, flags, says):
     code, out, error = cli.run("rebalance", "-f", cli.file(*dump("Ab", "")), *flags)
     assert (code, out) == (2, "")
     assert says in error
 
 
 @pytest.mark.parametrize("policy", ["Pack", "Spread"])
-def test_crowded_clusters_end_apart_with_few_moves(cli, policy):
+def test_rebalance_separates_all_pods_of_a_crowded_cluster_with_few_moves(cli, policy):
     moved = least = 0
     for seed in range(4):
         pods = random.Random(seed).choices("ABCDEFGHabcdefgh", k=54)

@@ -1,4 +1,4 @@
-"""The other commands point to `rebalance`, and never the other way."""
+"""The other commands suggest `rebalance` where it helps, and give no advice against its moves."""
 
 import pytest
 from harness.builders import objects as o
@@ -17,13 +17,13 @@ from sharing_affinity.engine import Options
         (("Ab", ""), "Pack", [], False),
     ],
 )
-def test_locks_names_the_command_if_it_would_help(cli, gpus, policy, keys, helps):
+def test_locks_suggests_rebalance_only_if_it_would_move_pods(cli, gpus, policy, keys, helps):
     file = cli.file(*dump(*gpus, policy=policy, keys=keys))
     assert ("sharing-affinity rebalance" in cli.run("locks", "-f", file, "-L", LABEL)[1]) == helps
     assert bool(cli.answer("rebalance", "--dry-run", "-f", file)["moves"]) == helps
 
 
-def test_capacity_suggests_no_crowding_with_spread(cli):
+def test_capacity_suggests_no_repacking_under_spread_and_drains_only_without_a_clean_device(cli):
     def advice(*objects):
         (driver,) = cli.answer("capacity", "-f", cli.file(*objects))["drivers"]
         return bool(driver["repacking"]["devices"]), bool(driver["drains"])
@@ -41,7 +41,7 @@ def before_adoption(objects, *keys):
     }
 
 
-def test_preflight_counts_the_moves_before_the_installation():
+def test_preflight_counts_the_moves_of_rebalance_before_the_installation():
     found = before_adoption(dump("AAb", "CCd", "", kinds={"d": "StatefulSet"}), PREFERRED)
     assert found["rebalance would move 2 pod(s), 1 of them only with --allow-downtime"] == "ok"
 
@@ -56,7 +56,7 @@ def test_preflight_warns_if_a_required_key_finds_no_clean_device():
     assert verdicts(dump("A", "b", ""), TIER) == verdicts(dump("A", "b"), PREFERRED) == []
 
 
-def test_explain_gives_the_remedy_that_works_first(cli):
+def test_explain_suggests_repacking_before_adding_a_device(cli):
     pod = o.pod("late")
     pod["metadata"]["labels"][LABEL] = "offline"
     objects = [*dump("A", "B", "cccc", keys=[TIER]), o.claim("late"), pod]

@@ -36,7 +36,7 @@ def cluster(*more: dict[str, Any], pools: tuple[str, ...] = ("node-a",)) -> list
     return found
 
 
-def test_a_node_whose_devices_are_free() -> None:
+def test_verify_prefers_a_schedulable_node_whose_devices_are_all_free() -> None:
     """Node a has a pod on one of its devices, and node b is cordoned."""
     held = o.allocated(o.claim("real", "x"), "eth2")
     objects = [*cluster(held, pools=("node-a", "node-c")), *cluster(pools=("node-b",))[1:]]
@@ -45,7 +45,7 @@ def test_a_node_whose_devices_are_free() -> None:
     assert (plan.node, plan.device_class, plan.configs) == ("node-c", o.CLASS, (A, B))
 
 
-def test_the_pods_stay_on_one_node_if_labels_tell_which_nodes_reach_a_pool() -> None:
+def test_verify_chooses_a_free_node_when_pools_have_node_selectors() -> None:
     """On another node they would get devices for other settings at once."""
     objects = [o.device_class(), o.affinity_driver(), o.fence_rule()]
     objects.append(o.allocated(o.claim("real", "x"), pool="rack-a"))
@@ -63,7 +63,7 @@ def test_a_rule_of_kubernetes_1_36_taints_the_devices_as_well() -> None:
     assert planning.plan(objects, o.DRIVER, [A, B], None).node == "node-a"
 
 
-def test_a_drained_node_whose_taint_keeps_other_pods_away() -> None:
+def test_verify_can_use_a_drained_and_tainted_node() -> None:
     """The command asks to drain a node if none is free, and nodes with devices often have a taint."""
     own = {"key": "example.com/nic", "effect": "NoSchedule"}
     node = o.node(unschedulable=True, taints=[own, *CORDONED["taints"]])
@@ -83,19 +83,19 @@ def test_a_drained_node_whose_taint_keeps_other_pods_away() -> None:
     ],
     ids=["equal", "no value", "none", "two classes", "in use", "no devices"],
 )
-def test_problems(objects: Any, configs: list[Any], said: str) -> None:
+def test_verify_explains_why_it_cannot_plan_a_test(objects: Any, configs: list[Any], said: str) -> None:
     with pytest.raises(CommandError, match=said):
         planning.plan(objects, o.DRIVER, configs, None)
 
 
-def test_configurations_come_from_claims_or_whole_files(tmp_path: Path) -> None:
+def test_verify_reads_configs_from_claims_and_from_plain_parameter_files(tmp_path: Path) -> None:
     (tmp_path / "a.json").write_text(json.dumps(A))
     found = planning.read([str(NIC), str(tmp_path / "a.json")], "nic.example.com")
     assert [config.get("subnet") for config in found[:3]] == ["subnet-x", "subnet-y", None]
     assert found[3:] == [A]
 
 
-def test_who_else_uses_the_devices() -> None:
+def test_only_claims_outside_the_test_namespaces_count_as_other_users_of_a_device() -> None:
     ours = o.allocated(o.claim("one", "a", namespace="verify"))
     free = [ours, o.allocated(o.claim("two", "a"), "eth2"), o.claim("three", "a")]
     held = ours["status"]["allocation"]
@@ -173,13 +173,13 @@ def signals() -> Iterator[None]:
         signal.signal(number, handler)
 
 
-def test_the_pods_of_a_killed_command_end_after_the_longest_test() -> None:
+def test_verify_pods_have_a_deadline_that_outlasts_the_longest_verify_run() -> None:
     pod = planning.plan(cluster(), o.DRIVER, [A, B], None).pod("first", "pause")
     assert 6 * trial.PATIENCE < pod["spec"]["activeDeadlineSeconds"] < 3600
 
 
 @pytest.mark.usefixtures("signals")
-def test_nothing_is_left_if_the_api_server_is_away_for_a_moment() -> None:
+def test_verify_deletes_its_namespace_after_a_short_api_server_outage() -> None:
     away = iter((True, True))
 
     def disturb() -> None:
@@ -193,7 +193,7 @@ def test_nothing_is_left_if_the_api_server_is_away_for_a_moment() -> None:
 
 
 @pytest.mark.usefixtures("signals")
-def test_nothing_is_left_if_the_terminal_is_closed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_verify_deletes_its_namespace_when_the_terminal_is_closed(monkeypatch: pytest.MonkeyPatch) -> None:
     """The same happens to the messages if `head` or `grep -m1` reads them."""
     closed = iter((True,))
 

@@ -51,7 +51,7 @@ def taken(test):
     return [result["device"] for result in test.allocation["devices"]["results"]]
 
 
-def test_capacity_requests_are_those_of_each_claim(plan):
+def test_verify_keeps_the_capacity_requests_of_each_given_claim(plan):
     test = plan(adopted(gpus.by_memory(2)), claims(memory("10Gi"), memory("30Gi")))
     assert [request["capacity"] for request in test.requests] == [
         memory(m)["capacity"] for m in ("10Gi", "30Gi")
@@ -69,12 +69,12 @@ def test_capacity_requests_are_those_of_each_claim(plan):
         (None, "1"),
     ],
 )
-def test_a_default_without_room_for_two_gives_way_to_the_smallest_amount(plan, policy, consumed):
+def test_verify_requests_the_smallest_amount_when_the_default_does_not_fit_twice(plan, policy, consumed):
     device = {**gpus.by_memory(1)[0], "capacity": {"memory": {"value": "80Gi", "requestPolicy": policy}}}
     assert plan(adopted([device])).devices() == f"gpu-0 memory={consumed}"
 
 
-def test_the_smaller_claim_comes_twice(plan):
+def test_verify_uses_the_smaller_claim_for_the_two_pods_that_share(plan):
     assert plan(adopted(gpus.by_memory(1)), claims(memory("60Gi"), memory("10Gi"))).configs == (B, A)
 
 
@@ -116,11 +116,11 @@ ODD = [{"name": {"string": 'a "\\ \N{GRINNING FACE}'}}, {"example.com/in": {"boo
         "shareWithin",
     ],
 )
-def test_devices_of_the_test(plan, objects, expected):
+def test_verify_chooses_free_devices_that_its_claims_can_select(plan, objects, expected):
     assert taken(plan(objects)) == expected
 
 
-def test_selectors_and_tolerations_are_those_of_the_claims(plan):
+def test_verify_keeps_the_selectors_and_tolerations_of_the_given_claims(plan):
     request = {
         "selectors": [o.cel(f'device.attributes["{o.DRIVER}"].name == "b"')],
         "tolerations": [{"key": BROKEN["key"], "operator": "Exists"}],
@@ -128,19 +128,19 @@ def test_selectors_and_tolerations_are_those_of_the_claims(plan):
     assert taken(plan(adopted(nics("a") + nics("b", taints=[BROKEN])), claims(request, request))) == ["b"]
 
 
-def test_claims_that_select_a_device_for_each_setting(plan):
+def test_verify_drops_the_selectors_when_the_claims_select_different_devices(plan):
     a, b = ({"selectors": [o.cel(f'device.attributes["{o.DRIVER}"].name == "{name}"')]} for name in "ab")
     assert taken(plan(adopted(nics("a", "b")), claims(a, b))) == ["a"]
 
 
-def test_a_class_for_each_setting(plan):
+def test_verify_takes_the_two_settings_from_two_device_classes(plan):
     objects = [*adopted(nics("eth1")), o.device_class("a", [A]), o.device_class("b", [B])]
     test = plan(objects, [o.claim(name, requests=[o.request(device_class=name)]) for name in "ab"])
     assert [request["deviceClassName"] for request in test.requests] == ["a", "b"]
     assert test.claim("first", 0)["spec"]["devices"]["config"] == []
 
 
-def test_each_alternative_has_its_configs_and_other_drivers_do_not_count(plan):
+def test_verify_reads_the_configs_of_each_first_available_alternative_and_skips_other_drivers(plan):
     ways = [{"name": name, "deviceClassName": o.CLASS} for name in "ab"]
     mtu = o.nic(mtu=9000)
     claim = o.claim(
@@ -153,11 +153,11 @@ def test_each_alternative_has_its_configs_and_other_drivers_do_not_count(plan):
     assert [test.parameters(number) for number in (0, 1)] == [(mtu, A), (mtu, B)]
 
 
-def test_a_class_that_the_cluster_lacks_gives_way_to_the_only_one(plan):
+def test_verify_uses_the_only_matching_class_when_the_given_class_does_not_exist(plan):
     assert plan(adopted(nics("eth1")), claims({"device_class": "elsewhere"})).device_class == o.CLASS
 
 
-def test_the_flag_replaces_a_class_without_devices(plan):
+def test_device_class_flag_replaces_a_class_without_devices(plan):
     unused = o.device_class("unused", selectors=[o.cel("false")])
     given = claims({"device_class": "unused"}, {"device_class": "unused"})
     assert (
@@ -165,7 +165,7 @@ def test_the_flag_replaces_a_class_without_devices(plan):
     )
 
 
-def test_a_full_node_does_not_use_up_the_attempts(plan):
+def test_verify_tries_another_node_when_a_node_with_many_devices_is_full(plan):
     objects = adopted(gpus.by_memory(planning.MAX_SIMULATIONS), node=o.node(allocatable={"pods": "1"}))
     assert plan([*objects, o.node("node-b"), *gpus.slices(nics("eth1"), pool="node-b")]).node == "node-b"
 
@@ -191,7 +191,7 @@ def cpus(*extractors, **spec):
         ("n/a", ["n/a", "online"], ["online", ""]),
     ],
 )
-def test_a_label_needs_no_file(default, accepted, expected):
+def test_verify_chooses_two_label_values_without_a_file(default, accepted, expected):
     tier = TIER | ({"default": default} if default else {})
     objects = cpus(tier, **{"acceptedValues": {"tier": accepted}} if accepted else {})
     test = planning.plan(objects, o.DRIVER, [], None)
@@ -216,7 +216,7 @@ def test_a_label_needs_no_file(default, accepted, expected):
         (cpus(shareWithin="Namespace"), [], "namespace"),
     ],
 )
-def test_the_pods_differ_in_one_way(objects, configs, policy):
+def test_verify_pods_differ_only_in_settings_or_one_label_or_the_namespace(objects, configs, policy):
     test = planning.plan(objects, o.DRIVER, configs, None)
     assert test.policy().endswith(policy)
     differences = [
@@ -236,7 +236,7 @@ def test_the_pods_differ_in_one_way(objects, configs, policy):
         (cpus(TIER, acceptedValues={"tier": ["one"]}), [], "accepts fewer than two values for tier"),
     ],
 )
-def test_labels_and_namespaces_hide_no_mistake(objects, configs, said):
+def test_verify_reports_bad_configs_instead_of_testing_a_label_or_namespace(objects, configs, said):
     with pytest.raises(CommandError, match=said):
         planning.plan(objects, o.DRIVER, configs, None)
 
@@ -282,7 +282,7 @@ PREFERRED = {**o.PKEY, "preferred": True}
         "disjoint classes",
     ],
 )
-def test_refusals_name_the_cause(plan, objects, given, said):
+def test_verify_names_the_cause_when_no_device_is_suitable(plan, objects, given, said):
     with pytest.raises(CommandError, match=said):
         plan(objects, given)
 
@@ -294,7 +294,7 @@ def test_refusals_name_the_cause(plan, objects, given, said):
         ("dra-example-driver", "gpu-0 compute=25 memory=20Gi"),
     ],
 )
-def test_a_recipe_is_an_input(recipe, devices):
+def test_verify_plans_a_test_from_the_manifests_of_a_recipe(recipe, devices):
     objects = recipes.objects(recipe, "SharingAffinityDriver", "DeviceClass", "Node", "ResourceSlice")
     driver = objects[0]["metadata"]["name"]
     objects = [{**raw, "metadata": o.meta(raw["metadata"]["name"])} for raw in objects]

@@ -43,17 +43,17 @@ def test_refusals_of_the_driver_are_counted(events, refusals):
         "fetch ResourceClaim first: connection refused",
     ],
 )
-def test_a_driver_that_was_not_asked_has_not_refused(problem):
+def test_kubelet_error_without_an_answer_of_the_driver_is_not_a_refusal(problem):
     seen = outcomes.of(BOUND, CLAIM, [failure(problem, deprecatedCount=2)])
     assert (seen.refusals, seen.prepared) == (0, False)
     assert problem in seen.message
 
 
-def test_a_slow_image_does_not_matter():
+def test_pod_counts_as_prepared_while_its_image_is_pulled():
     assert outcomes.of(BOUND, CLAIM, [failure(REFUSAL), event("Pulling")]).prepared
 
 
-def test_a_sandbox_that_fails_is_no_refusal():
+def test_failed_pod_sandbox_is_not_a_refusal_of_the_driver():
     seen = outcomes.of(BOUND, CLAIM, [failure(REFUSAL), event("FailedCreatePodSandBox", "no network")])
     assert (seen.refusals, seen.message) == (0, "no network")
 
@@ -64,7 +64,7 @@ def test_a_pod_waits_only_while_its_claim_has_no_allocation():
     assert not outcomes.of(o.pod("first"), CLAIM, events).waits
 
 
-def test_binding_conditions_and_gates_are_named():
+def test_outcome_names_binding_conditions_and_scheduling_gates():
     claim = o.allocated(o.claim("first", "a"))
     claim["status"]["allocation"]["devices"]["results"][0]["bindingConditions"] = ["Attached"]
     assert "binding conditions Attached" in outcomes.of(o.pod("first"), claim, []).message
@@ -72,6 +72,6 @@ def test_binding_conditions_and_gates_are_named():
     assert outcomes.of(gated, o.claim("first", "a"), []).message == "scheduling gates"
 
 
-def test_a_pod_that_the_kubelet_rejects_has_ended():
+def test_pod_that_the_kubelet_rejects_counts_as_ended():
     seen = outcomes.of(o.pod("first", status={"phase": "Failed", "message": "DiskPressure"}), CLAIM, [])
     assert (seen.ended, seen.message) == (True, "it has ended: DiskPressure")
