@@ -1,4 +1,4 @@
-"""Nodes for waiting pods: how many are missing, and the placeholders that tell an autoscaler.
+"""Computes how many nodes pending pods lack, and the placeholder pods that make an autoscaler add them.
 
 There are three kinds of placeholder pods. An *ask pod* asks for a node, a *keep pod* keeps a node with
 holders, and a *block pod* keeps ask pods off an idle node.

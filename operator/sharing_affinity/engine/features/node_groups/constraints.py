@@ -1,4 +1,7 @@
-"""What a pod requires of the labels of a new node, in a form that can be compared and given to an ask pod."""
+"""Describes what a pod requires of the labels of a new node.
+
+These constraints can be compared, and can be given to the placeholder pod that asks for the node.
+"""
 
 from __future__ import annotations
 
@@ -11,18 +14,19 @@ from sharing_affinity.api.parsing.selectors import NodeSelector, Requirement, Te
 from sharing_affinity.nodes.domains import HOSTNAME
 
 Required = frozenset[Requirement]
-"""A node has to meet all of these."""
+"""Label requirements that a node has to meet all together."""
 Constraints = tuple[Required, ...]
-"""A node has to meet one of these. Without any, no new node will do."""
+"""Alternative sets of label requirements. A node has to meet one set. If empty, no new node will do."""
 
 _NOTHING: Final[Required] = frozenset()
 _MAX_TERMS: Final = 64
 
 
 def constraints_of(pod: Pod, volumes: Iterable[NodeSelector], given: Mapping[str, str]) -> Constraints:
-    """Join a pod's node selector and affinity with those of its volumes. New nodes have the ``given`` labels.
+    """Return a pod's constraints on a new node, from its node selector, node affinity and volumes.
 
-    Host names are left out: a new node has none that a pod can name, and Karpenter ignores pods that do.
+    New nodes have the ``given`` labels. Host names are left out: a new node has none that a pod can name, and
+    Karpenter ignores pods that name one.
     """
     selected = tuple(Requirement(key, "In", (value,)) for key, value in pod.node_selector.items())
     choices = [selector.terms for selector in (pod.node_affinity, *volumes) if selector is not None]
@@ -50,7 +54,10 @@ def one_of(label: str, values: Iterable[str]) -> Required:
 
 
 def as_selector(constraints: Constraints) -> NodeSelector | None:
-    """The node affinity of an ask pod. Equal constraints give equal selectors."""
+    """Convert constraints to the node affinity of a placeholder pod, or None if any node will do.
+
+    Equal constraints give equal selectors.
+    """
     if _NOTHING in constraints:
         return None
     ordered = (sorted(required, key=lambda r: (r.key, r.operator, r.values)) for required in constraints)

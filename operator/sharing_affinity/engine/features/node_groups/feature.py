@@ -1,4 +1,4 @@
-"""Attaches node groups to the core. They are on while a SharingAffinityNodeGroup exists."""
+"""Connects node groups to the engine's hooks. The feature is on while a SharingAffinityNodeGroup exists."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ from sharing_affinity.nodes.callbacks import weakly
 
 
 def is_placeholder(pod: Pod) -> bool:
-    """Check the label. Anybody can set it, so callers have to check the namespace."""
+    """Check whether a pod has the label of a node group's placeholder, and has not finished.
+
+    Any user can set the label, so callers have to check the namespace.
+    """
     return GROUP_LABEL in pod.labels and not pod.finished
 
 
@@ -38,7 +41,10 @@ class NodeGroups(Feature):
             self._placeholders.pop(before.key, None)
 
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
-        """A requested node counts until it is overdue, whichever pod it is for. Tenants cannot forge this."""
+        """Check whether a node group is getting a node with the pods' DeviceClass, or may soon for new pods.
+
+        A requested node counts until it is overdue, whichever pod it is for. Tenants cannot forge this.
+        """
         requests = (request for claim in self._state.open_claims(pods[0]) for request in claim.requests)
         classes = {spec.device_class for request in requests for _, spec in request.alternatives()}
         return any(
@@ -48,7 +54,11 @@ class NodeGroups(Feature):
         )
 
     def released_nodes(self) -> Iterator[str]:
-        """A spare node has a block pod in place of its keep pod. A tenant can forge only the former."""
+        """Yield the nodes that still have holders, but that their group lets the autoscaler remove.
+
+        Such a node has a block pod and no keep pod. A tenant can forge a block pod, but cannot remove a keep
+        pod.
+        """
         for group in (one for one in self.groups.values() if one.consolidates):
             blocked = {pod.node_name for pod in self.placeholders(group.name, BLOCK)}
             if blocked:
@@ -59,12 +69,12 @@ class NodeGroups(Feature):
                     yield node.name
 
     def placeholders(self, group: str, role: str) -> list[Pod]:
-        """List the pods with these labels, of any namespace."""
+        """List the pods that are labelled as placeholders of a group with a role, in any namespace."""
         own = (pod for pod in self._placeholders.values() if pod.labels[GROUP_LABEL] == group)
         return [pod for pod in own if pod.labels.get(ROLE_LABEL) == role]
 
     def orphans(self, namespace: str) -> list[Pod]:
-        """List the placeholders without a group."""
+        """List the placeholder pods in a namespace whose node group no longer exists."""
         ours = (pod for key, pod in self._state.pods.items() if key[0] == namespace and is_placeholder(pod))
         return [pod for pod in ours if pod.labels[GROUP_LABEL] not in self.groups]
 

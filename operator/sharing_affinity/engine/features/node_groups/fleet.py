@@ -17,7 +17,10 @@ from sharing_affinity.engine.handle import Handle
 
 @dataclass(frozen=True, slots=True)
 class Fleet:
-    """``keeps`` and ``blocks`` are by node. ``asks`` are the ask pods, bound or not, the oldest first."""
+    """A snapshot of a node group's nodes and placeholder pods.
+
+    ``keeps`` and ``blocks`` are by node. ``asks`` are the ask pods, bound or not, the oldest first.
+    """
 
     group: NodeGroup
     namespace: str
@@ -27,7 +30,7 @@ class Fleet:
     blocks: Mapping[str, Pod]
     asks: tuple[Pod, ...]
     strangers: frozenset[str] = frozenset()
-    """The nodes of ask pods that exist, but do not belong to the group."""
+    """The existing nodes outside the group to which ask pods of the group are bound."""
     has_ending: bool = False
     """Whether a node has only holders that are being deleted. They stop counting without an event."""
 

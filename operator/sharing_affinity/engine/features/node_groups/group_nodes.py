@@ -57,7 +57,11 @@ def is_out_of_service(state: Handle, node: Node) -> bool:
 
 
 def not_coming(state: Handle, groups: NodeGroups, group: NodeGroup) -> set[str]:
-    """The nodes that cannot turn out to be planned ones. A node that has come may still lack a driver."""
+    """Return the group's nodes that cannot be the requested new nodes of a scale-up.
+
+    These nodes have published devices, have no keep pod, and are older than every ask pod. A newer node may
+    be a requested node that still lacks a driver.
+    """
     kept = {pod.node_name for pod in groups.placeholders(group.name, KEEP)}
     asked = min((pod.meta.created for pod in groups.placeholders(group.name, ASK)), default=None)
     earlier = (node for node in members(state, group) if asked is None or node.meta.created < asked)
@@ -65,12 +69,12 @@ def not_coming(state: Handle, groups: NodeGroups, group: NodeGroup) -> set[str]:
 
 
 def room_beside(node: Node, load: Load) -> Amounts:
-    """The resources that some pods leave on a node."""
+    """Return the allocatable resources of a node that remain beside the pods of ``load``."""
     return {name: amount - load.amounts.get(name, 0) for name, amount in node.allocatable.items()}
 
 
 def room_left(state: Handle, node: Node) -> Amounts:
-    """The resources that all pods but the placeholders leave on a node."""
+    """Return the free resources of a node, without counting the requests of placeholder pods."""
     load = state.usage.load(node.name)
     return room_beside(node, load.without(key for key, pod in load.pods.items() if is_placeholder(pod)))
 
@@ -82,14 +86,17 @@ def own_pools(state: Handle, node: Node) -> list[Pool]:
 
 
 def usable_devices(pools: list[Pool], *, shared: bool) -> int:
-    """Count the devices without a blocking taint: of affinity pools, or of all others."""
+    """Count the devices without a blocking taint, in pools with sharing affinity (``shared``) or without."""
     devices = (device for pool in pools if pool.affinity == shared for device in pool.devices)
     return sum(not any(t.blocks_operator for t in device.taints) for device in devices)
 
 
 class Unused(NamedTuple):
-    """A node without a holder. ``room`` is what its other pods leave. With only tainted devices, it neither
-    has devices nor is bare."""
+    """The state of a group's node on which no pod holds a device with sharing affinity.
+
+    ``room`` has the node's free resources. ``bare`` means that it has published no such device yet. If all
+    its devices are tainted, both ``has_devices`` and ``bare`` are false.
+    """
 
     has_devices: bool
     room: Amounts

@@ -1,4 +1,4 @@
-"""Keeps autoscalers from removing a node with a lock, if no node group does.
+"""Keeps autoscalers from removing a node with a locked device, if no node group protects the node.
 
 An autoscaler sees no locks. It would evict a pod that only seems to fit on another node, and add no node for
 it afterwards. So one pod of each such node gets the annotation that forbids this. That also holds where no
@@ -25,7 +25,7 @@ _NODES_PER_STEP: Final = 100
 
 
 class Annotating(NamedTuple):
-    """The annotation that a pod is to get. Empty: the pod is to lose the one that it has got."""
+    """A write that gives a pod the annotation that keeps its node. An empty ``annotation`` removes it."""
 
     pod: Pod
     annotation: str
@@ -36,7 +36,7 @@ class KeptNodes:
         self._state, self._groups = state, groups
 
     def review(self) -> Iterator[list[Annotating]]:
-        """Find the writes that are due, in steps. Events may be observed between two steps."""
+        """Yield the annotations to write, for a batch of nodes at a time. Events may come between batches."""
         names = list(self._state.nodes)
         for first in range(0, len(names), _NODES_PER_STEP):
             nodes = filter(None, map(self._state.nodes.get, names[first : first + _NODES_PER_STEP]))
@@ -75,7 +75,11 @@ class KeptNodes:
 
 
 def _rank(pod: Pod, annotation: str) -> tuple[object, ...]:
-    """Sort first the pod that needs no write, whose owner has said nothing else, and that stays longest."""
+    """Return the sort key that chooses which pod of a node gets the annotation that keeps the node.
+
+    Expendable pods come last. Otherwise a pod comes first if it has the annotation already, then if its owner
+    has set no other value, then if it stays longest.
+    """
     return (
         pod.priority < EXPENDABLE_BELOW,
         not pod.keeps_node.keep_node(annotation),

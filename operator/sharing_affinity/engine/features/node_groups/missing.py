@@ -1,7 +1,7 @@
-"""The nodes that a plan needs, less those that are under way.
+"""Finds the nodes of a scale-up plan that are not requested or starting yet.
 
-Admission may change an ask pod. So a label has a hash of the wish, and the spec counts only if no hash
-matches.
+Admission webhooks may change an ask pod. So a label has a hash of the pod's `Wish`, and the pod's spec is
+compared only if no hash matches.
 """
 
 from __future__ import annotations
@@ -17,11 +17,13 @@ from sharing_affinity.engine.features.node_groups.scale_up import Need
 
 
 class Missing:
-    """Pairs needs, the most urgent first, with pending ask pods. A node that has come takes a need, and frees
-    its ask pod.
+    """Pairs the needed nodes, the most urgent first, with the pending ask pods that request them.
 
-    An ask pod stands for a need with its wish, whatever admission made of the pod. Otherwise its requests
-    need not equal those of its need. They change with each pod that comes, and a node may be starting.
+    A node that has arrived satisfies a need, and makes its ask pod surplus.
+
+    An ask pod matches a need with the same `Wish`, however admission has changed the pod. Otherwise it
+    matches if it fits on the needed node. Its requests need not be equal, because those of the need change
+    with each new pod while a node may be starting.
     """
 
     def __init__(self, needs: Sequence[Need], asks: Iterable[Pod]) -> None:
@@ -33,7 +35,7 @@ class Missing:
         self._hardest = sorted(self._needs, key=self._difficulty, reverse=True)
 
     def _pair_by_wish(self, asks: Iterable[Pod]) -> list[Pod]:
-        """Returns the other ask pods."""
+        """Pair needs with ask pods that are labelled with their `Wish`. Returns the other ask pods."""
         marked: dict[str, deque[Pod]] = {}
         for pod in asks:
             marked.setdefault(pod.labels.get(WISH_LABEL, ""), deque()).append(pod)
@@ -62,7 +64,10 @@ class Missing:
         return index not in self._asks, wish.nodes is not None, _size(wish.requests)
 
     def take(self, node: Node, room: Amounts, *, asked: bool = True) -> Need | None:
-        """Remove a need that a node satisfies. Without ``asked``, only one that has no ask pod."""
+        """Remove and return a need that a node satisfies, or None.
+
+        If ``asked`` is false, only needs without an ask pod are considered.
+        """
         for position, index in enumerate(self._hardest):
             if index in self._asks and not asked:
                 break
@@ -75,7 +80,7 @@ class Missing:
         return None
 
     def asked(self) -> list[tuple[Need, Pod]]:
-        """The needs that have an ask pod, the most urgent first."""
+        """Return the needed nodes that an ask pod requests, each with that pod, the most urgent first."""
         return [(self._needs[index], self._asks[index]) for index in sorted(self._asks)]
 
     def unasked(self) -> list[Need]:
@@ -87,7 +92,10 @@ def fits(selector: NodeSelector | None, requests: Amounts, node: Node, room: Amo
 
 
 def is_taken(requests: Amounts, node: Node, room: Amounts) -> bool:
-    """Whether other pods have taken room that a node had. What it lacks may still come, as from a plugin."""
+    """Check whether ``requests`` would fit on the empty node, but other pods have taken the room.
+
+    A resource that the node lacks altogether does not count: it may still come, as from a device plugin.
+    """
     return not _within(requests, room) and _within(requests, node.allocatable)
 
 

@@ -1,4 +1,4 @@
-"""Says whether a node of a node group has a holder, and so has to stay."""
+"""Says whether a pod holds a device with sharing affinity on a group's node, so that the node must stay."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ from sharing_affinity.engine.handle import Handle
 
 
 def is_overhead(pod: Pod) -> bool:
-    """Whether each node has a pod like this one: that of a DaemonSet, or a static pod."""
+    """Check whether a pod belongs to a DaemonSet or is a static pod, so that each node has such a pod."""
     return pod.controller.startswith(("DaemonSet/", "Node/"))
 
 
 def has_holder(state: Handle, group: NodeGroup, node: str, now: float) -> bool:
-    """Whether a pod that is worth a node holds a device with sharing affinity there.
+    """Check whether a pod that justifies keeping a node holds a device with sharing affinity there.
 
-    A pool that is missing counts too, because a kubelet deletes its slices when it restarts.
+    A device of a missing pool counts too, because a kubelet deletes its slices when it restarts.
     """
     for pod in state.usage.load(node).pods.values():
         if not (pod.claims and _is_worth_a_node(pod, group, now)):
@@ -29,6 +29,10 @@ def has_holder(state: Handle, group: NodeGroup, node: str, now: float) -> bool:
 
 
 def _is_worth_a_node(pod: Pod, group: NodeGroup, now: float) -> bool:
-    """On a dead machine, a pod stays past its deletion time until the node is removed."""
+    """Check whether a pod justifies keeping its node.
+
+    Pods of DaemonSets, static pods and pods below the priority cutoff do not. Neither does a pod past its
+    deletion time: on a dead machine, it stays until the node is removed.
+    """
     overdue = pod.meta.deleting and now > (parse_time(pod.meta.deletion_time) or now)
     return not (overdue or is_overhead(pod) or pod.priority < group.priority_cutoff)

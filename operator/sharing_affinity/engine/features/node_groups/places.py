@@ -1,4 +1,4 @@
-"""Gives the places below a group's maximum to the most urgent needs.
+"""Chooses the most urgent nodes to request when a group's maxNodes does not allow all needed nodes.
 
 A gang gets all its nodes, or none that only its members would use.
 """
@@ -23,14 +23,20 @@ _LAST: Final[Rank] = float("inf"), 0, False
 
 
 def rank_of(need: Need, backoff: Backoff[str]) -> Rank:
-    """The lowest goes first: a need that has not failed, the most important one, a known kind of node."""
+    """Return the sort key of a needed node. The lowest is requested first.
+
+    First come needs whose pods have not failed, then higher priorities, then known kinds of nodes.
+    """
     failed = max(backoff[pod.meta.uid].until for pod in need.pods) if backoff else 0.0
     return failed, -need.pods[0].priority, need.requests is None
 
 
 @dataclass(slots=True)
 class Places:
-    """The needs that get an ask pod, and the ask pods that give way to some of them, with their needs."""
+    """The needed nodes that get an ask pod, and the ask pods that are deleted to make room for them.
+
+    ``displaced`` maps each deleted ask pod to its need.
+    """
 
     granted: list[Need]
     displaced: dict[PodKey, Need] = field(default_factory=dict)
@@ -43,7 +49,11 @@ def share_out(
     overdue: Container[PodKey],
     backoff: Backoff[str],
 ) -> Places:
-    """``unasked`` is sorted by rank. An ``overdue`` ask pod gives way to any other wish."""
+    """Choose which needed nodes get an ask pod, if the group's maximum allows only ``free`` more nodes.
+
+    ``unasked`` is sorted by rank. A more urgent need displaces an ask pod with another `Wish`. Any need with
+    another `Wish` displaces an ``overdue`` ask pod.
+    """
     if len(unasked) <= free or free < 0:
         return Places(list(unasked[: max(0, free)]))
     ranked = [(_LAST if pod.key in overdue else rank_of(need, backoff), need, pod) for need, pod in asked]
@@ -63,7 +73,7 @@ def share_out(
 def _with_whole_gangs(
     free: int, unasked: Sequence[tuple[Rank, Need]], asked: Sequence[Rank]
 ) -> list[tuple[Rank, Need]]:
-    """Leave out the nodes that only a gang would use, if it cannot get places for all of them."""
+    """Return ``unasked`` without the nodes that only a gang would use, if the gang cannot get them all."""
     sizes = Counter(need.gang for _, need in unasked)
     whole: dict[GroupKey | None, bool] = {None: True}
     wanted: list[tuple[Rank, Need]] = []

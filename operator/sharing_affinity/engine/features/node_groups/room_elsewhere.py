@@ -1,8 +1,8 @@
 """Checks that the holders of a node have room on the other nodes in use, in whichever order they return.
 
 Nothing is reserved for them, and with `Spread` one may lock the device that another needs. So one successful
-play would prove nothing. Instead, the replicas of each controller must fit although the node's other pods,
-their *rivals*, do the worst:
+simulation would prove nothing. Instead, the replicas of each controller must fit although the node's other
+pods, their *rivals*, do the worst:
 
 1. All rivals take CPU, memory and ports on each node.
 2. Each claim of a rival uses up a whole device, unless the device's lock keeps all rivals out. Nobody knows
@@ -36,7 +36,10 @@ _NODES: Final = 50
 def has_room(
     state: Handle, holders: Sequence[Pod], pods: Sequence[Pod], stays: Callable[[str], bool], now: float
 ) -> Steps[bool]:
-    """``pods`` are all that would be evicted. ``stays`` selects the nodes that may take them."""
+    """Check whether the ``holders`` of a node's devices would fit on other nodes, in any order.
+
+    ``pods`` are all pods that would be evicted. ``stays`` selects the nodes that may take them.
+    """
     alike: dict[tuple[object, ...], list[Pod]] = {}
     for pod in holders:
         locks = tuple(hold.keys for hold in _holds(state, pod))
@@ -86,7 +89,10 @@ class _Replicas:
             return list(islice(filter(stays, dict.fromkeys(name for name, _ in tiers)), _NODES))
 
     def _places(self, name: str) -> list[bool]:
-        """Fill a node with replicas. Returns for each whether its device is contested. Raises `NotReady`."""
+        """Simulate filling a node with replicas. Raises `NotReady`.
+
+        Returns for each replica that fits whether another evicted pod could take its device.
+        """
         state, places, contested = self._state, list[bool](), set[DeviceId]()
         lock = [hold.keys for hold in _holds(state, self._pod)]
         with state.what_if() as world:
@@ -114,8 +120,11 @@ class _Replicas:
         return any(all(keys.get(key, value) == value for key, value in lock) for keys in self._rival_keys)
 
     def _is_unreliable(self, device: DeviceId) -> bool:
-        """An idle partition is lost when a pod takes one that overlaps it. A device without a node would
-        count on each node."""
+        """Check whether the replacement of an evicted pod must not count on a device.
+
+        An idle partition is lost when a pod takes an overlapping partition. A device without a node would be
+        counted on each node. A device on which no pod starts is of no use.
+        """
         state, pool = self._state, self._state.pools[device[:2]]
         is_idle_partition = bool(pool.counter_sets) and not state.ledger.occupancy(device).holds
         return is_idle_partition or not pool.node_name or state.starts_no_pod(device, self._now)

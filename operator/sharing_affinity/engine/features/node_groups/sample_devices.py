@@ -1,4 +1,7 @@
-"""A second state that has only the devices of samples, so that the real device search can run on them."""
+"""Runs the real device search for nodes that do not exist yet.
+
+It uses a second engine state, which has only the devices of the sample nodes.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ _Holds = list[tuple[DeviceId, Hold]]
 
 
 class _Filling(NamedTuple):
-    """How equal pods fill a new node: the holds of each, as far as they were searched."""
+    """A cache of the devices that equal pods get, one pod after the other, on an empty new node."""
 
     problems: tuple[Problem, ...]
     ledger: Ledger
@@ -36,9 +39,10 @@ class _Filling(NamedTuple):
 
 
 class DeviceSearch(NamedTuple):
-    """What a pod needs of one equipment: the operator's claims, then kube-scheduler's.
+    """The prepared search for one pod's devices on a planned node with one `Equipment`.
 
-    If all requests have the same ``keys``, pods with other values share the ``filling``.
+    ``problems`` has the operator's claims, then kube-scheduler's. If all requests have the same ``keys``,
+    pods that differ only in their values share the cache ``filling``.
     """
 
     problems: tuple[Problem, ...]
@@ -52,11 +56,14 @@ class DeviceSearch(NamedTuple):
         return all(any(leaf.candidates for leaf in request) for request in requests)
 
     def run(self, ledger: Ledger) -> _Holds | None:
-        """Find devices beside the holders of a planned node. Those of affinity pools come first."""
+        """Return the devices that the pod gets beside a planned node's holders, or None if it does not fit.
+
+        The devices with sharing affinity come first.
+        """
         return _search(self.problems, ledger)
 
     def after(self, equals: int) -> _Holds | None:
-        """As :meth:`run`, on a node that has only this many equal pods."""
+        """Return the devices that the pod gets on a new node after ``equals`` equal pods, or None."""
         problems, ledger, pods = self.filling
         while len(pods) <= equals:
             pods.append(_search(problems, ledger))
@@ -78,7 +85,7 @@ def _search(problems: Sequence[Problem], ledger: Ledger) -> _Holds | None:
 
 
 def _only_keys(problems: Sequence[Problem]) -> KeyMap:
-    """The keys that all requests have on all devices. Empty: there are others, too."""
+    """Return the affinity keys if all requests have the same keys on all devices, or else no keys."""
     first, *others = problems[0].keys.values() or (None,)
     alike = len(problems) == 1 and not problems[0].preferred and all(other == first for other in others)
     return first.keys if alike and isinstance(first, Extracted) else ()
@@ -91,7 +98,10 @@ class _Loaded(NamedTuple):
 
 
 class SampleDevices:
-    """All planned nodes with one equipment use the same device names, each with a ledger of its own."""
+    """Holds copies of the sample nodes' devices, and prepares device searches on them.
+
+    All planned nodes with the same `Equipment` use the same device names, each with a ledger of its own.
+    """
 
     def __init__(self, real: Handle) -> None:
         self._state = state = real.without_nodes()
@@ -120,7 +130,7 @@ class SampleDevices:
         )
 
     def ledger(self, equipment: Equipment) -> Ledger:
-        """The holders on a new node."""
+        """Return the ledger of a new node, in which only DaemonSet and static pods hold devices."""
         ledger = Ledger()
         ledger.place("overhead", self._loaded[equipment].held)
         return ledger
@@ -129,11 +139,14 @@ class SampleDevices:
         return self._loaded[equipment].shared
 
     def work(self) -> None:
-        """Do one step of what `NotReady` waits for. The real engine extracts the keys."""
+        """Evaluate some device selectors that a `NotReady` waits for. The real engine extracts the keys."""
         self._state.device_index.work()
 
     def read(self, pod: Pod, claims: Sequence[Claim]) -> PodClaims | None:
-        """Match claims with the samples and extract their keys. None: that fails. Raises `NotReady`."""
+        """Match a pod's claims with the sample devices, and extract their keys.
+
+        Returns None if that fails. Raises `NotReady`.
+        """
         reader = self._reader
         if (pod_claims := reader.sort(pod, claims)) is None:
             return None
@@ -147,7 +160,10 @@ class SampleDevices:
         return pod_claims
 
     def search(self, pod_claims: PodClaims, equipment: Equipment) -> DeviceSearch | None:
-        """Prepare the search on planned nodes. None: it cannot succeed. Raises `NotReady`."""
+        """Prepare the search for a pod's devices on planned nodes.
+
+        Returns None if the search cannot succeed. Raises `NotReady`.
+        """
         state, node = self._state, self._loaded[equipment].node
         try:
             problems = [affinity_problem(state, self._reader, pod_claims, node, _NOW)]

@@ -1,4 +1,4 @@
-"""Samples: what a new node of a group will look like, judged by the nodes that it has or had.
+"""Keeps *samples*: models of a group's new nodes, copied from the nodes that the group has or had.
 
 There is one sample for each instance type and zone, and one for each set of constraints that none of these
 meets. Samples outlive their nodes. So a group grows from zero by the right number, and a pod that did not fit
@@ -42,15 +42,17 @@ INSTANCE_TYPE: Final = "node.kubernetes.io/instance-type"
 _PASSING_TAINTS: Final = ("node.kubernetes.io/", "node.cloudprovider.kubernetes.io/", "karpenter.sh/")
 _NEW: Final = "new node"
 _REMEMBERED: Final = 64
-"""Maximum number of samples of each sort in a group."""
+"""Maximum number of a group's samples by instance type and zone, and also of those by constraints."""
 _STEP: Final = 100
 """Nodes to look at in one step."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Equipment:
-    """The slices of a node, and the devices that its overhead holds. ``lacking`` are the drivers that have
-    withdrawn devices which other pods hold."""
+    """The slices of a node, and the devices that its DaemonSet and static pods hold.
+
+    ``lacking`` has the drivers that no longer publish devices which other pods hold.
+    """
 
     slices: tuple[ResourceSlice, ...]
     metadata: tuple[MetadataSlice, ...]
@@ -61,7 +63,7 @@ class Equipment:
 
 @dataclass(frozen=True, eq=False)
 class Sample:
-    """A node as it is when it has just started. ``origin`` is the UID of the real one."""
+    """The model of a new node: a real node as it is just after its start. ``origin`` is that node's UID."""
 
     node: Node
     overhead: tuple[Pod, ...]
@@ -70,7 +72,7 @@ class Sample:
     csi_node: CSINode | None
 
     def new_node(self, name: str) -> tuple[Node, list[Pod]]:
-        """A new node like this one, and its pods."""
+        """Return a new node like this sample, and its DaemonSet and static pods."""
         names = ((pod, replace(pod.meta, name=f"{pod.meta.name} on {name}")) for pod in self.overhead)
         return renamed(self.node, name), [replace(pod, meta=meta, node_name=name) for pod, meta in names]
 
@@ -83,7 +85,7 @@ class Sample:
 
     @cached_property
     def room(self) -> Amounts:
-        """The resources that the overhead leaves."""
+        """The resources of a new node that remain beside its DaemonSet and static pods."""
         return room_beside(self.node, self.load)
 
 
@@ -92,12 +94,15 @@ def renamed(node: Node, name: str) -> Node:
 
 
 def blank(labels: Mapping[str, str]) -> Node:
-    """A new node of which only these labels are known."""
+    """Return a stand-in for a new node of which only these labels are known."""
     return Node(ObjectMeta("", _NEW, _NEW, ""), {**labels, HOSTNAME: _NEW}, (), False, {})
 
 
 class Samples:
-    """The samples of one group. A group without a name stands for all nodes, and has no keep pods."""
+    """The models for the new nodes of one node group.
+
+    A group without a name stands for all nodes of the cluster, and has no keep pods.
+    """
 
     def __init__(self, state: Handle, group: NodeGroup) -> None:
         self._state, self.group = state, group
@@ -193,13 +198,19 @@ class Samples:
 
 
 def _is_diminished(node: Node, sample: Sample, before: Sample) -> bool:
-    """Whether a node is shutting down, or lacks devices that are in use."""
+    """Check whether a node's new sample is worse than the one ``before``, which should then stay.
+
+    That is so if the node is shutting down, has lost devices, or no longer publishes devices in use.
+    """
     lost_devices = sample.origin == before.origin and sample.equipment.devices < before.equipment.devices
     return lost_devices or is_leaving(node) or sample.equipment.lacking > before.equipment.lacking
 
 
 def _by_size(samples: Mapping[tuple[Hashable, str], Sample]) -> list[Sample]:
-    """Sort samples. Those of one type share the best equipment, so that devices are searched once."""
+    """Return the samples from small to large.
+
+    Samples of one instance type share the best equipment, so that their devices are searched only once.
+    """
     best: dict[Hashable, Equipment] = {}
     for (kind, _), sample in samples.items():
         if kind not in best or sample.equipment.devices >= best[kind].devices:

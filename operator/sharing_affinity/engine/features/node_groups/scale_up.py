@@ -15,46 +15,51 @@ from sharing_affinity.engine.types import PodKey
 
 
 class Need(NamedTuple):
-    """A missing node for ``pods``. An ask pod stands for it if it has the same constraints, and fits into
-    ``room``."""
+    """A node that ``pods`` need, and that does not exist yet.
+
+    An ask pod stands for this node if it has the same constraints, and fits into ``room``.
+    """
 
     wish: Wish
     room: Amounts
     pods: tuple[Pod, ...]
     requests: Amounts | None
-    """What the pods take of the node. None: the group has not had such a node."""
+    """The sum of the pods' resource requests. None if the group has not had such a node."""
     gang: GroupKey | None = None
     """The gang that cannot start without this node."""
 
 
 @dataclass(slots=True)
 class GroupNeeds:
-    """What the waiting pods need of one node group."""
+    """The nodes that one node group has to add for the pending pods."""
 
     generation: int = 0
     nodes: list[Need] = field(default_factory=list)
-    """The most important first, and unknown kinds last. There may be more than the group's maximum."""
+    """The needed nodes, most important first, and unknown kinds last. They may exceed the maximum."""
     unseen: set[NodeSelector | None] = field(default_factory=set)
-    """The constraints that no sample meets. They have one need, however many nodes are missing."""
+    """The constraints that no known node meets. One node is requested for each, however many are missing."""
     held: frozenset[str] = frozenset()
     """The nodes that had a holder when the plan began."""
     crowded: frozenset[tuple[str, str]] = frozenset()
-    """Namespace and node of the ask pods that were bound then. The plan saw less room on these nodes."""
+    """Namespace and node of the ask pods that were bound when the plan began. It saw less room there."""
     pods: int = 0
-    """The number of pods that these nodes would serve."""
+    """The number of pending pods that the needed nodes would serve."""
     limited: bool = False
     """Whether a gang cannot start within the maximum. Its pods count, but its nodes are not listed."""
     unmatched: int = 0
     """The number of pods that no device of the group's nodes matches. Another driver may still start."""
 
     def blank(self) -> GroupNeeds:
-        """Copy what was known when the plan began."""
+        """Return a copy without the results of planning, with only the facts from the start of the plan."""
         return GroupNeeds(self.generation, held=self.held, crowded=self.crowded)
 
 
 @dataclass(slots=True)
 class ScaleUp:
-    """``nodes`` and ``served`` also cover drivers without a node group, with copies of their nodes."""
+    """A scale-up plan: the nodes that the pending pods need, by node group.
+
+    ``nodes`` and ``served`` also cover drivers without a node group, for which existing nodes are copied.
+    """
 
     groups: dict[str, GroupNeeds] = field(default_factory=dict)
     nodes: Counter[str] = field(default_factory=Counter)
@@ -62,9 +67,9 @@ class ScaleUp:
     served: dict[PodKey, str] = field(default_factory=dict)
     """The pods that new nodes would serve, with the driver."""
     expected: dict[str, tuple[Pod, ...]] = field(default_factory=dict)
-    """The existing nodes that waiting pods will get in a moment, with these pods."""
+    """By existing node, the pending pods that will be placed there in a moment."""
     untried_since: dict[str, float] = field(default_factory=dict)
-    """For each node of ``expected``, the oldest last attempt among its woken pods. Infinite without any."""
+    """For each node of ``expected``, the oldest last attempt among its pods that await a retry, or inf."""
     undecided_since: str | None = None
     """The creationTimestamp of the oldest pod that was left out, because it has no decision yet."""
     spare: str = ""

@@ -6,7 +6,7 @@ while another node gets its turn: the one whose last turn began first. A turn th
 Otherwise a node that the autoscaler never removes would start again after each interruption.
 
 Only the present spare node is stored, in the status of its group. A new leader keeps all nodes until it has
-chosen, and goes on behind that node.
+chosen, and continues with the next node in the order.
 
 `consolidate` reserves nothing, because the autoscaler may never remove the node. So the pods must fit in any
 order, and some nodes stay that could go.
@@ -31,7 +31,7 @@ from sharing_affinity.engine.features.node_groups.room_elsewhere import has_room
 from sharing_affinity.engine.handle import Handle
 
 _PER_PLAN: Final = 10
-"""Maximum number of nodes to try in one plan. The next plan goes on."""
+"""Maximum number of nodes that one plan checks for removal. The next plan continues with the others."""
 
 
 class SpareNode:
@@ -46,7 +46,7 @@ class SpareNode:
         """The node that has got a second try, because its controllers had to be read."""
 
     def choose(self, groups: Sequence[NodeGroup], now: float) -> Steps[str]:
-        """Return a node of these groups, or an empty name."""
+        """Return the node of these groups that the autoscaler may remove although it has holders, or ""."""
         state, last, self._chosen = self._state, self._chosen, ""
         nodes = {node.name: group for group in groups for node in members(state, group)}
         if any(is_being_removed(state.nodes[n]) and has_holder(state, nodes[n], n, now) for n in nodes):
@@ -71,7 +71,10 @@ class SpareNode:
         return self._chosen
 
     def _in_order(self, nodes: Sequence[str], stored: set[str]) -> Steps[deque[str]]:
-        """Sort by the last turn, and then by the devices in use, which the autoscaler counts."""
+        """Return the nodes with devices in use, in the order in which they are tried for removal.
+
+        They are sorted by their last turn, and then by the devices in use, which the autoscaler counts.
+        """
         self._turns = {name: turn for name, turn in self._turns.items() if name in self._state.nodes}
         ranks, self._unread = [], ""
         for name in nodes:
@@ -89,7 +92,10 @@ class SpareNode:
         return [pod for pod in pods if pod is not None and not is_overhead(pod)]
 
     def _can_go(self, name: str, group: NodeGroup, now: float) -> Steps[bool | None]:
-        """None: a controller has to be read first."""
+        """Check whether a node can be removed, because its holders would be replaced on other nodes.
+
+        Returns None if a controller has to be read first.
+        """
         state, pods = self._state, self._evicted(name)
 
         def is_kept(other: str) -> bool:

@@ -1,4 +1,4 @@
-"""Decides which placeholders a node group needs.
+"""Decides which placeholder pods a node group creates and deletes.
 
 Ask pods bring nodes, and each node of the group is in one state:
 
@@ -39,8 +39,8 @@ that lost its last holder meanwhile waits for the next plan.
 An ask pod has the node constraints of the pods that it stands for. With `NodeGroup.sizes_nodes`, it also has
 the sum of their requests.
 
-The rests of pods are not stored, because such a list has no bound. So a new leader gives each resting pod one
-more try, which can cost a node.
+A *rest* is the back-off of a pod that did not use its new node. Rests are not stored, because such a list has
+no bound. So a new leader gives each resting pod one more try, which can cost a node.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ _DOUBLINGS: Final = 3
 
 
 class Rest(NamedTuple):
-    """A pod that did not use a node, and asks for no other before ``until``."""
+    """The back-off of a pod that did not use its new node. The pod asks for no node before ``until``."""
 
     pod: Pod
     node: str
@@ -74,7 +74,7 @@ class Rest(NamedTuple):
 
 @dataclass(slots=True)
 class Orders:
-    """The writes, in the order of these fields, and what to report."""
+    """The result of a node group's review: the writes, in the order of these fields, and what to report."""
 
     pause: Pause
     delete: list[Pod] = field(default_factory=list)
@@ -82,24 +82,27 @@ class Orders:
     block: list[str] = field(default_factory=list)
     ask: list[Wish] = field(default_factory=list)
     failed: list[str] = field(default_factory=list)
-    """The nodes that start a pause now."""
+    """The new nodes that got no usable devices in time, and so pause the group now."""
     rests: list[Rest] = field(default_factory=list)
-    """The rests that start now."""
+    """The back-offs that start now, for pods that did not use their new node."""
     pending: int = 0
     """The number of ask pods that stay pending."""
     overdue: str = ""
-    """An ask pod that has been pending for longer than a trial."""
+    """The name of an ask pod that has been pending for longer than the group's startup timeout, or ""."""
     all_overdue: bool = False
-    """Whether there are ask pods, and each has been pending for so long."""
+    """Whether there are ask pods, and all have been pending for longer than the startup timeout."""
     limited: bool = False
     """Whether pods need nodes beyond the maximum."""
     released: str = ""
-    """The spare node, once it has lost its keep pod."""
+    """The node with holders that the autoscaler may remove, once its keep pod is gone."""
 
 
 class _Review(NamedTuple):
-    """``whole`` is false while the pods for which a placeholder was made may lack a decision, as after a
-    change of leader. Then nothing is surplus."""
+    """The inputs and the growing result of one review of a node group.
+
+    ``whole`` is false while the pods for which a placeholder was made may lack a decision, as after a change
+    of leader. Then no placeholder counts as surplus.
+    """
 
     fleet: Fleet
     needs: GroupNeeds
@@ -111,29 +114,32 @@ class _Review(NamedTuple):
 
 
 class Steering:
-    """Remembers what one leader has seen of one group. All of it can be lost."""
+    """Decides on the placeholder pods of one node group. Its state is in memory only, and may be lost."""
 
     def __init__(self) -> None:
         self._generation: int | None = None
         self._pause = Pause()
         self._backoff: Backoff[str] = Backoff()
-        """By UID, the pods for which the group has asked in vain. They go behind the others, or rest."""
+        """By UID, the pods for which a node was requested in vain. They go behind other pods, or back off."""
         self._inherited: set[str] = set()
-        """The ask pods of an earlier leader, or of an earlier spec."""
+        """The UIDs of the ask pods that an earlier leader created, or that are for an earlier spec."""
         self._unused_since: dict[str, float] = {}
-        """The nodes with a keep pod and no holder."""
+        """The nodes with a keep pod and no holder, each with the time at which that began."""
         self._on_trial: set[str] = set()
         self._old: set[str] = set()
-        """The nodes that can never be new again. Held ones are among them."""
+        """The nodes that can no longer count as newly requested, including all nodes with holders."""
         self._offset: set[str] = set()
-        """The nodes whose holder has cost an ask pod, and whose keep pod is not seen yet."""
+        """The nodes whose first holder has already cancelled an ask pod, until their keep pod is seen."""
 
     def resting(self, now: float) -> frozenset[str]:
-        """Return the UIDs of the pods that ask for no node."""
+        """Return the UIDs of the pods that are in back-off, and so ask for no node."""
         return frozenset(uid for uid, pause in self._backoff.items() if now < pause.until)
 
     def review(self, fleet: Fleet, plan: ScaleUp | None, now: float) -> Orders:
-        """``plan`` is the latest one. Without it, nodes only get their placeholders."""
+        """Return the placeholder pods to create and delete for a group, from the latest scale-up ``plan``.
+
+        Without a plan, only existing nodes get their placeholders.
+        """
         self._follow(fleet, now)
         orders = Orders(self._pause)
         spare = _spare(fleet, plan)
@@ -165,7 +171,7 @@ class Steering:
         return orders
 
     def _follow(self, fleet: Fleet, now: float) -> None:
-        """Make the transitions that need no plan."""
+        """Update the states of the group's nodes, as far as that needs no scale-up plan."""
         group, first = fleet.group, self._generation is None
         if group.generation != self._generation:
             self._generation, self._pause, self._backoff = group.generation, group.pause, Backoff()
@@ -189,7 +195,7 @@ class Steering:
         self._offset = (self._offset & fleet.nodes.keys()) - fleet.keeps.keys()
 
     def _is_new(self, fleet: Fleet, name: str, now: float) -> bool:
-        """Whether a node without a holder may have come for an ask pod. That pod may have been replaced."""
+        """Check whether a node without a holder may have been added for an ask pod, even a replaced one."""
         if name in self._old:
             return False
         node = fleet.nodes[name]
@@ -201,7 +207,7 @@ class Steering:
         )
 
     def _protect(self, fleet: Fleet, orders: Orders, spare: set[str]) -> list[Pod]:
-        """Give holders and bound ask pods their placeholder. Returns the ask pods that stay pending."""
+        """Order placeholders for the nodes with a holder or a bound ask pod. Returns the pending ask pods."""
         staying = {name: node for name, node in fleet.nodes.items() if not is_leaving(node)}
         bound = {pod.node_name for pod in fleet.asks}
         unkept = staying.keys() - fleet.keeps.keys() - spare
@@ -224,7 +230,10 @@ class Steering:
         return pending
 
     def _try_nodes(self, review: _Review, untried_since: Mapping[str, float]) -> set[str]:
-        """Let the nodes on trial take needs. Returns the nodes whose keep pod is to go."""
+        """Match new nodes with the needs of the plan, and end the wait for unneeded or timed-out nodes.
+
+        Returns the nodes whose keep pod is to be deleted.
+        """
         fleet, needs, expected, missing, orders, now, whole = review
         timeout, released = fleet.group.startup_timeout, set()
         for name in sorted(fleet.unused.keys() & {*self._unused_since, *orders.keep}):
@@ -300,7 +309,7 @@ class Steering:
         return asks
 
     def _is_better_informed(self, ask: Pod, needs: GroupNeeds) -> bool:
-        """Whether an ask pod was made with a sample that is forgotten now."""
+        """Check whether an ask pod was made for a kind of node that was known then, and is forgotten now."""
         return ask.meta.uid in self._inherited and ask.node_affinity in needs.unseen
 
     def _block(self, review: _Review, pending: Iterable[Pod], released: set[str], spare: set[str]) -> None:
@@ -325,7 +334,10 @@ class Steering:
 
 
 def _spare(fleet: Fleet, plan: ScaleUp | None) -> set[str]:
-    """Return the plan's spare node, if it is still a held node of a group that allows this."""
+    """Return the node that the plan offers for removal, as a set of at most one name.
+
+    The set is empty unless the node still has a holder, is not leaving, and its group consolidates.
+    """
     node = fleet.nodes.get(plan.spare) if plan is not None and fleet.group.consolidates else None
     return set() if node is None or is_leaving(node) or node.name in fleet.unused else {node.name}
 

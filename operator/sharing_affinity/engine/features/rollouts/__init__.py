@@ -1,8 +1,9 @@
 """Helps a workload to replace its pods on a full cluster. :mod:`feature` attaches to the core.
 
-:mod:`restarts` reserves its devices, and :mod:`costs` lets old pods leave device by device.
+:mod:`restarts` reserves the devices of old pods for new pods. :mod:`costs` lets old pods leave device by
+device.
 
-:mod:`stalls` observes the workloads with waiting pods, and asks for a :mod:`verdict`. That needs the
-:mod:`course` of each rollout, and names :mod:`remedies`, with which a :mod:`play` has finished. All of them
-suppose changes in a :mod:`simulation`.
+:mod:`stalls` observes the workloads with pending pods. :mod:`verdict` says whether a rollout is the reason,
+from the status of each rollout (:mod:`course`). It suggests only those :mod:`remedies` with which the rollout
+finishes in a forecast (:mod:`play`). All of these try out changes in a :mod:`simulation`.
 """

@@ -1,4 +1,7 @@
-"""What remedies give to a :mod:`play`: more replicas down, clean devices, a higher limit, or no cordon."""
+"""The changes that a forecast tries for a stalled rollout, one for each kind of remedy.
+
+They are a higher maxUnavailable, more clean devices, higher lock limits, and lifted cordons.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from sharing_affinity.engine.features.rollouts.simulation import RolloutSimulati
 
 
 class MoreUnavailable(Adjustment):
-    """A higher maxUnavailable. A StatefulSet that would not follow it has all old pods deleted."""
+    """Raises maxUnavailable. If a StatefulSet would ignore that, all its old pods are deleted instead."""
 
     def __init__(self) -> None:
         self.numbers: dict[Ref, int] = {}
@@ -39,15 +42,15 @@ class MoreUnavailable(Adjustment):
 
 
 class MoreDevices(Adjustment):
-    """Clean devices. ``count`` has all, and ``locked`` those that the pod's namespace would lock."""
+    """Adds clean devices. ``count`` is their number, of which the pod's namespace would lock ``locked``."""
 
     def __init__(self, clean: CleanDevices, pending_pod: Pod) -> None:
         self._clean, self._pending_pod, self._supply = clean, pending_pod, clean.with_rivals()
         self.count = self._most = self._supply.count
         self.has_rivals = bool(self._supply.held_by(pending_pod.meta.namespace))
-        """Whether other pods of the namespace compete for its lock limit."""
+        """Whether other pending pods of the namespace compete for its lock limit."""
         self.pods = 0
-        """The most copies of the waiter that these devices have had in one order."""
+        """The highest number of copies of the pending pod that the added devices took in one simulation."""
         self._locked = self._pods = 0
 
     @property
@@ -71,7 +74,7 @@ class MoreDevices(Adjustment):
 
 
 class HigherLimits(Adjustment):
-    """Other lock limits for the namespace."""
+    """Raises the lock limits of the rollout's namespace to the given values."""
 
     def __init__(self, limits: Mapping[str, int]) -> None:
         self._limits = limits
@@ -81,7 +84,7 @@ class HigherLimits(Adjustment):
 
 
 class NoCordon(Adjustment):
-    """Cordoned nodes and devices, one after the other. The pending pods in ``rivals`` take them first."""
+    """Uncordons nodes and devices, one after the other. The pending pods in ``rivals`` use them first."""
 
     def __init__(self, rivals: Sequence[Sequence[Pod]]) -> None:
         self._rivals, self.uncordoned = rivals, Uncordoned(set(), set())

@@ -6,7 +6,7 @@ of equal priority:
 * to the front, if the workload still has old pods;
 * to the front, if the spec of the workload has been changed. Pods that the last operator has refused follow
   the others there, by the age of their workloads: they may only have waited, but perhaps for a kept device;
-* otherwise to the age of the workload. So a new workload overtakes nobody.
+* otherwise to the age of the workload. So a new workload overtakes no other pod.
 
 A standby that takes over moves up only the workloads with reserved devices. It has to try every pending pod,
 and the reservations could expire meanwhile.
@@ -38,7 +38,7 @@ class Backlog:
     def __init__(self, state: Handle) -> None:
         self._state, self._until = state, -inf
         self.unsorted: dict[Ref, list[Pod]] = {}
-        """The pods whose controller has to be read."""
+        """By workload, the pending pods whose place in the queue depends on an unread controller."""
         self._restarting: Container[Ref] = ()
 
     def begin(self, restarting: Container[Ref], now: float, *, is_new: bool) -> None:
@@ -58,7 +58,10 @@ class Backlog:
         self.sort(now)
 
     def sort(self, now: float) -> None:
-        """Move up the pods whose controller is known by now. After the last, decisions may begin."""
+        """Move pending pods up in the queue once their controller has been read.
+
+        The queue is paused until no pod is left to sort.
+        """
         state, pending, objects = self._state, self._state.pending, self._state.workload_objects
         for workload, pods in list(self.unsorted.items()):
             controller, is_awaited = objects.controller(workload, -inf)

@@ -1,4 +1,8 @@
-"""Counts the clean devices that pods would take, if there were more. Pods with equal values share them."""
+"""Counts how many clean devices pending pods would use if such devices were added.
+
+Pods with equal lock values share a device. *Rivals* are the pending pods of other workloads that compete for
+the added devices.
+"""
 
 from __future__ import annotations
 
@@ -23,22 +27,25 @@ from sharing_affinity.nodes.fit import selects
 
 RIVALS: Final = 16
 _TRIED: Final = 64
-"""The most kinds of other pending pods that are counted, and that are looked at to find them."""
+"""The most groups of equal pending pods that are examined. At most `RIVALS` of them are counted."""
 
 
 class Need(NamedTuple):
-    """A pod takes ``part`` of each of so many devices, and locks them to ``values``."""
+    """A pod takes the fraction ``part`` of each of ``devices`` devices, and locks them to ``values``."""
 
     devices: int
     part: Fraction
     values: frozenset[Hashable]
     drivers: frozenset[str]
     per_node: int
-    """How many such pods fit on a node."""
+    """The number of copies of the pod that fit on one node."""
 
 
 def equal_pending_pods(state: Handle, without: Collection[Hashable], above: float = -inf) -> list[list[Pod]]:
-    """Group the pods that wait for devices in queue order: ``above`` a priority, ``without`` workloads."""
+    """Return the pods that wait for devices, in groups of equal pods and in queue order.
+
+    Only pods ``above`` a priority count. The pods of the workloads in ``without`` are left out.
+    """
     equal: dict[Hashable, list[Pod]] = defaultdict(list)
     for pod in map(state.pods.__getitem__, state.pending.in_order()):
         if pod.priority <= above:
@@ -51,7 +58,10 @@ def equal_pending_pods(state: Handle, without: Collection[Hashable], above: floa
 def rivals_of(
     state: Handle, rollouts: Sequence[Rollout], nodes: Sequence[Node], now: float
 ) -> list[list[Pod]]:
-    """Group the pending pods of other workloads that fit nowhere, and would take new room like ``nodes``."""
+    """Return the pending pods of other workloads that would compete for added devices, in equal groups.
+
+    These pods fit nowhere now, but would fit on an empty node like one of ``nodes``.
+    """
     equal = equal_pending_pods(state, without={rollout.workload for rollout in rollouts})
 
     def fits(pod: Pod) -> bool:
@@ -68,7 +78,10 @@ def rivals_of(
 
 
 def need_on(state: Handle, pod: Pod, node: Node, copies: int, now: float) -> Need | None:
-    """Place copies of a pod on the emptied node, as if it did not have to spread."""
+    """Measure the devices that a pod needs, by simulating copies of the pod on an emptied node.
+
+    Topology spread constraints and lock limits are ignored. Returns None if the pod gets no device there.
+    """
     used: set[DeviceId] = set()
     counts, values = list[int](), frozenset[Hashable]()
     with RolloutSimulation(state, replace(pod, spread=()), now) as simulation:
@@ -85,7 +98,10 @@ def need_on(state: Handle, pod: Pod, node: Node, copies: int, now: float) -> Nee
 
 
 class CleanDevices:
-    """Devices like those of ``node``, for the first of ``rollouts``. Methods raise as a simulation does."""
+    """Measures what pending pods would use of added devices that are like the devices of ``node``.
+
+    The devices are meant for the first of ``rollouts``. Methods raise the exceptions of `RolloutSimulation`.
+    """
 
     def __init__(
         self, state: Handle, rollouts: Sequence[Rollout], node: Node, now: float, rivals: list[list[Pod]]
@@ -102,7 +118,7 @@ class CleanDevices:
         return self._measure(self._pending_pod)
 
     def need_of(self, pod: Pod) -> Need | None:
-        """None: the pod cannot use these devices."""
+        """Return how much of the added devices a pod needs, or None if the pod cannot use them."""
         if pod.key not in self._needs:
             need = self.own if pod is self._pending_pod else self._measure(pod)
             competes = need and self.own and not need.drivers.isdisjoint(self.own.drivers)
@@ -110,7 +126,7 @@ class CleanDevices:
         return self._needs[pod.key]
 
     def with_rivals(self) -> Supply:
-        """Begin a count with the devices that the pending pods of other workloads may take first."""
+        """Return a new `Supply` from which the pending pods of other workloads have taken their devices."""
         supply = Supply(self)
         for pods in self._rivals:
             supply.add(pods[0], len(pods))
@@ -122,7 +138,7 @@ class CleanDevices:
 
 @dataclass(slots=True, eq=False)
 class _Devices:
-    """The devices that one pod has opened."""
+    """Added devices that one pod was the first to use. Pods with equal values share the ``free`` rest."""
 
     count: int
     free: Fraction = Fraction(1)
@@ -130,7 +146,7 @@ class _Devices:
 
 
 class Supply:
-    """Clean devices that do not exist yet. Pods open no more than ``most``."""
+    """Counts the clean devices that would have to be added for some pods, up to ``most`` devices."""
 
     def __init__(self, clean: CleanDevices) -> None:
         self.clean, self.count, self.most = clean, 0, inf
@@ -142,7 +158,7 @@ class Supply:
             self.take(pod)
 
     def take(self, pod: Pod) -> bool:
-        """Give a copy of a pod its part. Returns whether there was room."""
+        """Put a copy of a pod on the added devices, and add more if needed. Returns whether the pod fits."""
         if (need := self.clean.need_of(pod)) is None:
             return False
         equal = self._open[need.values, need.devices]
@@ -165,14 +181,17 @@ class Supply:
 def higher_limits(
     state: Handle, pod: Pod, devices: int, drivers: Collection[str], now: float
 ) -> dict[str, int]:
-    """The lock limits that have to be raised, so that a pod's namespace may lock so many more devices."""
+    """Return the new lock limits, by driver, that let a pod's namespace lock ``devices`` more devices.
+
+    Drivers whose limit is already high enough are left out.
+    """
     view, namespace = View(state.reservations, pod, now), pod.meta.namespace
     short = {driver: devices - view.unreserved_headroom(driver) for driver in sorted(drivers)}
     return {d: int(more) + (state.lock_limits[d].of(namespace) or 0) for d, more in short.items() if more > 0}
 
 
 def are_there(state: Handle, pod: Pod, devices: int, now: float) -> bool:
-    """Whether copies of a pod would find so many clean devices, if it had no limit."""
+    """Check whether the cluster has ``devices`` clean devices for copies of a pod, ignoring lock limits."""
     before = set(state.ledger.devices())
     with RolloutSimulation(state, pod, now) as simulation:
         simulation.limit(None)

@@ -1,4 +1,7 @@
-"""Lets a :mod:`simulation` suppose that cordons are gone. Its pods tolerate all, and keep off the others."""
+"""Lets a :mod:`simulation` assume that some nodes and devices are uncordoned.
+
+The simulated pods tolerate all cordons. The simulation keeps them off the cordons that remain.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ class Uncordoned(NamedTuple):
     devices: set[DeviceId]
 
     def left(self, state: Handle, pod: Pod, node: str, devices: Iterable[DeviceId]) -> Uncordoned:
-        """Find the further cordons that keep a pod off a node, off devices, and off their nodes."""
+        """Return the remaining cordons that keep a pod off ``node``, ``devices`` and the devices' nodes."""
         names, cordoned = {node}, set[DeviceId]()
         for device in devices:
             pool = state.pools[device[:2]]

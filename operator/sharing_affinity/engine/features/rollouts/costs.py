@@ -20,7 +20,7 @@ from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.objects import lacks_cost
 
 _LOWEST: Final = -1_000_000
-"""A cost below this is somebody's wish that the pod goes first. New costs stay above it."""
+"""New deletion costs stay above this value. A lower cost is a user's wish that the pod is deleted first."""
 
 
 class Costs:
@@ -37,7 +37,7 @@ class Costs:
             self._in_use[cost] += 1
 
     def due(self, owner_uid: str) -> list[tuple[Pod, int]]:
-        """The costs for those pods of one ReplicaSet that ask for one, and have none."""
+        """Return the deletion costs to write for a ReplicaSet's pods that opted in and have no cost."""
         state = self._state
         groups: dict[DeviceId, list[Pod]] = defaultdict(list)
         for pod in state.workload_objects.owned_by(owner_uid):
@@ -68,18 +68,21 @@ class Costs:
 
 
 def device_of(state: Handle, pod: Pod) -> DeviceId | None:
-    """The device that counts for a pod: the first one with a lock, or else the first one."""
+    """Return the device that decides a pod's deletion cost: its first locked device, or else its first."""
     holds = [held for claim in state.claims_of(pod) for held in state.ledger.holds_of(claim.meta.uid)]
     return min(holds, key=lambda held: not held[1].keys)[0] if holds else None
 
 
 def cost_of(state: Handle, device: DeviceId) -> int | None:
-    """The cost that the pods of any workload have got for a device."""
+    """Return the deletion cost that the opted-in pods on a device have, in any workload, or None."""
     pods = state.pods_on(device)
     return _common_cost(pod for pod in pods if pod.replica.by_device and device_of(state, pod) == device)
 
 
 def _common_cost(pods: Iterable[Pod]) -> int | None:
-    """Costs outside of the operator's range are wishes for single pods."""
+    """Return the most frequent deletion cost of the pods, or None.
+
+    Costs outside the operator's range are ignored, because users have set them for single pods.
+    """
     costs = Counter(cost for pod in pods if (cost := pod.replica.cost) is not None and _LOWEST < cost < 0)
     return max(sorted(costs), key=costs.__getitem__, default=None)

@@ -22,18 +22,19 @@ class Course(Enum):
     STANDS = auto()
     """The controller removes no further old pod until a new one runs."""
     HELD = auto()
-    """An old pod waits for a device, and the controller for that pod. So it is after a rollback."""
+    """An old pod waits for a device, and the controller waits for that pod. This happens after a rollback."""
     PAUSED = auto()
     ON_DELETE = auto()
     UNKNOWN = auto()
-    """The controller cannot be read, or is of another project."""
+    """The controller cannot be read, or is not a Deployment, StatefulSet or DaemonSet."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Rollout:
-    """``pending_pods`` are new pods, or old ones if it is held.
+    """The status of one workload's rollout: its pending, old and terminating pods, and its limits.
 
-    The fields after ``ending`` mean nothing if it goes on or is held.
+    ``pending_pods`` are new pods, or old pods if the course is `HELD`. The fields after ``ending`` mean
+    nothing if the course is `GOES_ON` or `HELD`.
     """
 
     workload: Ref
@@ -42,16 +43,16 @@ class Rollout:
     old: Sequence[Pod]
     ending: Sequence[Pod]
     missing: int = 0
-    """The new pods that still need devices, also those that do not exist yet."""
+    """The number of new pods that still need devices, including pods that are not created yet."""
     unavailable: int = 0
-    """The pods that the strategy lets be missing."""
+    """The number of replicas that the update strategy allows to be unavailable."""
     is_adjustable: bool = False
     """Whether a higher maxUnavailable would let further old pods go."""
     in_batches: bool = False
     """Whether old pods go only when no replica is missing, and then ``unavailable`` at once."""
     down: int = 0
     down_at_most: int = 0
-    """The replicas that are not available now, and if all old pods end."""
+    """The number of unavailable replicas now (``down``), and if all old pods end (``down_at_most``)."""
     ages: Mapping[str, str] = field(default_factory=dict)
     """The creationTimestamps of the old ReplicaSets, if there are several."""
 
@@ -61,7 +62,7 @@ class Rollout:
 
     @property
     def numbers(self) -> Hashable:
-        """What remedies depend on, besides the pods."""
+        """Return the values that the rollout's remedies depend on, besides its pods. They serve as a key."""
         return self.workload, self.course, self.missing, self.unavailable
 
     @property
@@ -84,13 +85,16 @@ def ordinal(pod: Pod) -> int:
 
 
 class Courses:
-    """Methods raise `NotReady` until the controllers were read ``since``."""
+    """Finds the status of rollouts from their pods and controllers.
+
+    Methods raise `NotReady` until the controllers have been read after the time ``since``.
+    """
 
     def __init__(self, state: Handle, since: float, now: float) -> None:
         self._state, self._objects, self._since, self._now = state, state.workload_objects, since, now
 
     def read(self, workloads: Collection[Ref]) -> None:
-        """Ask for all controllers of these workloads, so that one round of reads is enough."""
+        """Request all controllers of these workloads together, so that one round of API reads is enough."""
         pods = (pod for one in workloads if one.kind == "Deployment" for pod in self._objects.pods_of(one))
         refs = {*workloads, *map(controller_of, pods)}
         outdated = [ref for ref in refs if ref and self._objects.controller(ref, self._since)[1]]
@@ -98,11 +102,11 @@ class Courses:
             raise NotReady(())
 
     def read_beside(self, workload: Ref) -> None:
-        """Ask for the controllers of the rollouts in a workload's namespace."""
+        """Request the controllers of all rollouts in a workload's namespace from the API server."""
         self.read(self._objects.rolling.get(workload.namespace, ()))
 
     def of(self, workload: Ref) -> Rollout | None:
-        """None: the workload has no old pod that is to be replaced."""
+        """Return the status of a workload's rollout, or None if the workload has no old pod to replace."""
         self.read([workload])
         pods, top = self._objects.pods_of(workload), self._read(workload)
         live = [pod for pod in pods if not pod.meta.deleting]
@@ -147,7 +151,7 @@ class Courses:
         )
 
     def surplus(self, workload: Ref) -> list[Pod]:
-        """The members that a StatefulSet is going to remove, one after the other, as it scales down."""
+        """Return the pods that a StatefulSet is going to remove, one after the other, as it scales down."""
         top, pods = self._read(workload), self._objects.pods_of(workload)
         kept = top.stateful.ordinals if top and top.stateful else None
         return [pod for pod in pods if kept is not None and ordinal(pod) not in kept]
@@ -198,7 +202,10 @@ class Courses:
         return {name: (made_by or oldest[name]).meta.created for name, made_by in known.items()}
 
     def _current(self, live: list[Pod], top: Controller | None) -> Hashable:
-        """The revision to which the workload rolls. Without its objects, that of the youngest waiting pod."""
+        """Return the revision to which a workload rolls out.
+
+        If its controllers cannot be read, that is the revision of the youngest pending pod.
+        """
         youngest = sorted(live, key=lambda pod: (waits(self._state, pod), pod.meta.created), reverse=True)
         one_each = {revision_of(pod): pod for pod in youngest}
         label = top.revision_among(live) if top is not None else None
@@ -213,6 +220,6 @@ class Courses:
 
 
 def targets(pods: Sequence[Pod]) -> set[str]:
-    """The nodes that a DaemonSet has made these pods for."""
+    """Return the nodes for which a DaemonSet has created these pods, from their node affinity."""
     terms = (term for pod in pods if pod.node_affinity for term in pod.node_affinity.terms)
     return {name for term in terms for requirement in term.fields for name in requirement.values}

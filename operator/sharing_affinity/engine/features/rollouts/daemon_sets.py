@@ -1,4 +1,4 @@
-"""Finds the remedies for a DaemonSet. Each node is a rollout of its own."""
+"""Finds the remedies for the stalled rollout of a DaemonSet. Each node is checked separately."""
 
 from __future__ import annotations
 
@@ -19,14 +19,17 @@ from sharing_affinity.engine.handle import Handle
 
 
 class DaemonSetRemedies:
-    """Methods raise what `RolloutSimulation` raises."""
+    """Finds the remedies for a stalled DaemonSet. Methods raise the exceptions of `RolloutSimulation`."""
 
     def __init__(self, state: Handle, rollout: Rollout, now: float) -> None:
         self._state, self._rollout, self._now = state, rollout, now
         self._pending_pod = rollout.pending_pods[0]
 
     def find(self) -> Steps[list[Remedy]]:
-        """With a surge, the old pod stays until the new one runs."""
+        """Return the changes that would let the DaemonSet's rollout finish on all nodes.
+
+        With maxSurge, the old pod of a node stays until the new pod runs.
+        """
         state, rollout = self._state, self._rollout
         nodes = {name: state.nodes[name] for name in sorted(rollout.nodes & state.nodes.keys())}
         old, waiting = {pod.node_name: pod for pod in rollout.old}, targets(rollout.pending_pods)
@@ -83,7 +86,10 @@ class DaemonSetRemedies:
             yield simulation
 
     def _devices_on(self, node: Node, leaving: Pod | None, *, cleaned: bool) -> set[DeviceId]:
-        """What a new pod would get on a node without a lock limit."""
+        """Return the devices that a new pod would get on a node, ignoring lock limits.
+
+        The pod ``leaving`` is removed first. With ``cleaned``, the node's matching devices are freed too.
+        """
         with self._simulation(leaving) as simulation:
             simulation.limit(None)
             if cleaned:
@@ -92,7 +98,10 @@ class DaemonSetRemedies:
         return {device for device, _ in move.holds} if move is not None else set()
 
     def _uncordon(self, node: Node, leaving: Pod | None, uncordoned: Uncordoned) -> bool:
-        """Add the cordons that keep a new pod off a node. A lock limit would count for all nodes together."""
+        """Add the cordons that keep a new pod off a node to ``uncordoned``. Returns whether there are any.
+
+        Returns False under a lock limit, which would have to be checked for all nodes together.
+        """
         with self._simulation(leaving) as simulation:
             simulation.uncordoned = uncordoned
             return not simulation.is_limited and simulation.uncordon_for(self._pending_pod, node)

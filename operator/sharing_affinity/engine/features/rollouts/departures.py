@@ -1,4 +1,4 @@
-"""Notes with whom a pod has shared a device, so that its successor may share it with them again."""
+"""Records which pods shared a device with an old pod, so that its replacement may share with them again."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from sharing_affinity.engine.reservations.table import Departure
 
 
 def departure(state: Handle, pod: Pod, device: DeviceId) -> Departure:
-    """Describe a pod that leaves a device. Neighbours that have just left it count too."""
+    """Return the record of a pod that leaves a device, with the other pods on that device.
+
+    Pods that have just left the device count too.
+    """
     neighbours = {one.meta.uid: one for one in state.pods_on(device)}
     for reservation in state.reservations.by_device.get(device, ()):
         for earlier in reservation.departures():

@@ -1,4 +1,4 @@
-"""Attaches rollouts to the core. They are always on."""
+"""Connects the rollout feature to the engine's hooks. The feature is always on."""
 
 from __future__ import annotations
 
@@ -44,7 +44,10 @@ class Rollouts(Feature):
         self._backlog.begin(self.restarts.by_workload, now, is_new=is_new)
 
     def cache_key(self, pod: Pod) -> Hashable:
-        """Set a workload apart if devices are reserved for it, or if its message may name a rollout."""
+        """Return the pod's workload if the pod cannot share a cached refusal with equal pods of others.
+
+        That is so if devices are reserved for the workload, or if the pod's message may name a rollout.
+        """
         if (workload := service_of(pod)) is None:
             return self._job_owners.likeness(pod) if self._job_owners.namespaces else None
         rolls = self.stalls.is_concerned(workload)

@@ -1,10 +1,11 @@
-"""Plays rollouts to their end in a `RolloutSimulation`, and finds the least adjustment for that.
+"""Forecasts whether rollouts finish, and finds the smallest `Adjustment` with which they do.
 
-Whenever nothing moves, the play gets a little more of one `Adjustment`. Where chance decides which old pod
-leaves next, the worst one does.
+The rollouts run to their end in a `RolloutSimulation`. Whenever no pod can move, the adjustment grows a
+little. Where chance decides which old pod leaves next, the forecast assumes the worst choice.
 
-Several rollouts race for room, so they are played in several orders. Two things are certain in each: the pods
-that wait now come first, and a workload gets the shares back that its pods leave (:mod:`restarts`).
+Several rollouts race for room, so they are simulated in several orders. Two things are certain in each order:
+the pods that are pending now come first, and a workload gets back the shares that its pods leave
+(:mod:`restarts`).
 """
 
 from __future__ import annotations
@@ -28,11 +29,11 @@ from sharing_affinity.engine.workloads.removal_order import removal_key
 
 ANY_NODE: Final = ""
 ROUNDS: Final = 4
-"""How often each order is played at most. A relief that still grows then is given up."""
+"""How often each order of rollouts is simulated at most. An adjustment that still grows then has failed."""
 
 
 class Old(NamedTuple):
-    """An old pod. Those with a lower ``rank`` leave first, and chance decides among equals."""
+    """An old pod of a rollout. Pods with a lower ``rank`` leave first, and chance decides among equals."""
 
     rank: tuple[object, ...]
     pod: Pod
@@ -41,7 +42,7 @@ class Old(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class SimulatedRollout:
-    """One rollout in a play. ``old`` has its remaining old pods, the next one last."""
+    """One rollout's progress in a forecast. ``old`` has its remaining old pods, the next to leave last."""
 
     rollout: Rollout
     old: list[Old]
@@ -49,9 +50,9 @@ class SimulatedRollout:
     unavailable: int
     in_batches: bool
     has_room: dict[str, None] = field(default_factory=lambda: {ANY_NODE: None})
-    """The nodes that may have got room since a new pod last found none."""
+    """The nodes worth trying for a new pod: they may have gained room since a new pod last failed to fit."""
     kept: Counter[str] = field(default_factory=Counter)
-    """The shares that its old pods have left, by node."""
+    """By node, the number of device shares that old pods have left, and that are reserved for new pods."""
 
     @property
     def pending_pod(self) -> Pod:
@@ -63,23 +64,29 @@ class SimulatedRollout:
 
 
 class Adjustment:
-    """What a remedy gives to rollouts. This one gives nothing. It lasts for all orders of a play."""
+    """A change that may let stalled rollouts finish, such as more devices. This base class changes nothing.
+
+    An adjustment keeps its size across all orders in which a forecast simulates the rollouts.
+    """
 
     def begin(self, simulation: RolloutSimulation, parts: Sequence[SimulatedRollout]) -> None:
-        """Give what earlier orders have needed."""
+        """Apply the adjustment to a new simulation, in the size that earlier simulations have needed."""
 
     def grow(self, simulation: RolloutSimulation, stopped: Sequence[SimulatedRollout]) -> bool:
-        """Give a little more to these rollouts. Returns whether that was possible."""
+        """Enlarge the adjustment by one step for the ``stopped`` rollouts. Returns whether it grew."""
         return False
 
     def place(self, part: SimulatedRollout) -> bool:
-        """Find room for a new pod outside of the cluster."""
+        """Put a new pod of a rollout on a device that the adjustment adds. Returns whether the pod fits."""
         return False
 
 
 @dataclass(slots=True)
 class _Run:
-    """The steps of one order. ``queue`` has a part for each pod that waits now, the first one first."""
+    """One simulation of all rollouts, in one order.
+
+    ``queue`` has an entry for each pod that is pending now, in the order in which these pods are served.
+    """
 
     state: Handle
     simulation: RolloutSimulation
@@ -87,7 +94,7 @@ class _Run:
     parts: Sequence[SimulatedRollout]
     queue: list[SimulatedRollout]
     holders: Counter[tuple[DeviceId, ...]]
-    """The old pods of all parts by their devices. It is empty if there is only one part."""
+    """The number of old pods of all rollouts, by their devices. It is empty if there is only one rollout."""
 
     def step(self, part: SimulatedRollout) -> bool:
         """Place a new pod, or else let old pods leave. Returns whether either was possible."""
@@ -132,7 +139,10 @@ class _Run:
         return bool(leaving)
 
     def _next_old(self, part: SimulatedRollout) -> Pod:
-        """Of the pods that the controller may take next, take one from the fullest devices of all parts."""
+        """Remove and return the old pod that a rollout deletes next, in the worst case.
+
+        Among the pods that the controller may choose, this is a pod on the devices with the most old pods.
+        """
         old = part.old
         if self.holders:
             equal = takewhile(lambda index: old[index].rank == old[-1].rank, range(len(old) - 1, -1, -1))
@@ -142,9 +152,10 @@ class _Run:
 
 
 class Play:
-    """``rollouts`` have to finish, and ``rivals`` only compete for the room that is not kept.
+    """A forecast of whether ``rollouts`` finish. ``rivals`` only compete for the room that is not reserved.
 
-    ``by_device``: as if all old pods asked for deletion costs. Methods raise what `RolloutSimulation` raises.
+    With ``by_device``, all old pods are assumed to opt in to deletion costs by device. Methods raise the
+    exceptions of `RolloutSimulation`.
     """
 
     def __init__(
@@ -173,7 +184,7 @@ class Play:
             yield simulation
 
     def finishes(self, adjustment: Adjustment) -> Steps[bool]:
-        """Let the relief grow until it is enough in every order."""
+        """Grow the adjustment until the rollouts finish in every simulated order. Returns whether they do."""
         count = len(self._all)
         orders = [(first, False) for first in range(count)]
         if count > 1:
@@ -189,7 +200,10 @@ class Play:
         return False
 
     def _once(self, adjustment: Adjustment, first: int, in_turns: bool) -> Steps[bool | None]:
-        """Returns whether the relief has grown, or None if it cannot grow enough."""
+        """Simulate the rollouts in one order, and grow the adjustment when they are stuck.
+
+        Returns whether the adjustment has grown, or None if it cannot grow enough.
+        """
         with self.rehearsal() as simulation:
             parts = [
                 SimulatedRollout(
@@ -220,7 +234,10 @@ class Play:
         return grown
 
     def _in_order(self, simulation: RolloutSimulation, rollout: Rollout) -> list[Old]:
-        """List the old pods, the one that leaves first at the end. The last pods of all devices go last."""
+        """Return a rollout's old pods in reverse order of deletion.
+
+        The order is the worst case: among equal pods, the last pod of each device is deleted last.
+        """
         if rollout.workload not in self._orders:
             rank, seen = self._ranking(simulation, rollout), Counter[tuple[DeviceId, ...]]()
 

@@ -1,7 +1,9 @@
-"""Finds what would let a stopped rollout finish. A remedy is named only if a :mod:`play` with it finishes.
+"""Finds the *remedies* of a stalled rollout: the changes that would let the rollout finish.
 
-The stopped rollouts of a namespace whose old pods share devices are *sharers*. Often they are one release,
-and none can finish alone. Their remedies finish all of them.
+A remedy is suggested only if the rollout finishes with it in a forecast (:mod:`play`).
+
+The stopped rollouts of a namespace whose old pods share devices are *sharers*. Often they are deployed
+together, and none can finish alone. Their remedies finish all of them.
 
 No reservation holds against a higher priority. So no remedy ends pods if a pending pod of higher priority
 could take their devices: not even a rollback would bring these replicas back.
@@ -47,7 +49,7 @@ from sharing_affinity.engine.features.rollouts.wording import Remedy
 from sharing_affinity.engine.handle import Handle
 
 MAX_SIMULATED: Final = 8
-"""The most other rollouts in a play. Of further ones, only the pending pods count."""
+"""The most other rollouts that a forecast simulates. Of further rollouts, only the pending pods count."""
 
 
 @dataclass(slots=True)
@@ -55,11 +57,14 @@ class _Found:
     remedies: list[Remedy] = field(default_factory=list)
     devices: float = inf
     down: float = inf
-    """What the cheapest remedies cost."""
+    """The cost of the cheapest remedies: the devices to add, and the replicas that go down."""
 
 
 class Remedies:
-    """``others`` are stopped too. Methods raise what `RolloutSimulation` raises."""
+    """Searches the remedies for the stalled rollout ``own``. The rollouts in ``others`` are stalled too.
+
+    Methods raise the exceptions of `RolloutSimulation`.
+    """
 
     def __init__(self, state: Handle, own: Rollout, others: Sequence[Rollout], now: float) -> None:
         self._state, self._own, self._now = state, own, now
@@ -79,7 +84,7 @@ class Remedies:
         return len(self._own.old) + sum(forecast.simulated_pods for forecast in self._forecasts)
 
     def find(self) -> Steps[str]:
-        """Returns the advice, or "" if nothing helps."""
+        """Return the text that lists the remedies for the rollout, or "" if nothing helps."""
         advice = yield from self._advice()
         return advice + wording.OUTRANKED if advice and self._outranked else advice
 
@@ -154,7 +159,7 @@ class Remedies:
 
     @cached_property
     def _models(self) -> list[Node]:
-        """The nodes that new pods could use if they were empty, those of the old pods first."""
+        """The nodes that new pods could use if the nodes were empty. The nodes of the old pods come first."""
         with RolloutSimulation(self._state, self._pending_pod, self._now) as simulation:
             matching = simulation.matching_nodes()
             used = (pod.node_name for pod in self._own.old if pod.node_name in matching)
@@ -202,7 +207,10 @@ class Remedies:
         found.remedies.append(Remedy(text))
 
     def _in_each_domain(self, clean: CleanDevices, adjustment: MoreDevices) -> tuple[str, int]:
-        """Divide the devices by the topology key with the most values. Returns the remedy, and their sum."""
+        """Return the remedy that adds devices in each topology domain, and the total number of devices.
+
+        The domains are those of the pod's topology key with the most values.
+        """
 
         def devices_for(pods: int) -> int:
             supply = clean.with_rivals()
@@ -221,7 +229,7 @@ class Remedies:
 
     @cached_property
     def _joining(self) -> list[Rollout]:
-        """The pending pods with equal values, which may join the devices that the rollout empties."""
+        """Other pending pods with equal lock values, which may join devices that the rollout empties."""
         if (clean := self._clean) is None or (own := clean.own) is None:
             return []
         equal = [

@@ -2,8 +2,8 @@
 
 1. A share is reserved from when its pod begins to end, while the controller wants further pods. A controller
    that cannot be read is taken to want them, and so is a deleted one that its own controller may create
-   again. The victims of a plan reserve nothing, and neither do stuck pods. A device of a node that is down
-   is reserved only under a lock limit, of which it keeps a part.
+   again. The victims of preemption reserve nothing, and neither do stuck pods. A device of a node that is
+   down is reserved only under a lock limit, of which it keeps a part.
 2. A device on which nothing else runs is reserved whole, because the next pods may have another setting.
 3. Only a pod of higher priority may take it. Of several workloads on a device, each keeps its shares, and
    none may lock it against one of higher priority.
@@ -47,7 +47,7 @@ from sharing_affinity.engine.workloads.objects import Revision, revision_of, ser
 
 
 class Share(NamedTuple):
-    """What one claim of an old pod has held on a device."""
+    """The part of a device that one claim of an old pod has held."""
 
     departure: Departure
     holds: tuple[Hold, ...]
@@ -68,26 +68,32 @@ class Progress:
     """The pods that are ending or starting, by UID, each with the time at which it is overdue."""
 
     def note(self, uid: str, overdue: float, now: float) -> None:
-        """Note that a pod ends or starts until ``overdue``. A time that has come says that it is done."""
+        """Record that a pod is ending or starting until the time ``overdue``.
+
+        If that time has already come, the pod counts as done.
+        """
         self.awaited[uid] = overdue
         self.awaited = {one: time for one, time in self.awaited.items() if time > now}
         self.until = max(self.awaited.values(), default=now)
 
 
 class KeptDevice(Reservation):
-    """The shares that the old pods of one workload have left on one device, by the UID of the claim."""
+    """Reserves the shares that a workload's old pods have left on one device for its new pods.
+
+    ``left`` has these shares by the UID of the claim.
+    """
 
     def __init__(self, state: Handle, pod: Pod, owner: Ref, device: DeviceId, progress: Progress) -> None:
         self._state: Handle = weakref.proxy(state)
         self.owner, self.priority, self.devices, self._node = owner, pod.priority, (device,), pod.node_name
         self.progress, self.left_at, self.grown_at = progress, -inf, -inf
-        """When a pod last began to end or went, and when a share was last added."""
+        """``left_at``: when a pod last began to end or was gone. ``grown_at``: when a share was added."""
         self.left: dict[str, Share] = {}
         self.replaced: set[str] = set()
-        """The UIDs of those old pods whose successors have got other devices."""
+        """The UIDs of the old pods whose replacements have got other devices."""
         self._may_return = bool(pod.top) and owner.kind == "StatefulSet"
         self.job_pod = pod if job_of(pod) else None
-        """The first of the old pods, if they are of Jobs."""
+        """The first of the old pods, if they belong to Jobs."""
 
     def departures(self) -> Sequence[Departure]:
         return [share.departure for share in self.left.values() if share.pod_uid not in self.replaced]
@@ -117,7 +123,7 @@ class KeptDevice(Reservation):
         return [p.key for p in self._state.workload_objects.pods_of(self.owner) if waits(self._state, p)]
 
     def awaits_holders(self) -> bool:
-        """Check that the workload waits, and that all pods on the device end by themselves."""
+        """Check that the workload has pending pods, and that all pods on the device end by themselves."""
         return self._holders_will_end() and bool(self.waiting())
 
     def _holders_will_end(self) -> bool:
@@ -185,13 +191,19 @@ class KeptDevice(Reservation):
         return any(service_of(pod) == self.owner or self.awaits_job_of(pod, now) for pod in pods)
 
     def counts_for(self, view: View) -> bool:
-        """A device that is also reserved for the pod's own workload counts only for a higher priority."""
+        """Check whether this reserved device counts against the lock limit for the pod of ``view``.
+
+        If the device is also reserved for the pod's own workload, it counts only with a higher priority.
+        """
         own = view.own(self.devices[0])
         return self._outranks(view) and (own is None or own.priority < self.priority)
 
 
 class Restarts:
-    """``expired`` is called with the workload of each reservation whose time is over."""
+    """Reserves the devices of ending pods for the next pods of the same workload.
+
+    ``expired`` is called with the workload of each reservation that times out.
+    """
 
     def __init__(self, state: Handle, expired: Callable[[Ref], None]) -> None:
         self._state, self._table, self._expired = state, state.reservations, expired
@@ -199,12 +211,12 @@ class Restarts:
         self._progress: dict[Ref, Progress] = {}
         self._swept_at = -inf
         self._unread: dict[Ref, Pod] = {}
-        """The Jobs in whose name shares are reserved, each with its last pod that has left."""
+        """The unread Jobs in whose name shares are reserved, each with its last pod that has left."""
         self._arrived: dict[PodKey, None] = {}
-        """The new pods that may be successors, as long as their Jobs are not read."""
+        """The new pods that may replace an old pod, but whose Jobs are not read yet."""
 
     def follow(self, before: Pod | None, pod: Pod | None, now: float) -> None:
-        """Follow a pod that has changed."""
+        """Update the reservations after a change of a pod, which may be ending or replacing an old pod."""
         if before is not None and (pod is None or pod.meta.uid != before.meta.uid):
             self._leave(before, self._state.claims_of(before) if before.claims else (), now, now)
             before = None
@@ -228,7 +240,10 @@ class Restarts:
                 self._hand_on(pod, workload, now)
 
     def _successor_of(self, pod: Pod, before: Pod | None, now: float) -> Ref | None:
-        """Name the workload of a running pod. Its Job is read only if it may have got a kept share."""
+        """Return the workload of a pod that has a node, or None.
+
+        The pod's Job is read only if the pod may have got a reserved share.
+        """
         if not job_of(pod) or (before and before.node_name and before.ready == pod.ready):
             return service_of(pod)
         if not any(kept.job_pod and kept.owner.kind != "Job" for kept in self._of_namespace(pod)):
@@ -242,7 +257,10 @@ class Restarts:
         return [k for k in self._table.by_namespace.get(pod.meta.namespace, ()) if isinstance(k, KeptDevice)]
 
     def _forget(self, pod: Pod, workload: Ref | None) -> None:
-        """Release what an ending pod has reserved before its topmost controller, or its end, was known."""
+        """Remove the shares that an ending pod has reserved for ``workload``.
+
+        They were reserved before the pod's topmost controller, or its success, was known.
+        """
         if not workload:
             return
         for kept in [*self.by_workload.get(workload, {}).values()]:
@@ -251,12 +269,18 @@ class Restarts:
                 self._remove([kept])
 
     def catch_up(self, now: float) -> None:
-        """Follow the ending pods again. The first lists may have shown them before their claims and pools."""
+        """Reserve the devices of all ending pods again.
+
+        After a start, the pods may have been listed before their claims and pools.
+        """
         for pod in filter(_ends, self._state.pods.values()):
             self.follow(None, pod, now)
 
     def deallocating(self, claim: Claim, now: float) -> None:
-        """Follow a claim that loses its devices. The watch may show that before the end of its pod."""
+        """Reserve the devices of a claim that is being deallocated for the workload of its pod.
+
+        The watch may show the deallocation before the end of the pod.
+        """
         pods = self._state.users_of(claim.key)
         is_awaited = self.by_workload and all(pod.ends_by_itself for pod in pods)
         if is_awaited:
@@ -270,7 +294,10 @@ class Restarts:
     def _job_workload_of(
         self, pod: Pod, claims: Collection[Claim], now: float, is_deallocation: bool
     ) -> Ref | None:
-        """Name the controller for which the pod of a Job reserves, or the Job while that is not known."""
+        """Return the workload for which the ending pod of a Job reserves its devices, or None.
+
+        That is the Job's controller, or the Job itself while its controller is not known.
+        """
         if (pod.phase == "Succeeded" and not self.by_workload) or (job := job_of(pod)) is None:
             return None
         ours = self._of_namespace(pod)
@@ -291,7 +318,10 @@ class Restarts:
         return job
 
     def _settle(self, now: float) -> None:
-        """Pass the shares of the Jobs that have been read to their controllers, or release them."""
+        """Pass the shares reserved for Jobs to the Jobs' controllers, once the Jobs have been read.
+
+        The reservations of a Job without such a controller are removed.
+        """
         for job, pod in [*self._unread.items()]:
             if (owner := self._state.workload_objects.job_owners.of(pod, now)).is_awaited:
                 continue
@@ -369,7 +399,7 @@ class Restarts:
         return kept
 
     def _hand_on(self, pod: Pod, workload: Ref, now: float) -> None:
-        """Give a new pod the share of an old one. If that ends the restart, release the other shares."""
+        """Give a new pod an old pod's reserved share. If that ends the restart, free the other shares."""
         state, own = self._state, self.by_workload[workload]
         if own.keys().isdisjoint(state.devices_of(pod)):
             _note_replaced(pod, own.values())
@@ -385,13 +415,13 @@ class Restarts:
                 self._remove([*own.values()])
 
     def sweep(self, now: float) -> None:
-        """Follow the reads of Jobs, and the time."""
+        """Update the reservations of Jobs that have been read, and remove the expired reservations."""
         if self._unread or self._arrived:
             self._settle(now)
         self._expire(now)
 
     def _expire(self, now: float) -> None:
-        """Release the reservations whose time is over, and those beyond a lock limit."""
+        """Remove the reservations that have timed out, and the reservations beyond a lock limit."""
         if not self.by_workload or now < self._swept_at + durations.RESERVATION_RECHECK:
             return
         self._swept_at, views = now, self._state.workload_objects.views
@@ -406,7 +436,7 @@ class Restarts:
         self._trim(now)
 
     def _follow_neighbours(self, now: float) -> None:
-        """Keep the shares of a quick rollout while a slower one is on its way to the same device."""
+        """Extend the reservations of a quick rollout while a slower rollout has yet to leave the device."""
         state, starting = self._state, dict[Ref, set[Revision]]()
         for kept in self._all():
             if not kept.until() - durations.RESTART_RESERVATION / 2 < now < kept.until():
@@ -432,7 +462,7 @@ class Restarts:
         return found
 
     def _forget_down_nodes(self, now: float) -> None:
-        """Await no pod on a node that is down, and keep no device there."""
+        """Stop waiting for pods on nodes that are down, and remove the reservations of devices there."""
         state = self._state
         for workload, progress in self._progress.items():
             if not progress.awaited:
@@ -443,7 +473,11 @@ class Restarts:
         self._remove([k for k in self._all() if self._is_lost(k.devices[0], k.owner)])
 
     def _is_given_up(self, pod: Pod, now: float) -> bool:
-        """On a down node, the end of the grace period frees a part of a lock limit. That is progress."""
+        """Check whether a restart stops waiting for a pod, because the pod is stuck.
+
+        Under a lock limit, a pod on a down node is still awaited: the end of its grace period frees a part of
+        the limit, which is progress.
+        """
         state, namespace = self._state, pod.meta.namespace
         if pod.node_name in state.down_nodes and any(
             self._table.is_limited(d, namespace) for d in state.lock_limits
@@ -456,7 +490,10 @@ class Restarts:
         return is_cut_off and not self._table.is_limited(device[0], owner.namespace)
 
     def _trim(self, now: float) -> None:
-        """Keep the most important and newest clean devices that the lock limits allow, usable ones first."""
+        """Remove the reservations of clean devices that exceed a namespace's lock limit.
+
+        Usable devices are kept first, then those of the highest priority, then the newest.
+        """
         limited = (k for k in self._all() if self._table.is_limited(k.devices[0][0], k.owner.namespace))
         within: dict[tuple[str, str], list[DeviceId]] = {}
         cache: dict[Hashable, bool] = {}
@@ -470,7 +507,7 @@ class Restarts:
                     self._remove([kept])
 
     def release_all(self) -> bool:
-        """Returns whether there was a reservation."""
+        """Remove all reservations for restarts. Returns whether there were any."""
         self._remove(every := self._all())
         return bool(every)
 
@@ -486,7 +523,7 @@ class Restarts:
 
 
 def _note_replaced(pod: Pod, reservations: Collection[KeptDevice]) -> None:
-    """Note that one old pod needs no way back, because a new pod has found another place."""
+    """Record that one old pod is replaced, because the new ``pod`` has got devices that were not reserved."""
     if old := predecessor(pod, [one for kept in reservations for one in kept.departures()]):
         for kept in reservations:
             if any(share.pod_uid == old.meta.uid for share in kept.left.values()):

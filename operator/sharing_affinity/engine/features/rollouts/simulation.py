@@ -1,7 +1,7 @@
-"""Plays the rest of a rollout in a `WhatIf`: old pods leave, and copies of a waiting pod arrive.
+"""Simulates the rest of a rollout in a `WhatIf`: old pods leave, and copies of a pending pod arrive.
 
-A long rehearsal has pauses, in which its changes are taken back. Afterwards it makes them again. If nodes do
-not depend on each other, it does so only for the nodes that it looks at.
+A long simulation pauses, and undoes its changes during each pause. Afterwards it repeats them. If nodes do
+not depend on each other, it repeats only the changes of the nodes that it looks at.
 """
 
 from __future__ import annotations
@@ -34,13 +34,14 @@ from sharing_affinity.engine.types import PodKey, PoolId
 from sharing_affinity.engine.workloads.objects import service_of
 
 STEP: Final = 40
-"""Pods that leave or arrive between two pauses."""
+"""The number of pods that leave or arrive between two pauses of a simulation."""
 
 
 class RolloutSimulation:
-    """Its ``with`` block undoes all changes. Methods raise `Abort`, `NodeError` and `NotReady`.
+    """Removes old pods and places new pods on trial. The end of its ``with`` block undoes all changes.
 
-    New pods are like ``pending_pod``, unless a method gets another pod. ``others`` names those in advance.
+    New pods are copies of ``pending_pod``, unless a method gets another pod. ``others`` lists such pods in
+    advance. Methods raise `Abort`, `NodeError` and `NotReady`.
     """
 
     def __init__(self, state: Handle, pending_pod: Pod, now: float, others: Sequence[Pod] = ()) -> None:
@@ -55,7 +56,7 @@ class RolloutSimulation:
         self._cleaned: set[DeviceId] = set()
         self.closed: set[DeviceId] = set()
         self.uncordoned: Uncordoned | None = None
-        """The cordons that are supposed to be gone."""
+        """The nodes and devices that the simulation assumes to be uncordoned."""
         self._arrived = 0
         is_alone = not any(map(state.population.concerns, self._pending_pods))
         namespaces = {pod.meta.namespace for pod in self._pending_pods}
@@ -70,7 +71,7 @@ class RolloutSimulation:
         )
         """Whether a change on one node changes nothing on others."""
         self._changes: dict[str, list[Callable[[], object]]] = {}
-        """The changes by node."""
+        """The simulated changes by node, to be repeated after a pause."""
         self._undone: dict[str, None] = {}
         self._left_in_step: float = STEP
 
@@ -83,16 +84,16 @@ class RolloutSimulation:
         self._world.undo()
 
     def shares_claim(self, like: Pod) -> bool:
-        """Check whether all new pods use one claim. Then the first one settles it."""
+        """Check whether all copies of a pod share a claim. Then placing the first copy is enough."""
         return not all(self._state.may_own(like, claim) for claim in self._claims[like.key])
 
     def limit(self, limits: Mapping[str, int] | None) -> None:
-        """Go on with other lock limits for the namespace, or with none."""
+        """Simulate other lock limits, by driver, for the pending pod's namespace. None removes all limits."""
         self._limits = dict.fromkeys(self._state.lock_limits, sys.maxsize) if limits is None else limits
         self._world.limit(self._pending_pod.meta.namespace, self._limits)
 
     def pause(self) -> Steps[None]:
-        """End the step if it is long enough."""
+        """Yield to other work if the simulation has run long enough. Its changes are undone meanwhile."""
         if self._left_in_step <= 0:
             self._world.undo()
             yield
@@ -106,7 +107,7 @@ class RolloutSimulation:
                 self._left_in_step += sum(map(len, self._changes.values())) // 4
 
     def _recall(self, node: str | None) -> None:
-        """Make the changes again that a node depends on, or all."""
+        """Repeat the changes that a pause has undone: those that ``node`` depends on, or all for None."""
         names = [node] if node is not None and self._undone and self.is_local else list(self._undone)
         for name in names:
             if name in self._undone:
@@ -119,7 +120,7 @@ class RolloutSimulation:
         self._left_in_step -= 1
 
     def leave(self, pods: Iterable[Pod]) -> None:
-        """Take pods away with the claims that end with them. What is stuck stays."""
+        """Remove pods from the simulation, with the claims that end with them. Stuck pods and claims stay."""
         for pod in pods:
             if pod.key in self._left or self._state.is_stuck(pod, self._now):
                 continue
@@ -132,13 +133,13 @@ class RolloutSimulation:
             self._note(pod.node_name, leave)
 
     def leave_all(self, rollouts: Iterable[Rollout]) -> Steps[None]:
-        """Take the old and the terminating pods of rollouts away."""
+        """Remove the old and the terminating pods of the rollouts from the simulation."""
         for pod in (pod for rollout in rollouts for pod in (*rollout.old, *rollout.ending)):
             self.leave([pod])
             yield from self.pause()
 
     def deallocate_unused(self, node: Node) -> bool:
-        """Release the claims on a node that have outlasted their pod. Returns whether there were any."""
+        """Simulate deallocating a node's claims whose pods are gone. Returns whether there were any."""
         state, found = self._state, False
         for node_pool in state.pool_cache.node_pools(node):
             if (pool := node_pool.pool).id in self._looked_at:
@@ -156,7 +157,7 @@ class RolloutSimulation:
         return found
 
     def _is_left(self, claim: Claim) -> bool:
-        """Check that no replacement joins a claim whose pods have ended."""
+        """Check that no replacement pod will use a claim whose pods have ended."""
         is_own = any(self._state.may_own(pod, claim) for pod in self._state.users_of(claim.key))
         return bool(claim.owner_pod) or claim.meta.deleting or is_own
 
@@ -172,9 +173,10 @@ class RolloutSimulation:
         like: Pod | None = None,
         without: Collection[str] = (),
     ) -> NewPlace | None:
-        """Place a further new pod, anywhere or on one node, but not on the devices of the nodes ``without``.
+        """Simulate one more new pod, and return its place, or None if it does not fit.
 
-        ``patient``: after other workloads' restarts.
+        ``only`` restricts the pod to one node. The devices of the nodes in ``without`` are excluded.
+        ``patient`` ignores the reservations that expire, as those for the restarts of other workloads do.
         """
         self._recall(only.name if only is not None else None)
         mover = self._next(only, like := like or self._pending_pod)
@@ -218,9 +220,9 @@ class RolloutSimulation:
         return winner.node.name if winner is not None else ""
 
     def served(self, pods: Iterable[Pod], *, unreserved: bool = False) -> Steps[list[Pod]]:
-        """Select the pods that would each get devices, also if kube-scheduler has to preempt for CPU.
+        """Return the pods that would each get devices, also if kube-scheduler has to preempt for CPU.
 
-        ``unreserved``: as if no device were reserved.
+        With ``unreserved``, all reservations of devices are ignored.
         """
         found = []
         for pod in pods:
@@ -234,7 +236,10 @@ class RolloutSimulation:
         return found
 
     def uncordon_for(self, like: Pod, only: Node | None = None) -> bool:
-        """Suppose the cordons gone that keep a new pod from a place. Returns whether there were any."""
+        """Simulate lifting the cordons that keep a new pod from its best place.
+
+        Returns whether there were any such cordons.
+        """
         self._recall(only.name if only is not None else None)
         attempt = self._attempt(self._next(only, like))
         if self.uncordoned is None or attempt is None or (winner := self._winner(attempt, only)) is None:
@@ -252,7 +257,10 @@ class RolloutSimulation:
         return Winner(only, solution) if solution is not None else None
 
     def matching_nodes(self) -> set[str]:
-        """The nodes on which pods may hold what new pods need: all, if these ask for a common pool."""
+        """Return the nodes with devices that the new pods could use.
+
+        Returns all nodes if the new pods ask for a pool that is not local to one node.
+        """
         state, found = self._state, set[str]()
         for pod in self._pending_pods:
             if claims := self._state.placer.supposed(pod, self._claims[pod.key]):
@@ -263,13 +271,16 @@ class RolloutSimulation:
         return found
 
     def may_use(self, nodes: Iterable[str], like: Pod | None = None) -> list[Node]:
-        """The nodes that new pods could use if they were empty."""
+        """Return those of ``nodes`` on which a new pod could run if the node were empty."""
         known = list(filter(None, map(self._state.nodes.get, dict.fromkeys(nodes))))
         attempt = self._attempt(self._next(next(iter(known), None), like))
         return [node for node in known if attempt is not None and attempt.fixed(node) is None]
 
     def has_room(self, nodes: Sequence[Node], pods: int) -> Steps[bool]:
-        """Whether so many new pods fit on these nodes, devices aside. Pods that spread take rounds."""
+        """Check whether ``pods`` new pods fit on the nodes, ignoring devices.
+
+        Pods with topology spread constraints are placed in several rounds.
+        """
         before = -1
         while before < self._arrived < pods and (before < 0 or self._pending_pod.spread):
             before = self._arrived
@@ -289,7 +300,7 @@ class RolloutSimulation:
         return self._arrived >= pods
 
     def clean(self, node: Node, *, of_pods: bool) -> None:
-        """Free the devices of a node that new pods could use. ``of_pods``: also take its pods away."""
+        """Simulate that a node's matching devices are free. With ``of_pods``, remove the node's pods too."""
         state = self._state
         if (attempt := self._attempt(self._next(node))) is None:
             return
@@ -306,9 +317,11 @@ class RolloutSimulation:
         return attempt and attempt.overriding(self._is_void)
 
     def _is_void(self, reservation: Reservation) -> bool:
-        """Name what is reserved for the played workloads, and on devices that stand for new ones.
+        """Check whether the simulation ignores a reservation.
 
-        The shares that they have left so far expire while they wait.
+        It ignores reservations for the pods of the simulated workloads, and on devices that stand for added
+        ones. If several pods are simulated, it also ignores the shares that their workloads have left so far,
+        because these expire while the workloads wait.
         """
         owner = service_of(self._state.pods[reservation.pod]) if reservation.pod else reservation.owner
         is_simulated = owner is not None and owner in map(service_of, self._pending_pods)
@@ -316,7 +329,11 @@ class RolloutSimulation:
         return bool(is_void) or not self._cleaned.isdisjoint(reservation.devices)
 
     def _is_lost(self, device: DeviceId) -> bool:
-        """Check whether a device is empty, and so goes to the pod of higher priority that has closed it."""
+        """Check whether new pods cannot get a device.
+
+        That is so if the simulation has closed the device, or if it is empty and closed for a pod of higher
+        priority.
+        """
         if device in self.closed:
             return True
         plans = (one for one in self._state.reservations.by_device.get(device, ()) if one.pod)

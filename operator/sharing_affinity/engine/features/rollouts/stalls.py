@@ -1,11 +1,11 @@
-"""Observes the workloads whose pods may wait because of a rollout, and keeps the :mod:`verdict` on each.
+"""Observes the workloads whose pods may be pending because of a rollout, and caches each :mod:`verdict`.
 
-A refused pod puts its workload under observation if that has several revisions, or if another one of its
-namespace does. It is judged apart from decisions, once its pods have stayed the same for a moment, and again
-now and then.
+A workload is observed after one of its pods was refused, if any workload of its namespace has several
+revisions. A *judgement* computes the verdict, apart from the decisions on pods. It runs once the workload's
+pods have stayed the same for a moment, and is repeated now and then.
 
-A judgement is *owed* while the pods lack an answer that they are soon to have, or have one that is in doubt.
-The runtime gives these judgements time of their own. All others are left to spare time.
+A judgement is *owed* while the pods lack a verdict that they are soon to have, or while their verdict may be
+outdated. The runtime gives owed judgements time of their own. All others run in spare time.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.workloads.objects import service_of
 
 CROWD: Final = 200
-"""While more pods than this wait for their turn, no judgement is owed."""
+"""While more pods than this wait in the queue, all judgements of rollouts are left to spare time."""
 
 
 @dataclass(slots=True)
@@ -40,35 +40,38 @@ class _Observed:
     rolls: bool
     is_outdated: bool = False
     has_waited: bool = False
-    """Whether a pod of its namespace has gone since the last proof. The rollout may have waited for that."""
+    """Whether a pod of the namespace has gone since the last verdict. The rollout may have waited for it."""
     judged_at: float = -inf
     finding: Finding | None = None
     advised: Advised = field(default_factory=Advised)
     proved: tuple[Hashable, float] = None, -inf
-    """The numbers of the last proof, and until when it stands."""
+    """The `Rollout.numbers` for which the last verdict was computed, and until when it is valid."""
     counted: Collection[Hashable] = ()
-    """The `Verdict.counted` of the last proof, or of the one in progress."""
+    """The `Verdict.counted` of the last verdict, or of the verdict that is being computed."""
     judging: Steps[None] | None = None
 
     def doubt(self) -> None:
-        """Have the workload judged again at its next look."""
+        """Invalidate the cached verdict, so that the workload is judged again at its next review."""
         self.judged_at, self.proved, self.advised.until, self.judging = -inf, (None, -inf), -inf, None
         self.counted = ()
 
     @property
     def is_renewal(self) -> bool:
-        """Whether it was judged, and no verdict on a rollout of its own is still to come."""
+        """Whether the next judgement only refreshes an answer, instead of giving the workload its first."""
         has_answer = self.finding is not None or not self.rolls
         return has_answer and self.judged_at > -inf and not self.is_outdated
 
     @property
     def is_early(self) -> bool:
-        """Just after a change, a judgement may have counted on room that did not come."""
+        """Whether the last judgement found no stall, but ran just after the workload's pods changed.
+
+        Such a judgement may have counted on room that did not become free.
+        """
         return self.finding is None and self.judged_at < self.changed_at + durations.ROLLOUT_REJUDGE
 
     @property
     def counts_on_others(self) -> bool:
-        """Whether its answer may rest on something that is under way."""
+        """Whether the last verdict may rely on other pods that are expected to end."""
         return self.rolls if self.finding is None else self.finding.cause is Cause.OTHER_ROLLOUT
 
     @property
@@ -89,13 +92,13 @@ class Stalls:
         self._state, self._objects = state, state.workload_objects
         self._observed: dict[Ref, _Observed] = {}
         self._fair_turns = cycle((False, False, False, True))
-        """Renewals wait for all other judgements, except in every fourth review."""
+        """Judgements that only refresh a verdict run after all others, except in every fourth review."""
         self._owed_at = inf
         self._left: set[str] = set()
         """The namespaces with rollouts in which a pod has gone since the last review."""
 
     def owed_at(self) -> float:
-        """When to review the judgements that are owed. It may be earlier than necessary."""
+        """Return when the next urgent (owed) judgement of a rollout is due. The time may be too early."""
         return self._owed_at if self._owed_at == inf or self._state.pending.in_line <= CROWD else inf
 
     @property
@@ -107,14 +110,17 @@ class Stalls:
         return workload.namespace in self._objects.rolling
 
     def offer(self, pod: Pod, now: float) -> None:
-        """A pod found no node."""
+        """Start observing the workload of a pod that found no node, if its namespace has a rollout."""
         workload = None if pod.group else service_of(pod)
         if workload is not None and workload not in self._observed and self.is_concerned(workload):
             self._doubt_beside(workload)  # their remedies may not count this pod yet
             self._observe(workload, now, now + durations.ROLLOUT_POLL)
 
     def expired(self, workload: Ref) -> None:
-        """Shares are no longer kept for a workload. If it waits, other remedies may have counted them."""
+        """Invalidate a namespace's other verdicts when an observed workload's reservations expire.
+
+        The remedies of the other workloads may have counted on these reservations.
+        """
         if workload in self._observed:
             self._doubt_beside(workload)
 
@@ -125,7 +131,7 @@ class Stalls:
                 self._owe(observed.look_at)
 
     def follow(self, before: Pod | None, pod: Pod | None, now: float) -> None:
-        """Withhold a finding from the moment at which a pod of its workload begins to end."""
+        """Mark a workload's verdict as outdated as soon as one of its pods begins to end."""
         if not self._observed or before is None:
             return
         ends = not before.meta.deleting and (pod is None or pod.meta.deleting)
@@ -138,7 +144,7 @@ class Stalls:
             self._owe(now + durations.ROLLOUT_POLL)
 
     def known(self, pod: Pod) -> Finding | None:
-        """The result of the last judgement."""
+        """Return the cached finding about the rollout that a pod waits for, or None if none is current."""
         workload = service_of(pod) if self._observed and not pod.group else None
         if workload not in self._observed or self._state.reservations.awaits_victims(pod):
             return None
@@ -147,13 +153,13 @@ class Stalls:
         return None if is_outdated else observed.finding
 
     def judge(self, pod: Pod, now: float) -> Finding | None:
-        """Say which rollout a refused pod waits for, in the present state. Raises `NotReady`."""
+        """Compute now which rollout a refused pod waits for, without the cache. Raises `NotReady`."""
         if pod.group or (workload := service_of(pod)) is None or not self.is_concerned(workload):
             return None
         return at_once(Verdict(self._state, workload, -inf, now, Advised()).find())
 
     def review(self, now: float, more: Callable[[], bool], *, only_owed: bool = False) -> None:
-        """Look at the workloads that are due. If a finding changes, the waiting pods get a new answer."""
+        """Judge the observed workloads that are due. If a verdict changes, retry the pending pods."""
         if self._left:
             for workload, observed in self._observed.items():
                 observed.has_waited |= workload.namespace in self._left and observed.counts_on_others
@@ -199,9 +205,10 @@ class Stalls:
             Courses(self._state, now, now).read_beside(workload)
 
     def _tell_neighbours(self, workload: Ref, observed: _Observed) -> None:
-        """Renew the answers that may depend on a rollout: in its namespace, and for closed devices.
+        """Retry the pending pods whose answer may depend on a rollout whose verdict has changed.
 
-        A judgement that counts the rollout as stopped already learns nothing from its verdict.
+        These are the pods of its namespace, and the pods with closed devices. Their verdicts are invalidated,
+        unless they already count the rollout as stalled.
         """
         state, numbers = self._state, observed.proved[0]
         stopped = numbers if observed.finding and numbers in observed.counted else None
@@ -228,7 +235,10 @@ class Stalls:
             observed.look_at = now + durations.ROLLOUT_POLL / 4
 
     def _pods_of(self, workload: Ref) -> Hashable:
-        """What a judgement depends on. Old pods that have finally gone were played as gone already."""
+        """Return a fingerprint of a workload's pods, which changes when the verdict has to be renewed.
+
+        Terminating pods are left out, because the simulation already treats them as gone.
+        """
         pods = (pod for pod in self._objects.pods_of(workload) if not pod.meta.deleting)
         states = (
             (pod.meta.uid, waits(self._state, pod), pod.replica.by_device, pod.replica.cost) for pod in pods

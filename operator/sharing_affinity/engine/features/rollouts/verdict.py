@@ -1,8 +1,9 @@
 """Says why the pods of a workload wait, if a rollout is the reason.
 
-"Cannot finish" needs a proof: no new pod fits even if all that is under way frees its room at once. That is
-every pod that is ending or ends by itself, the victims of plans, and the old pods of every rollout that can
-still go on. A rollout of which the rules are not known can go on. No feature may be at work for the pod.
+"Cannot finish" needs a proof: no new pod fits even if all pods that are expected to end free their room at
+once. These are the pods that are terminating or end by themselves, the victims of preemption, and the old
+pods of every rollout that can still go on. A rollout with unknown rules is assumed to go on. No other
+feature, such as a node group, may be making room for the pod.
 
 The proof is strict because most remedies take replicas down. So a rollout may wait for long without a
 verdict.
@@ -41,7 +42,10 @@ _KNOWN: Final = (Course.GOES_ON, Course.STANDS)
 
 @dataclass(slots=True)
 class Advised:
-    """The last search for the remedies of a workload. It stands ``until`` a time, for the same rollouts."""
+    """The cached result of a workload's last search for remedies.
+
+    It is valid ``until`` a time, as long as the stalled ``rollouts`` stay the same.
+    """
 
     rollouts: Hashable = None
     until: float = -inf
@@ -49,7 +53,10 @@ class Advised:
 
 
 class Verdict:
-    """For one workload, with controllers that were read ``since``. Methods raise `NotReady`."""
+    """Finds out whether a rollout is the reason why the pods of one workload are pending.
+
+    Methods raise `NotReady` until the controllers have been read after the time ``since``.
+    """
 
     def __init__(self, state: Handle, workload: Ref, since: float, now: float, advised: Advised) -> None:
         self._state, self._workload, self._now = state, workload, now
@@ -62,9 +69,9 @@ class Verdict:
         )
         self._pending_pods = sorted(pods, key=lambda pod: pod.key)
         self.simulated_pods = 0
-        """How many pods the proof has let leave, as a measure of its cost."""
+        """How many pods the simulation has removed, as a measure of the verdict's cost."""
         self.counted: set[Hashable] = set()
-        """The `Rollout.numbers` of the stopped rollouts for which it has begun to search remedies."""
+        """The `Rollout.numbers` of the stalled rollouts that the search for remedies takes into account."""
 
     def find(self) -> Steps[Finding | None]:
         with suppress(Abort, NodeError):
@@ -123,7 +130,7 @@ class Verdict:
         return self._state.gets_help(pending_pods, age < durations.NEW_POD_HELP_WAIT, self._now)
 
     def _others(self) -> Steps[list[Rollout]]:
-        """Find the rollouts that may free room for the workload, or for one that could then free some."""
+        """Return the rollouts that may free room for this workload, or for another such rollout."""
         objects, found = self._state.workload_objects, list[Rollout]()
         # Those two kinds have a second revision only when their first old pod has gone.
         replacing = self._with_ending_pods("StatefulSet", "DaemonSet").union(*objects.rolling.values())
@@ -160,7 +167,7 @@ class Verdict:
         return rollout.down <= lost and all(self._state.is_stuck(pod, self._now) for pod in rollout.ending)
 
     def _let_end(self, simulation: RolloutSimulation) -> Steps[bool]:
-        """Take the pods away that end anyway. Returns whether the workload then has room."""
+        """Simulate the end of the pods that end anyway. Returns whether the workload then has room."""
         state, matching = self._state, simulation.matching_nodes()
         victims = {uid for plan in state.reservations.by_preemptor.values() for uid in plan.victims}
         for workload in sorted(self._with_ending_pods("StatefulSet")):
@@ -189,9 +196,10 @@ class Verdict:
     def _let_go_on(
         self, simulation: RolloutSimulation, moving: list[Rollout], standing: list[Rollout]
     ) -> Steps[bool]:
-        """Take the old pods of ``moving`` away. Rollouts that then have room change to that list.
+        """Simulate the end of the old pods of the ``moving`` rollouts.
 
-        Returns whether the workload has room in the end.
+        Each ``standing`` rollout that then has room is moved to ``moving``, and its old pods end too. Returns
+        whether the workload has room in the end.
         """
         batch = list(moving)
         while True:
@@ -219,7 +227,10 @@ class Verdict:
     def _has_room(
         self, simulation: RolloutSimulation, pending_pods: Sequence[Pod], of: Ref, *, all_pods: bool
     ) -> Steps[bool]:
-        """Check whether all waiting pods fit, or any. They differ only for a DaemonSet."""
+        """Check whether all pending pods fit in the simulation, or any of them without ``all_pods``.
+
+        Only the pods of a DaemonSet differ, so for other kinds only the first pod is tried.
+        """
         for pending_pod in pending_pods if of.kind == "DaemonSet" else pending_pods[:1]:
             yield from simulation.pause()
             if bool(simulation.fits(pending_pod)) != all_pods:
@@ -229,7 +240,7 @@ class Verdict:
     # --- what the workload is told without a verdict ---
 
     def _unready(self, rollout: Rollout, cause: Cause | Variant) -> Finding | None:
-        """Name the new pods that have long had their devices, and hold the rollout back."""
+        """Return a finding about new pods that block a rollout by staying unready for long, or None."""
         state, old = self._state, {pod.key for pod in (*rollout.old, *rollout.ending)}
         pods = (pod for pod in state.workload_objects.pods_of(rollout.workload) if pod.key not in old)
         late = self._now - state.options.grace
@@ -239,10 +250,10 @@ class Verdict:
         return cause(workload=rollout.title, pods=len(names), pod=names[0])
 
     def _in_the_way(self, rollouts: Iterable[Rollout]) -> Steps[Rollout | None]:
-        """Find a rollout of the namespace whose old pods keep the workload out.
+        """Return a rollout of the namespace whose old pods keep this workload's pods from fitting, or None.
 
-        If the workload does not roll itself, there has to be room for it after that rollout. Without a
-        waiting pod of the rollout to play, equal values have to do.
+        If the workload has no rollout itself, its pod must still fit after that rollout has finished. If that
+        rollout has no pending pod to simulate, equal lock values are enough.
         """
         near = [one for one in rollouts if one.workload.namespace == self._workload.namespace]
         if self.own is None:

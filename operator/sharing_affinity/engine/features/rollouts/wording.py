@@ -14,7 +14,10 @@ OUTRANKED: Final = "; keep the old pods running: a pending pod of higher priorit
 
 
 class Remedy(NamedTuple):
-    """``down`` is 0 if the remedy ends no pod that the strategies would not end anyway."""
+    """A change that would let a stalled rollout finish, and the most replicas that are ``down`` with it.
+
+    ``down`` is 0 if the remedy ends no pod that the update strategies would not end anyway.
+    """
 
     text: str
     down: int = 0
@@ -24,12 +27,15 @@ class Remedy(NamedTuple):
 
 
 def advice(remedies: Iterable[Remedy]) -> str:
-    """List remedies, the least harmful first."""
+    """Join remedies into one text, the least harmful first."""
     return ", or ".join(map(str, sorted(dict.fromkeys(remedies), key=lambda remedy: remedy.down)))
 
 
 def with_annotation(plain: Sequence[Remedy], remedies: Sequence[Remedy], rollouts: Sequence[Rollout]) -> str:
-    """List ``remedies``, which assume the annotation. Harmless ones that work without it come before it."""
+    """Return the advice to annotate pods for deletion by device, and then to apply one of ``remedies``.
+
+    Remedies that take no replica down, and also work without the annotation (``plain``), are listed first.
+    """
     first = [remedy for remedy in remedies if remedy in plain and not remedy.down]
     annotate = f"annotate the pods of {titles(rollouts)} with {DELETE_BY_DEVICE_ANNOTATION}=true"
     then = advice(remedy for remedy in remedies if remedy not in first)

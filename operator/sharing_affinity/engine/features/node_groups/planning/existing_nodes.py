@@ -1,4 +1,4 @@
-"""Gives waiting pods the room that existing nodes have, so that a plan need not wait for an idle queue.
+"""Plans pending pods on existing nodes first, so that a scale-up plan need not wait for an idle queue.
 
 A pod may have been refused although it fits: a device was freed during its back-off, or the taint of a new
 device is too young. The planned pods of a node count in the real state only while that node is tried.
@@ -21,7 +21,10 @@ from sharing_affinity.nodes.population import Population
 
 
 class ExistingNodes:
-    """``population`` is the fork of the plan, which gets the planned nodes and pods."""
+    """Plans pending pods on the existing nodes that have room for them.
+
+    ``population`` is the plan's own copy of the cluster's pods and nodes. Planned ones are added to it.
+    """
 
     def __init__(self, state: Handle, population: Population, now: float) -> None:
         self.state, self.population = state, population
@@ -29,10 +32,13 @@ class ExistingNodes:
         self._soon = state.soon(now)
         self.planned: dict[str, list[tuple[Pod, list[tuple[DeviceId, Hold]]]]] = {}
         self._unfit: dict[Hashable, set[str]] = {}
-        """The nodes that failed the filters, by what these filters read of a pod."""
+        """The nodes that failed kube-scheduler's filters, by the fields of a pod that these filters read."""
 
     def nodes_for(self, pods: Iterable[Pod]) -> list[str] | None:
-        """The nodes with a device that may have room for equal pods, the best last. Raises `NotReady`."""
+        """Return the nodes with a device that may have room for these equal pods, the best node last.
+
+        Raises `NotReady`.
+        """
         pod = first_waiting(self.state, pods)
         return self.state.placer.attempt(pod.key, self._soon, self._choose) if pod is not None else None
 
@@ -71,7 +77,7 @@ class ExistingNodes:
         return True
 
     def withdraw(self, name: str, pods: Collection[PodKey]) -> None:
-        """Take pods off a node again."""
+        """Remove pods from the plan for the existing node ``name``."""
         self.planned[name] = [(pod, holds) for pod, holds in self.planned[name] if pod.key not in pods]
         for unfit in self._unfit.values():
             unfit.discard(name)

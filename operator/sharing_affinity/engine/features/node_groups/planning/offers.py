@@ -1,4 +1,4 @@
-"""What the samples of a node group offer to a pod: on which of them it fits if it is alone there."""
+"""Finds the kinds of new nodes (samples) of a node group on which a pod would fit alone."""
 
 from __future__ import annotations
 
@@ -31,8 +31,10 @@ Lock = tuple[str, KeyMap]
 
 
 class Offer(NamedTuple):
-    """A sample on which a pod fits. The real node has to meet ``required``. On an empty node the pod gets
-    ``holds``."""
+    """How a pod fits on a new node like one sample.
+
+    The real node has to meet ``required``. On the empty node, the pod gets the devices in ``holds``.
+    """
 
     required: Required
     search: DeviceSearch
@@ -41,7 +43,7 @@ class Offer(NamedTuple):
 
 @dataclass(slots=True)
 class Offers:
-    """The offers of one group, from small to large."""
+    """The kinds of new nodes of one group on which a pod fits, from small to large."""
 
     group: NodeGroup
     constraints: Constraints
@@ -50,7 +52,7 @@ class Offers:
     unseen: bool = False
     """No sample meets the constraints, or the pod needs no device of its node."""
     short_of: frozenset[str] = frozenset()
-    """What the samples lack that have the devices, but are too small."""
+    """The resources that are too small on the samples that do have the pod's devices."""
     unmatched: bool = False
     """No sample has a matching device for each request."""
 
@@ -62,7 +64,10 @@ class Offers:
 def find_offers(
     existing_nodes: ExistingNodes, sample_devices: SampleDevices, samples: Samples, pods: Iterable[Pod]
 ) -> Offers | None:
-    """Find the offers for equal pods. None: no node of the group can help. Raises `NotReady`."""
+    """Return the kinds of new nodes of a group on which these equal pods fit.
+
+    Returns None if no node of the group can help. Raises `NotReady`.
+    """
     state, population = existing_nodes.state, existing_nodes.population
     if (pod := first_waiting(state, pods)) is None:
         return None
@@ -148,7 +153,10 @@ def _try_samples(
 
 
 def _may_lock(state: Handle, group: NodeGroup, claims: Sequence[Claim]) -> bool:
-    """Whether an unknown node may serve the claims: their classes exist, and not all only join locks."""
+    """Check whether a new node with unknown devices may serve the claims.
+
+    Their DeviceClasses must exist, and one claim for a class of the group must be allowed to set a lock.
+    """
     wanted = [
         (claim, {spec.device_class for _, spec in request.alternatives()})
         for claim in claims
@@ -160,7 +168,10 @@ def _may_lock(state: Handle, group: NodeGroup, claims: Sequence[Claim]) -> bool:
 
 
 def _pins(fitting: Sequence[Sample], refusing: Sequence[Sample]) -> Required:
-    """Requirements that keep the autoscaler from choosing a node like the refusing samples."""
+    """Return requirements on instance type and zone that exclude the samples on which a pod does not fit.
+
+    They keep the autoscaler from choosing a node like the ``refusing`` samples.
+    """
     pins: Required = frozenset()
     for label in (INSTANCE_TYPE, ZONE):
         if fitting and all(label in sample.node.labels for sample in fitting):

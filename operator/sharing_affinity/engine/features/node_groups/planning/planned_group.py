@@ -1,4 +1,4 @@
-"""A node group during one plan: the nodes that it would add, and whether its maximum has places for them."""
+"""A node group during one scale-up plan: the nodes that it would add, and whether maxNodes allows them."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ from sharing_affinity.engine.types import PodKey
 
 @dataclass(frozen=True, eq=False)
 class PlannedGroup:
-    """``room`` is the number of nodes that it may add. A ``gang`` is always the latest pods of the plan."""
+    """A node group during one scale-up plan. ``room`` is the number of nodes that the group may add.
+
+    A method's ``gang`` must be the pods that were planned last.
+    """
 
     groups: NodeGroups
     existing_nodes: ExistingNodes
@@ -35,14 +38,17 @@ class PlannedGroup:
 
     @cached_property
     def _members(self) -> tuple[int, list[tuple[Node, Amounts]]]:
-        """The number of nodes that use up the maximum in any case, and the other nodes with their room."""
+        """The number of the group's nodes that count against maxNodes in any case, and its other nodes.
+
+        Each of the other nodes comes with its free resources.
+        """
         state, group = self.existing_nodes.state, self.samples.group
         certain = not_coming(state, self.groups, group) | self.needs.held
         others = (node for node in members(state, group) if node.name not in certain)
         return len(certain), [(node, room_left(state, node)) for node in others]
 
     def beyond_maximum(self, gang: Collection[PodKey]) -> int:
-        """Count the members for whose nodes the maximum has no place."""
+        """Count the members of a gang whose new nodes would exceed the group's maxNodes."""
         unseen = self.unseen.count(gang)
         planned = {key: self.nodes.of[key] for key in gang if key in self.nodes.of}
         if not (unseen or planned):
@@ -57,7 +63,7 @@ class PlannedGroup:
         return beyond + (unseen if len(self.nodes.all) >= places else 0)
 
     def count_missing(self, gang: Collection[PodKey], result: ScaleUp) -> None:
-        """Count the nodes of a gang that lacks only a higher maximum, although none is asked for."""
+        """Add a gang's nodes to the reported totals, although maxNodes keeps them from being requested."""
         planned = {key: self.nodes.of[key] for key in gang if key in self.nodes.of}
         result.nodes.update(node.driver for node in {*planned.values()} if node.pods[0].key in gang)
         result.served |= {key: node.driver for key, node in planned.items()}
@@ -69,10 +75,10 @@ class PlannedGroup:
 
 
 def unserved(planned: PlannedGroup, namespace: str, now: float) -> list[Pod]:
-    """List the pods whose ask pod is overdue, or for whose node the maximum has no place.
+    """List the pods for which a group gets no node: their ask pod is overdue, or maxNodes is reached.
 
-    The next group then asks. This one keeps its ask pods, because its machines may still come first. Their
-    age is the only state, so a new leader finds the same pods.
+    The next group then asks for them. This group keeps its ask pods, because its machines may still come
+    first. The age of the ask pods is the only state, so a new leader finds the same pods.
     """
     group, needs = planned.samples.group, planned.needs
     if not needs.nodes:

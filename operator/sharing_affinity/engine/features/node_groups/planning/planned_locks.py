@@ -1,4 +1,4 @@
-"""The devices that a plan gives to namespaces with lock limits. No node is added beyond a limit."""
+"""Counts the devices that a scale-up plan gives to namespaces. No node is added beyond a lock limit."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _Holds = Iterable[tuple[DeviceId, Hold]]
 
 
 def clean_among(holds: _Holds, ledger: Ledger) -> Iterator[DeviceId]:
-    """The devices that these holds would lock."""
+    """Yield the devices that have no holder now, and that these holds would lock."""
     return (device for device, hold in holds if hold.keys and not ledger.occupancy(device).holds)
 
 
@@ -23,14 +23,14 @@ class PlannedLocks:
     def __init__(self, state: Handle, now: float) -> None:
         self._state, self._now = state, now
         self._first: dict[tuple[str, str], dict[Hashable, PodKey]] = {}
-        """By driver and namespace, each further device with the first pod that gets it."""
+        """By driver and namespace, each device that the plan newly locks, with the first pod that gets it."""
 
     def _left(self, driver: str, pod: Pod) -> float:
         planned = self._first.get((driver, pod.meta.namespace), ())
         return View(self._state.reservations, pod, self._now).headroom(driver, planned)
 
     def allows(self, pod: Pod, clean: Iterable[DeviceId]) -> bool:
-        """Whether a pod may lock these devices."""
+        """Check whether the lock limits of a pod's namespace allow the pod to lock these clean devices."""
         if not self._state.lock_limits:
             return True
         counts = Counter(device[0] for device in set(clean))
@@ -47,7 +47,7 @@ class PlannedLocks:
         return all(self._left(driver, pod) > 0 for driver in self._drivers(pod))
 
     def add_unseen(self, pod: Pod) -> None:
-        """Count one device on a node whose devices are not known."""
+        """Count one device against the pod's lock limits, for a planned node whose devices are not known."""
         for driver in self._drivers(pod):
             self._first.setdefault((driver, pod.meta.namespace), {})[pod.key] = pod.key
 
@@ -57,7 +57,7 @@ class PlannedLocks:
             self._first[owner] = {device: key for device, key in devices.items() if key not in keys}
 
     def _drivers(self, pod: Pod) -> Iterator[str]:
-        """The drivers with limits whose devices the pod may lock, also if none is published yet."""
+        """Yield the drivers with lock limits whose devices the pod may lock, even unpublished devices."""
         state = self._state
         claims = state.open_claims(pod) if state.lock_limits else ()
         for _, spec in (way for claim in claims for one in claim.requests for way in one.alternatives()):

@@ -26,7 +26,10 @@ _MISSES: Final = 8
 
 @dataclass(slots=True, eq=False)
 class PlannedNode:
-    """A node like ``sample``. The real one has to meet ``required``. ``number`` counts from 0."""
+    """A node that the plan would add, like ``sample``. The real node has to meet ``required``.
+
+    ``number`` is its position among the group's planned nodes, from 0.
+    """
 
     number: int
     sample: Sample
@@ -38,7 +41,7 @@ class PlannedNode:
     amounts: dict[PodKey, list[tuple[str, int]]] = field(default_factory=dict)
     gang: GroupKey | None = None
     only: DeviceSearch | None = None
-    """The search of its pods, while all are equal."""
+    """The device search that all pods of the node share, or None once its pods differ."""
 
     def requests(self) -> dict[str, int]:
         total: dict[str, int] = {}
@@ -63,7 +66,10 @@ class PlannedNodes:
         """The nodes that are not known to be full, each with its number of refusals."""
 
     def candidates(self, offers: Offers) -> Iterator[PlannedNode]:
-        """Yield the nodes to try. When the caller asks for the next, the last one has refused a pod."""
+        """Yield the planned nodes to try for a pod: first with the pod's lock, then with a clean device.
+
+        A node counts as having refused a pod when the caller asks for the next node.
+        """
         for listed in (*(self._locked.get(lock, {}) for lock in offers.locks()), self._clean):
             for planned in tuple(listed):
                 offer = offers.by_sample.get(planned.sample)
@@ -75,7 +81,7 @@ class PlannedNodes:
                             del listed[planned]
 
     def add(self, pod: Pod, offers: Offers, planned: PlannedNode, search: DeviceSearch | None = None) -> bool:
-        """Put a pod on a planned node if it fits there. ``search`` replaces that of the offer."""
+        """Put a pod on a planned node, and return whether it fits. ``search`` replaces the offer's search."""
         fit, offer = offers.fit.of(pod), offers.by_sample[planned.sample]
         if fit.reason(planned.node) or not _zone(fit, planned.node) <= planned.required:
             return False
@@ -90,7 +96,7 @@ class PlannedNodes:
         return True
 
     def open(self, pod: Pod, offers: Offers) -> PlannedNode | None:
-        """Put a pod on a new node like the smallest sample that it fits on."""
+        """Plan a new node for a pod, like the smallest sample that the pod fits on. Returns it, or None."""
         if not self._locks.allows_node(pod):
             return None
         population = self._population
@@ -114,7 +120,7 @@ class PlannedNodes:
         return None
 
     def withdraw(self, pods: Collection[PodKey]) -> None:
-        """Take the latest pods off their nodes again. The nodes that were opened for them go."""
+        """Remove the pods that were planned last, and the planned nodes that were added only for them."""
         for key in pods:
             if (planned := self.of.pop(key, None)) is not None:
                 planned.pods.pop()
@@ -141,6 +147,6 @@ class PlannedNodes:
 
 
 def _zone(fit: NodeFit, node: Node) -> Required:
-    """Require the zone of a node if the neighbours of a pod make it matter."""
+    """Return a requirement for the node's zone, if inter-pod affinity or spreading makes the zone matter."""
     matters = fit.has_neighbours and ZONE in node.labels and looks_beyond_host(fit.pod, fit.neighbours)
     return one_of(ZONE, [node.labels[ZONE]]) if matters else frozenset()

@@ -57,7 +57,7 @@ from sharing_affinity.nodes.domains import ZONE
 
 T = TypeVar("T")
 _Only = Mapping[str, Collection[PodKey]]
-"""The groups that take only some pods, with these pods."""
+"""By name of a node group, the only pods that the group may plan nodes for."""
 _PATIENCE: Final = 5000
 """Maximum number of evaluations to wait for on behalf of one pod."""
 _ANY_NODE: Final = NodeGroup(
@@ -72,7 +72,7 @@ _ANY_NODE: Final = NodeGroup(
 
 
 class NodePlanner:
-    """Keeps the samples from one plan to the next."""
+    """Plans the nodes that pending pods need. It keeps the groups' samples from one plan to the next."""
 
     def __init__(self, state: Handle, groups: NodeGroups) -> None:
         self._state, self._groups = state, groups
@@ -110,7 +110,10 @@ class NodePlanner:
         return result
 
     def would_serve(self, pod: Pod, group: str, now: float) -> Steps[bool]:
-        """Check whether a new node of a group would help a pod. Without a name, it is like any node."""
+        """Check whether a new node of a group would help a pod.
+
+        If ``group`` is empty, the new node is like any existing node.
+        """
         result = ScaleUp({one.name: GroupNeeds() for one in self._follow_groups() if one.name == group})
         for samples in self._samples.values():
             if samples.group.name == group:
@@ -119,7 +122,7 @@ class NodePlanner:
         return pod.key in result.served
 
     def _follow_groups(self) -> list[NodeGroup]:
-        """Give each group its samples. Returns the groups by name."""
+        """Keep one `Samples` for each current node group. Returns the groups, sorted by name."""
         groups = {(name, g.meta.uid, g.generation): g for name, g in sorted(self._groups.groups.items())}
         self._samples = {
             key: self._samples.get(key) or Samples(self._state, group) for key, group in groups.items()
@@ -142,7 +145,7 @@ class NodePlanner:
     def _pass_on(
         self, packing: _Packing, waiting: Sequence[Party], result: ScaleUp, namespace: str, now: float
     ) -> Steps[None]:
-        """Plan the later groups again after each group that gets no node for some of its pods."""
+        """Plan the pods for which a node group gets no node again, in the later groups."""
         only: dict[str, set[PodKey]] = {}
         while len(left := packing.groups_except(only)) > 1:
             first, *later = left
@@ -165,7 +168,7 @@ class _Packing:
         self._zones = {value for label, value in state.labelled if label == ZONE}
         self._groups: dict[str, PlannedGroup] = {}
         self._sharing: dict[tuple[str, str], tuple[PlannedGroup, PlannedNode] | None] = {}
-        """Where the open claims are that pods name, and so may share. None: on an existing node."""
+        """The planned node of each unallocated claim that pods may share. None means an existing node."""
 
     def include(self, samples: Samples, needs: GroupNeeds, room: int) -> None:
         name, existing = samples.group.name, self._existing_nodes
@@ -204,7 +207,7 @@ class _Packing:
         self._result.expected = {name: tuple(pod for pod, _ in pods) for name, pods in planned if pods}
 
     def _all_or_none(self, gang: Sequence[Pod], needed: int) -> None:
-        """Take the latest pods out of the plan, unless enough of them have a place."""
+        """Remove the gang that was just planned from the plan, unless ``needed`` of its pods have a node."""
         usage, existing_nodes = self._population.usage, self._existing_nodes
         nodes = {pod.key: usage.placements()[pod.key] for pod in gang if pod.key in usage.placements()}
         spare = sum(pod.key in nodes or not still_waits(self._state, pod) for pod in gang) - needed
@@ -242,7 +245,7 @@ class _Packing:
         return None
 
     def _use_existing_nodes(self, pods: deque[Pod]) -> Steps[None]:
-        """Take the pods that fit on existing nodes out of ``pods``."""
+        """Plan the pods that fit on existing nodes there, and remove them from ``pods``."""
         existing_nodes, state = self._existing_nodes, self._state
         nodes = yield from self._when_ready(pods[0], partial(existing_nodes.nodes_for, pods))
         while nodes and pods:
@@ -297,7 +300,7 @@ class _Packing:
         return [c.key for c in self._state.open_claims(pod) if c.meta.name in names] if names else []
 
     def _follow(self, pod: Pod, found: Mapping[PlannedGroup, Offers]) -> None:
-        """Plan a pod where the claims are that it shares with planned pods. Raises `NotReady`."""
+        """Plan a pod on the node of the planned pods with which it shares a claim. Raises `NotReady`."""
         state, named = self._state, self._named_claims(pod)
         places = {self._sharing[key] for key in named if key in self._sharing}
         if len(places) != 1 or (place := places.pop()) is None:
@@ -325,7 +328,10 @@ class _Packing:
                 needs.unseen.add(wish.nodes)
 
     def _serve(self, needs: GroupNeeds, need: Need, driver: str) -> bool:
-        """Count a node, unless its pods were placed or deleted during the plan."""
+        """Add a needed node to the result, unless its pods were placed or deleted during the plan.
+
+        Returns whether the node was added.
+        """
         left = tuple(pod for pod in need.pods if still_waits(self._state, pod))
         if left:
             needs.nodes.append(need._replace(pods=left))
@@ -336,7 +342,10 @@ class _Packing:
 
 
 def _open(pod: Pod, found: Mapping[PlannedGroup, Offers]) -> tuple[PlannedGroup, PlannedNode] | None:
-    """Put a pod on a new node, or else let it wait for an unseen kind of node."""
+    """Plan a new node for a pod, and return its group and the node.
+
+    Returns None if no known kind of node fits. The pod may then ask for a kind that its group has not had.
+    """
     for group in sorted(found, key=lambda group: len(group.nodes.all) >= group.room):
         if (planned := group.nodes.open(pod, found[group])) is not None:
             return group, planned

@@ -1,7 +1,7 @@
 """Tells ``explain`` whether a node is requested that would help a refused pod.
 
 Only the status of a group proves a request. The operator may know more than a command: a node that has gone
-was too small, or the pod rests.
+was too small, or the pod is in back-off.
 """
 
 from __future__ import annotations
@@ -16,7 +16,10 @@ from sharing_affinity.engine.types import PodKey
 
 
 def request_for(state: Handle, known: NodeGroups, key: PodKey, autoscaler: str, now: float) -> Finding | None:
-    """``autoscaler`` is the title of one that runs in the cluster, or empty."""
+    """Return a finding on whether a new node is requested for a refused pod, or None if there is no news.
+
+    ``autoscaler`` is the title of the autoscaler that runs in the cluster, or empty.
+    """
     pod, planner = state.pods[key], NodePlanner(state, known)
     requests = (request for claim in state.open_claims(pod) for request in claim.requests)
     classes = {spec.device_class for request in requests for _, spec in request.alternatives()}

@@ -1,5 +1,8 @@
-"""Pods that need a kind of node that their group has not had: with other labels, larger, or in a zone that
-suits their neighbours. Its devices are unknown, so all pods of one kind ask for one node together."""
+"""Plans for pods that need a kind of node that their group has not had yet.
+
+Such a node has other labels, is larger, or is in a zone that suits the pod's neighbours. Its devices are
+unknown, so all pods that need one kind ask for one node together.
+"""
 
 from __future__ import annotations
 
@@ -22,28 +25,31 @@ from sharing_affinity.nodes.topology import looks_beyond_host
 
 @dataclass(slots=True)
 class UnseenKind:
-    """``pods`` have what each takes of a node."""
+    """A kind of node that the group has not had. ``pods`` has the pods that need it, with their requests."""
 
     constraints: Constraints
     larger: bool
     pods: dict[PodKey, tuple[Pod, dict[str, int]]] = field(default_factory=dict)
 
     def requests(self) -> dict[str, int]:
-        """The least of all pods. So if any of them fits on a node, the ask pod does."""
+        """Return the ask pod's requests: for each resource, the smallest request among the pods.
+
+        So if any of the pods fits on a node, the ask pod fits too.
+        """
         amounts = [own for _, own in self.pods.values()]
         common = (name for name in amounts[0] if all(name in own for own in amounts))
         return {name: min(own[name] for own in amounts) for name in common}
 
 
 class Unseen:
-    """The kinds of one group. ``zones`` are those of the cluster."""
+    """The kinds of nodes that one group needs, but has not had yet. ``zones`` are the cluster's zones."""
 
     def __init__(self, population: Population, zones: set[str], locks: PlannedLocks) -> None:
         self._population, self._zones, self._locks = population, zones, locks
         self.kinds: dict[tuple[Constraints, frozenset[str]], UnseenKind] = {}
 
     def add(self, pod: Pod, offers: Offers) -> bool:
-        """Add a pod that fits on no planned node, if another kind of node may help it."""
+        """Add a pod that fits on no planned node. Returns whether an unknown kind of node may help."""
         fit, node = offers.fit.of(pod), blank(offers.group.node_selector)
         if fit.volumes and fit.volumes.is_taken:
             return False
@@ -81,6 +87,9 @@ class Unseen:
 
 
 def _suits(neighbours: Neighbours, labels: dict[str, str]) -> bool:
-    """Whether a new node may do. It may have more labels than these."""
+    """Check whether a new node with these labels may satisfy a pod's inter-pod affinity and spreading.
+
+    The real node may have more labels.
+    """
     reason = neighbours.reason(blank(labels))
     return reason is None or reason.cause is Cause.SPREAD_LABEL

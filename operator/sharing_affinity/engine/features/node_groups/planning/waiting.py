@@ -22,19 +22,21 @@ _SHORTAGES: Final = (
     Cause.GANG_WITHOUT_ROOM,
 )
 Helps = Mapping[PodKey, bool]
-"""For the pods that repacking was tried for: whether it serves them. None in its place: it is off."""
+"""For each pod that repacking was tried for, whether it makes room. None is passed if it is off."""
 
 
 class Batch(NamedTuple):
-    """Equal pods, the oldest first. ``certain``: they fit on no existing node, also not in a moment."""
+    """Equal pending pods, the oldest first. If ``certain``, they fit on no existing node, now or soon."""
 
     pods: list[Pod]
     certain: bool
 
 
 class Party(NamedTuple):
-    """Pods that are planned in one go: one batch, or those of a gang. With fewer than ``needed``, none
-    starts."""
+    """Pending pods that are planned together: one batch, or all batches of a gang.
+
+    If fewer than ``needed`` pods get a node, none of them starts.
+    """
 
     batches: list[Batch]
     needed: int
@@ -43,7 +45,11 @@ class Party(NamedTuple):
 def parties(
     state: Handle, groups: Iterable[NodeGroup], resting: frozenset[str], helps: Helps | None
 ) -> list[Party]:
-    """A batch with one of the ``resting`` UIDs is left out: a node would not serve its other pods either."""
+    """Return the pending pods that more nodes could help, grouped and ordered for planning.
+
+    A batch is left out if one of its pods is in back-off (``resting``), because a node would not serve its
+    other pods either.
+    """
     found: list[Party] = []
     gangs: dict[GroupKey, Party] = {}
     refused = Counter(group_key(pod) for pod in _refused_members(state))
@@ -61,9 +67,9 @@ def parties(
 
 
 def undecided_since(state: Handle, helps: Helps | None) -> str | None:
-    """Return the creationTimestamp of the oldest pod that `parties` leaves out until its next turn.
+    """Return the creationTimestamp of the oldest pod that the plan leaves out until the pod's next attempt.
 
-    Repacking is tried for one of several equal pods. When that one gets a node, the others lack its answer.
+    Repacking is tried for one of several equal pods. When that pod gets a node, the others lack a result.
     """
     times = [state.pending.undecided_since()]
     for answer, keys, current in state.pending.refused():
@@ -73,7 +79,7 @@ def undecided_since(state: Handle, helps: Helps | None) -> str | None:
 
 
 def _refused_members(state: Handle) -> Iterator[Pod]:
-    """The members of gangs that the operator cannot place. As in a decision, the others count as fitting."""
+    """Yield the gang members that the operator cannot place. The others count as fitting."""
     for answer, keys, _ in state.pending.refused():
         if answer.reason not in (Reason.NOT_OURS, Reason.EXTRACTION_PENDING, Reason.WAITING):
             pods = (state.pods[key] for key in keys)
@@ -81,7 +87,10 @@ def _refused_members(state: Handle) -> Iterator[Pod]:
 
 
 def _batches(state: Handle, groups: Iterable[NodeGroup], helps: Helps | None) -> list[Batch]:
-    """Pods with constraints come first within a priority, because the others can fill up their nodes."""
+    """Return the pods that lack a node, in batches of equal pods, the highest priority first.
+
+    Within a priority, pods with node constraints come first, because other pods can fill up their nodes.
+    """
     found = []
     for answer, keys, current in state.pending.refused():
         if _is_shortage(answer) and not (answer.finding is None and _awaits_repacking(state, helps, keys)):
@@ -130,7 +139,7 @@ def _is_on_its_way(state: Handle, key: PodKey) -> bool:
 
 
 def still_waits(state: Handle, pod: Pod) -> bool:
-    """Pods come and go between the steps of a plan."""
+    """Check whether a pod still needs a node. Pods may be placed or deleted between the steps of a plan."""
     exists = pod.key in state.pending and state.pods[pod.key].meta.uid == pod.meta.uid
     has_node = pod.key in state.usage.placements() and not state.reservations.awaits_victims(pod)
     return exists and not has_node and not state.is_served(pod)
