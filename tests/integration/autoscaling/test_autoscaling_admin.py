@@ -54,7 +54,7 @@ def report_ready(cluster, group):
     cluster.request("PATCH", f"{GROUPS}/{group}/status", status, content_type=MERGE)
 
 
-def test_doctor_follows_the_set_up(own_control_plane):
+def test_doctor_reports_what_is_missing_at_each_step_of_setting_up_node_groups(own_control_plane):
     cluster, site = own_control_plane, Site(own_control_plane, "default")
     install(cluster)
     admin = site.caller("admin", role="sharing-affinity-admin")
@@ -111,7 +111,9 @@ def test_doctor_follows_the_set_up(own_control_plane):
 
 
 @pytest.mark.parametrize("orphaned", [False, pytest.param(True, marks=pytest.mark.long)])
-def test_definition_and_rights_can_come_after_the_upgrade(own_control_plane, orphaned):
+def test_node_groups_work_when_their_crd_and_rbac_are_installed_after_the_operator_starts(
+    own_control_plane, orphaned
+):
     cluster, site = own_control_plane, Site(own_control_plane, "default")
     kubeconfig, role = install(cluster), f"{RBAC}/clusterroles/{ACCOUNT}"
     cluster.kubectl("delete", "crd", "sharingaffinitynodegroups.sharingaffinity.dev")
@@ -140,7 +142,7 @@ def test_definition_and_rights_can_come_after_the_upgrade(own_control_plane, orp
             eventually("the pod to go", lambda: not cluster.request("GET", PODS)["items"], 90, operator)
 
 
-def test_every_removal_takes_the_pods_along(own_control_plane):
+def test_placeholder_pods_are_deleted_by_group_deletion_cleanup_and_uninstall(own_control_plane):
     cluster = own_control_plane
     install(cluster)
     allow(cluster)

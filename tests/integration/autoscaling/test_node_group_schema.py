@@ -72,31 +72,35 @@ def cluster(request):
 
 
 @pytest.mark.parametrize(("field", "value", "problem"), PLACEMENT + OTHERS, ids=lambda value: str(value)[:30])
-def test_fields(cluster, tmp_path, capsys, field, value, problem):
+def test_api_server_and_lint_accept_and_reject_the_same_node_group_fields(
+    cluster, tmp_path, capsys, field, value, problem
+):
     group, cli = node_group(**{field: value}), Cli(tmp_path, capsys)
     for said in (refusal(cluster, GROUPS, group), cli.run("lint", "-f", cli.file(group))[1]):
         assert (f"spec.{field}" in said and problem in said) if problem else not said, said
 
 
 @pytest.mark.parametrize(("field", "value", "problem"), PLACEMENT, ids=lambda value: str(value)[:30])
-def test_a_pod_has_the_same_rules(control_plane, field, value, problem):
+def test_pod_accepts_the_same_node_selectors_and_tolerations_as_a_node_group(
+    control_plane, field, value, problem
+):
     pod = {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i"}], field: value}}
     assert bool(refusal(control_plane, "/api/v1/namespaces/default/pods", pod)) == bool(problem)
 
 
-def test_the_name_is_a_label_value(cluster):
+def test_node_group_name_longer_than_63_characters_is_rejected(cluster):
     selector = {"pool": "nics"}
     assert refusal(cluster, GROUPS, node_group("n" * 63, nodeSelector=selector)) == ""
     assert "at most 63 characters" in refusal(cluster, GROUPS, node_group("n" * 64, nodeSelector=selector))
 
 
 @pytest.mark.parametrize("autoscaler", ["karpenter", "cluster-autoscaler"])
-def test_the_examples_are_valid(cluster, autoscaler):
+def test_api_server_accepts_the_example_node_groups(cluster, autoscaler):
     example = yaml.safe_load((ROOT / f"examples/node-group-{autoscaler}.yaml").read_text())
     assert refusal(cluster, GROUPS, example) == ""
 
 
-def test_kubectl_shows_the_numbers(control_plane):
+def test_kubectl_get_shows_the_counts_and_readiness_of_a_node_group(control_plane):
     made = control_plane.request("POST", GROUPS, node_group("columns"))
     try:
         ready = {"type": "Ready", "status": "True", "reason": "Active", "message": ""}

@@ -129,7 +129,7 @@ def test_placeholders_come_and_go_with_the_pods_that_need_them(fleet):
     assert fleet.kept() == {node}
 
 
-def test_the_maximum_holds_across_a_restart(fleet, restart):
+def test_max_nodes_holds_across_a_restart_of_the_operator(fleet, restart):
     one_full_node(fleet, maxNodes=2)
     fleet.run("cdefg")
     fleet.until("the limit", lambda: fleet.condition("Limited") == ("True", "MaxNodesReached"))
@@ -166,7 +166,7 @@ def test_a_node_without_devices_pauses_the_group_across_a_restart(fleet, restart
     assert [pod["spec"]["nodeName"] for pod in fleet.pods(BLOCK)] == [node]
 
 
-def test_kubectl_drain_needs_no_force(fleet):
+def test_kubectl_drain_of_a_node_with_a_placeholder_needs_no_force(fleet):
     drained = one_full_node(fleet)
     fleet.cluster.kubectl("drain", drained)
     new = add_nodes(fleet, 1)
@@ -228,7 +228,7 @@ def refused_by_the_scheduler(fleet):
 @pytest.mark.parametrize(
     "fleet", [Machine(boot=0.2, driver=0.3, devices=1)], indirect=True, ids=["one-device"]
 )
-def test_no_ask_pod_goes_to_a_drained_node_or_to_one_without_cpu(fleet):
+def test_node_request_stays_pending_beside_nodes_with_a_drained_device_or_without_cpu(fleet):
     fleet.declare(autoscaler="ClusterAutoscaler")
     fleet.run("a")
     (drained,) = add_nodes(fleet, 1)
@@ -247,7 +247,7 @@ def test_no_ask_pod_goes_to_a_drained_node_or_to_one_without_cpu(fleet):
     assert max(map(fleet.asked_on().count, (drained, full))) <= 1
 
 
-def test_mistyped_selectors_leave_the_last_place_to_an_important_pod(fleet):
+def test_high_priority_pod_displaces_a_node_request_with_a_mistyped_selector_at_max_nodes(fleet):
     one_full_node(fleet, maxNodes=2)
     for subnet, typo in zip("xy", ("sdd", "ssdd"), strict=True):
         fleet.run(subnet, nodeSelector={"disk": typo})
@@ -276,7 +276,7 @@ def test_a_dead_node_and_expendable_pods_get_no_placeholder(fleet):
 
 
 @pytest.mark.parametrize(("minimum", "memory"), [({}, "0"), ({"memory": "16Mi"}, "16Mi")])
-def test_a_limit_range_costs_no_second_ask_pod(fleet, minimum, memory):
+def test_limit_range_that_changes_a_placeholder_causes_no_second_node_request(fleet, minimum, memory):
     with limit_range(fleet.cluster, min=minimum, default={"cpu": "10m", "memory": "16Mi"}):
         fleet.declare()
         fleet.run("a", cpu="1")
@@ -286,7 +286,7 @@ def test_a_limit_range_costs_no_second_ask_pod(fleet, minimum, memory):
         assert ask["spec"]["containers"][0]["resources"]["requests"] == {"cpu": "1", "memory": memory}
 
 
-def test_a_pod_with_node_local_storage_gets_a_node_and_rests_alone_if_that_has_no_storage(fleet):
+def test_pod_whose_new_node_lacks_local_storage_backs_off_without_pausing_the_group(fleet):
     node, name = one_full_node(fleet), fleet.name
     claim = volumes.claim("data", storage_class=name, metadata={"namespace": name})
     capacity = {**volumes.capacity(node, 10, name), "metadata": {"name": name, "namespace": name}}

@@ -55,7 +55,7 @@ def changed(group, change):
 
 
 @pytest.mark.parametrize("autoscaler", ["Karpenter", "ClusterAutoscaler"])
-def test_the_pods_of_the_operator_are_admitted(cluster, group, autoscaler):
+def test_policy_admits_the_placeholder_pods_of_the_operator(cluster, group, autoscaler):
     view = parse_node_group({**group, "spec": {**group["spec"], "autoscaler": autoscaler}})
     zone = NodeSelector((Term((Requirement("zone", "In", ("b",)),), ()),))
     requests = {"cpu": 900, "memory": 2**30, "example.com/gpu": 1, "hugepages-2Mi": 2**21}
@@ -80,7 +80,7 @@ ADDITIONS = {
 
 
 @pytest.mark.parametrize("change", ADDITIONS.values(), ids=ADDITIONS)
-def test_what_platforms_add_is_admitted(cluster, group, change):
+def test_policy_admits_placeholders_with_fields_that_platforms_commonly_add(cluster, group, change):
     assert refusal(cluster, PODS, changed(group, change)) == ""
 
 
@@ -126,11 +126,11 @@ DEVIATIONS = {
 
 
 @pytest.mark.parametrize(("change", "message"), DEVIATIONS.values(), ids=DEVIATIONS)
-def test_other_pods_are_refused(cluster, group, change, message):
+def test_policy_refuses_pods_that_differ_from_a_placeholder(cluster, group, change, message):
     assert message in refusal(cluster, PODS, changed(group, change))
 
 
-def test_a_placeholder_cannot_become_another_pod(cluster, group):
+def test_policy_refuses_a_new_image_or_an_ephemeral_container_for_a_placeholder(cluster, group):
     path = f"{PODS}/{cluster.request('POST', PODS, pods_of(group)[1])['metadata']['name']}"
 
     def patched(path, **change):
@@ -143,12 +143,12 @@ def test_a_placeholder_cannot_become_another_pod(cluster, group):
     assert refusal(cluster, path, {"metadata": {"ownerReferences": None}}, "PATCH", content_type=MERGE) == ""
 
 
-def test_other_namespaces_are_not_affected(cluster):
+def test_placeholder_policy_does_not_affect_other_namespaces(cluster):
     pod = {"metadata": {"name": "plain"}, "spec": {"containers": [{"name": "c", "image": "busybox"}]}}
     assert refusal(cluster, "/api/v1/namespaces/default/pods", pod) == ""
 
 
-def test_the_right_ends_at_the_namespace(cluster):
+def test_operator_may_create_pods_only_in_the_placeholder_namespace(cluster):
     def may(verb, namespace):
         user = f"--as=system:serviceaccount:{SYSTEM}:{ACCOUNT}"
         return cluster.kubectl("auth", "can-i", verb, "pods", "-n", namespace, user, check=False).strip()

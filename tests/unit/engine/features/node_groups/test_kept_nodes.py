@@ -35,7 +35,7 @@ def annotated(world):
     }
 
 
-def test_the_annotation_passes_to_another_holder():
+def test_safe_to_evict_annotation_moves_to_another_holder_when_its_pod_ends():
     world = running()
     assert annotated(world) == {"first": {SAFE: "false"}}
     world.end("first")
@@ -51,7 +51,7 @@ def test_a_node_of_karpenter_is_kept_until_it_is_cordoned():
 
 
 @pytest.mark.parametrize("keys", [[], [PREFERRED]])
-def test_a_driver_without_required_keys_keeps_no_node(keys):
+def test_node_is_not_protected_from_scale_down_when_its_driver_has_no_required_keys(keys):
     adopted = o.node(), o.device_slice([o.device("eth1", fence=False)]), o.fence_rule()
     world = running(*adopted, o.affinity_driver([o.SUBNET]))
     assert annotated(world)
@@ -59,12 +59,12 @@ def test_a_driver_without_required_keys_keeps_no_node(keys):
     assert annotated(world) == {}
 
 
-def test_the_word_of_an_owner_stays_if_another_pod_can_keep_the_node():
+def test_users_safe_to_evict_annotation_is_unchanged_if_another_pod_can_keep_the_node():
     assert annotated(running(first={SAFE: "true"})) == {"first": {SAFE: "true"}, "second": {SAFE: "false"}}
     assert annotated(running(second={SAFE: "false"})) == {"second": {SAFE: "false"}}
 
 
-def test_the_word_of_an_owner_counts_for_moves_and_is_restored():
+def test_overwritten_safe_to_evict_annotation_still_counts_for_moves_and_is_restored():
     world = running(first={SAFE: "true"}, second={SAFE: "true"})
     assert annotated(world)["first"] == {SAFE: "false"}
     pod = parse_pod(world.objects["Pod", "default", "first"])
@@ -74,5 +74,5 @@ def test_the_word_of_an_owner_counts_for_moves_and_is_restored():
 
 
 @pytest.mark.parametrize("text", ["", "[]", '{"version": 1, "annotation": "other"}', '{"version": 2}'])
-def test_an_invalid_mark_means_nothing(text):
+def test_invalid_marker_does_not_make_safe_to_evict_count_as_written_by_the_operator(text):
     assert not scale_down.read({scale_down.ANNOTATION: text, SAFE: "false"}).ours

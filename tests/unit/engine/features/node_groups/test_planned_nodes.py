@@ -29,26 +29,26 @@ def running(w):
 
 
 @pytest.mark.parametrize("has_sample", [True, False])
-def test_a_volume_for_one_pod_needs_one_node_and_then_none(has_sample):
+def test_pods_that_share_a_read_write_once_pod_volume_get_only_one_new_node(has_sample):
     w = emptied(*ALONE) if has_sample else Scaling(node_group(), *ALONE)
     w.want(*"a" * 24, volumes=v.mounts("data"))
     assert (planned(w), running(w), planned(w)) == ([1], 1, [])
 
 
-def test_a_disk_serves_one_pod_of_each_node():
+def test_pods_with_the_same_iscsi_disk_are_planned_on_one_new_node_each():
     w = emptied()
     w.want(*"aaaa", volumes=[DISK])
     assert (planned(w), running(w)) == ([1, 1, 1, 1], 4)
 
 
-def test_each_free_volume_is_planned_once():
+def test_each_unbound_persistent_volume_is_planned_for_only_one_pod():
     w = emptied(v.storage_class(), v.volume("x"), v.volume("y"), *(v.claim(name) for name in "abc"))
     for name in "abc":
         w.want("a", volumes=v.mounts(name))
     assert (planned(w), running(w)) == ([2], 2)
 
 
-def test_a_new_node_attaches_as_many_volumes_as_its_sample():
+def test_planned_node_has_the_volume_attach_limit_of_the_node_it_is_modelled_on():
     w = emptied(v.csi_node("former", {v.CSI: 2}), v.storage_class("cloud", v.CSI))
     for name in "abcde":
         w.show(v.claim(name, storage_class="cloud"))
@@ -57,7 +57,7 @@ def test_a_new_node_attaches_as_many_volumes_as_its_sample():
 
 
 @pytest.mark.parametrize("repelling", ["pod", "agent"])
-def test_a_pod_that_cannot_run_beside_a_daemon_set_needs_no_node(repelling):
+def test_no_node_is_planned_for_a_pod_that_anti_affinity_keeps_from_a_daemonset_pod(repelling):
     def avoiding(app):
         term = {"topologyKey": v.HOST, "labelSelector": {"matchLabels": {"app": app}}}
         return {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}

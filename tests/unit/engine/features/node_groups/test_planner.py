@@ -42,7 +42,7 @@ def near(kind, key, app="web"):
     return {"affinity": {kind: {"requiredDuringSchedulingIgnoredDuringExecution": [rule]}}}
 
 
-def test_without_devices_a_pod_is_told_of_its_group_and_asks_for_one_node():
+def test_pods_without_any_device_name_their_node_group_and_request_one_node():
     world = Scaling()
     first, *_ = world.want(*"abcde")
     assert world.answers[first].reason is Reason.NOT_OURS
@@ -75,7 +75,7 @@ def test_without_devices_a_pod_is_told_of_its_group_and_asks_for_one_node():
         ("aaa", {"labels": {"app": "web"}, **near("podAffinity", HOST)}, 1),
     ],
 )
-def test_pods_are_packed_by_locks_capacity_and_the_filters_of_a_decision(subnets, pod, nodes):
+def test_pods_are_packed_onto_new_nodes_by_locks_capacity_and_scheduler_filters(subnets, pod, nodes):
     world = emptied()
     names = world.want(*subnets, **pod)
     plan = world.plan()
@@ -103,7 +103,7 @@ def test_daemonsets_take_cpu_and_devices_of_each_new_node():
     assert len(world.wishes()) == 7
 
 
-def test_the_keep_pod_takes_a_place_on_each_new_node():
+def test_placeholder_pod_counts_against_the_pod_limit_of_each_new_node():
     world = emptied(allocatable={"pods": "3"})
     world.want(*"aaaaaa")
     assert len(world.wishes()) == 3
@@ -131,7 +131,7 @@ HOPELESS_ON_SAMPLE = {
 
 
 @pytest.mark.parametrize("case", [*HOPELESS, *HOPELESS_ON_SAMPLE])
-def test_a_pod_that_no_new_node_helps_asks_for_nothing(case):
+def test_no_node_is_requested_for_a_pod_that_no_new_node_would_help(case):
     worlds = [emptied(), Scaling(node_group())] if case in HOPELESS else [emptied()]
     for world in worlds:
         world.want("a", **(HOPELESS | HOPELESS_ON_SAMPLE)[case])
@@ -152,7 +152,7 @@ def test_only_taints_that_the_group_tolerates_stay_on_a_new_node():
     assert len(world.wishes()) == 1
 
 
-def test_a_pod_asks_for_nothing_while_its_victims_end_but_does_while_they_stay():
+def test_preemptor_requests_a_node_only_while_the_eviction_of_its_victims_is_refused():
     for refusing, nodes in (set(), 0), ({"victim"}, 1):
         world = Scaling(node_group(), *machine("node-a", devices=1), budget("none", 1), mode="evict")
         world.refusing = refusing
@@ -163,7 +163,7 @@ def test_a_pod_asks_for_nothing_while_its_victims_end_but_does_while_they_stay()
         assert len(world.wishes()) == nodes
 
 
-def test_constraints_go_to_the_ask_pod_and_other_pods_fill_its_node():
+def test_node_request_has_the_pods_constraints_and_other_pods_fill_that_node():
     world = Scaling(node_group())
     world.remember(labels={ZONE: "a"})
     world.remember("in-b", labels={ZONE: "b"})
@@ -174,7 +174,7 @@ def test_constraints_go_to_the_ask_pod_and_other_pods_fill_its_node():
     assert [required(wish) for wish in world.wishes()] == [[{ZONE: ("b",)}], [{ZONE: ("c",)}]]
 
 
-def test_a_volume_that_fits_everywhere_is_no_constraint():
+def test_volume_without_node_affinity_does_not_constrain_the_requested_node():
     world = Scaling(node_group(), volumes.volume("data", phase="Bound"), volumes.claim("data", "data"))
     world.remember(labels={ZONE: "a"})
     world.remember("in-b", labels={ZONE: "b"})
@@ -192,7 +192,7 @@ def test_a_node_with_a_rare_label_is_remembered_for_the_pods_that_need_it():
     assert world.wishes() == []
 
 
-def test_a_volume_brings_its_zone():
+def test_node_is_requested_in_the_zone_of_the_pods_volume():
     world = emptied(labels={ZONE: "a"})
     world.show(volumes.volume("far", {ZONE: "b"}, phase="Bound"), volumes.claim("far", "far"))
     world.show(volumes.volume("local", {HOST: "former"}, phase="Bound"), volumes.claim("local", "local"))
@@ -226,7 +226,7 @@ def test_each_pod_gets_the_smallest_instance_type_that_it_fits_on():
     assert [required(wish) for wish in world.wishes()] == [[{TYPE: ("large",)}], []]
 
 
-def test_only_karpenter_is_asked_for_a_node_that_is_larger_than_all_samples():
+def test_only_karpenter_is_asked_for_a_node_larger_than_all_known_nodes():
     for autoscaler, requests in ("Karpenter", [{"cpu": 12000}]), ("ClusterAutoscaler", []):
         world = emptied(node_group(autoscaler=autoscaler))
         world.want("a", **o.cpu("100"))
@@ -234,7 +234,7 @@ def test_only_karpenter_is_asked_for_a_node_that_is_larger_than_all_samples():
         assert [wish.requests for wish in world.wishes()] == requests
 
 
-def test_devices_of_kube_scheduler_limit_a_node_too():
+def test_devices_that_kube_scheduler_allocates_also_limit_the_pods_of_a_planned_node():
     world = Scaling(node_group(), o.device_class("gpu", selectors=[o.cel(f'device.driver == "{GPU}"')]))
     world.show(o.device_slice([{"name": "gpu0"}], "former-gpu", "former", driver=GPU))
     world.remember()
@@ -246,7 +246,7 @@ def test_devices_of_kube_scheduler_limit_a_node_too():
     assert len(world.wishes()) == 3
 
 
-def test_a_device_of_no_node_brings_a_node_only_for_a_pod_that_it_has_room_for():
+def test_pod_requests_a_node_for_a_network_attached_device_only_if_the_device_has_room():
     fabric = o.device_slice([o.device("link", "4")], pool="fabric", allNodes=True)
     world = Scaling(node_group(), o.node("node-a", POOL), fabric, o.metadata_slice(pool="fabric"))
     world.want("a", **o.cpu("8"))
@@ -256,7 +256,7 @@ def test_a_device_of_no_node_brings_a_node_only_for_a_pod_that_it_has_room_for()
     assert [wish.requests for wish in world.wishes()] == [{"cpu": 1000}]
 
 
-def test_a_further_claim_for_a_device_of_no_node_does_not_stop_the_plan():
+def test_node_is_requested_for_a_pod_with_a_second_claim_for_a_network_attached_device():
     world = emptied()
     world.show(o.device_class("gpu", selectors=[o.cel(f'device.driver == "{GPU}"')]))
     world.show(o.device_slice([{"name": "gpu0"}], pool="rack", driver=GPU, allNodes=True))
@@ -275,28 +275,28 @@ def test_pods_that_share_a_claim_need_one_node():
     assert [wish.requests for wish in world.wishes()] == [{"cpu": 5000}]
 
 
-def test_a_driver_that_a_rule_fences_is_planned_for():
+def test_nodes_are_planned_for_a_driver_that_a_device_taint_rule_fences():
     world = Scaling(node_group(), o.affinity_driver(), o.fence_rule(), o.node("node-a", POOL))
     world.show(o.device_slice([o.device("eth0", "4", fence=False)]))
     world.want(*"abc")
     assert len(world.wishes()) == 2
 
 
-def test_the_next_group_takes_what_the_maximum_of_the_first_leaves():
+def test_second_node_group_requests_the_nodes_beyond_the_first_groups_maximum():
     spare = node_group("spare", nodeSelector={"pool": "spare"})
     world = Scaling(node_group(maxNodes=2), spare, *machine("a"), *machine("b", labels={"pool": "spare"}))
     world.want(*"abcd", *"efghij")
     assert (len(world.wishes("nics")), len(world.wishes("spare"))) == (1, 2)
 
 
-def test_without_a_group_the_nodes_are_counted_all_the_same():
+def test_missing_nodes_are_counted_even_without_a_node_group():
     world = Scaling(*machine("node-a"))
     world.want(*"abcde")
     plan = world.plan()
     assert (plan.groups, plan.nodes, len(plan.served)) == ({}, {o.DRIVER: 2}, 3)
 
 
-def test_a_change_of_the_spec_forgets_the_samples():
+def test_node_group_forgets_its_known_node_types_when_its_spec_changes():
     world = emptied()
     world.want("a", slots="99")
     assert world.wishes() == []
@@ -304,7 +304,7 @@ def test_a_change_of_the_spec_forgets_the_samples():
     assert len(world.wishes()) == 1
 
 
-def test_a_node_that_shuts_down_does_not_spoil_its_sample():
+def test_node_that_loses_devices_at_shutdown_does_not_shrink_the_model_for_new_nodes():
     world = Scaling(node_group(), *machine("node-a"))
     world.plan()
     world.show(*machine("node-a", devices=1))
@@ -315,7 +315,7 @@ def test_a_node_that_shuts_down_does_not_spoil_its_sample():
     assert len(world.wishes()) == 2
 
 
-def test_a_device_that_was_freed_serves_one_lock_before_the_queue_gets_to_it():
+def test_scale_up_plan_uses_a_freed_device_before_the_pending_pods_are_retried():
     world = Scaling(node_group(), *machine("node-a"))
     first, *_ = world.want(*"ab", *"cdeff")
     before = memory.fingerprint(world.engine)
@@ -328,7 +328,7 @@ def test_a_device_that_was_freed_serves_one_lock_before_the_queue_gets_to_it():
     assert memory.fingerprint(world.engine) == before
 
 
-def test_a_device_whose_taint_is_too_young_counts():
+def test_scale_up_plan_counts_on_a_device_whose_fence_is_still_settling():
     world = Scaling(node_group(), fence_settle=10.0)
     world.want(*"abc")
     world.boot("node-a")
@@ -337,7 +337,7 @@ def test_a_device_whose_taint_is_too_young_counts():
     assert (world.locks(), set(plan.expected), plan.nodes.total()) == ({}, {"node-a"}, 1)
 
 
-def test_pods_that_are_placed_or_deleted_between_the_steps_do_not_count():
+def test_pods_deleted_between_the_steps_of_a_scale_up_plan_get_no_node():
     world = emptied()
     names = world.want(*"abcdef")
     steps = world.engine.scale_up(world.now)
@@ -348,7 +348,7 @@ def test_pods_that_are_placed_or_deleted_between_the_steps_do_not_count():
     assert finish(steps).nodes.total() == 1
 
 
-def test_a_new_plan_is_urgent_only_when_other_pods_lack_a_node():
+def test_queue_revision_changes_only_when_the_set_of_pods_without_a_node_changes():
     world = Scaling(node_group(), *machine("node-a"))
     world.want(*"ab")
     revisions = [world.engine.queue_revision()]
@@ -382,7 +382,7 @@ def test_a_gang_asks_only_if_enough_members_fit_within_the_maximum(needed, nodes
     assert (len(needs.nodes), needs.limited, needs.pods, plan.nodes.total()) == (nodes, limited, 5, 3)
 
 
-def test_a_node_that_has_come_for_a_gang_and_lacks_a_driver_leaves_the_gang_within_the_maximum():
+def test_gang_stays_within_max_nodes_while_its_first_new_node_is_still_starting():
     world = emptied(node_group(maxNodes=2))
     world.show(*gang(4, *"abcd"))
     world.wait(10)
@@ -414,7 +414,7 @@ REFUSED_ON_ANY_NODE = {
 
 
 @pytest.mark.parametrize("case", REFUSED_ON_ANY_NODE)
-def test_a_pod_that_only_seems_to_lack_a_node_while_there_is_none_asks_for_nothing(case):
+def test_empty_group_requests_no_node_for_a_pod_that_every_node_would_refuse(case):
     """Otherwise nodes would come and go for ever."""
     world = emptied()
     world.show(*REFUSED_ON_ANY_NODE[case])

@@ -20,7 +20,7 @@ def explain(capsys):
     return text
 
 
-def test_a_group_is_missing_only_beside_an_autoscaler_and_if_a_node_would_help(explain):
+def test_explain_suggests_a_node_group_only_with_an_autoscaler_and_if_a_node_would_help(explain):
     world = Scaling(*machine("n1"))
     *_, locked_out = world.want(*"abc")
     (too_large,) = world.want("a", slots="99")
@@ -28,7 +28,7 @@ def test_a_group_is_missing_only_beside_an_autoscaler_and_if_a_node_would_help(e
     assert "node group" not in explain(world, locked_out, "") + explain(world, too_large)
 
 
-def test_a_request_is_named_from_its_start_and_only_for_pods_that_it_helps(explain):
+def test_explain_reports_a_node_request_only_for_the_pods_that_the_node_would_help(explain):
     world = Scaling(node_group(), *machine("n1"))
     *_, pod = world.want(*"abc")
     (too_large,) = world.want("a", slots="99")
@@ -41,7 +41,7 @@ def test_a_request_is_named_from_its_start_and_only_for_pods_that_it_helps(expla
     assert "none came in time" in explain(world, pod)
 
 
-def test_a_pod_is_not_told_to_wait_after_a_node_that_was_too_small(explain):
+def test_explain_does_not_advise_waiting_when_the_groups_nodes_are_too_small(explain):
     world = Scaling(node_group(autoscaler="ClusterAutoscaler"))
     world.remember()
     (pod,) = world.want("a", **o.cpu("12"))
@@ -50,7 +50,7 @@ def test_a_pod_is_not_told_to_wait_after_a_node_that_was_too_small(explain):
     assert "wait" not in said + world.answers[pod].finding.sentence
 
 
-def test_the_maximum_is_named_until_it_is_raised(explain):
+def test_explain_reports_max_nodes_until_the_limit_is_raised(explain):
     world = Scaling(node_group(maxNodes=1), *machine("n1"))
     *_, pod = world.want(*"abc")
     world.steer()

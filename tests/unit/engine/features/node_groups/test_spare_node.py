@@ -84,7 +84,7 @@ class Shrinking(Scaling):
         (["a", ""], None),
     ],
 )
-def test_the_least_used_node_whose_holders_fit_on_nodes_in_use_is_spare(nodes, spare):
+def test_least_used_node_is_offered_for_removal_if_its_holders_fit_on_other_used_nodes(nodes, spare):
     assert Shrinking(*nodes).spare() == spare
 
 
@@ -96,11 +96,11 @@ def test_a_node_stays_if_one_of_its_pods_could_take_the_device_that_another_need
 
 
 @pytest.mark.parametrize(("cpu", "spare"), [("2", "n0"), ("2100m", None)])
-def test_all_pods_of_the_node_need_cpu(cpu, spare):
+def test_node_is_offered_for_removal_only_if_other_nodes_have_cpu_for_all_its_pods(cpu, spare):
     assert Shrinking("ab", "ab", a=o.cpu(cpu), b=o.cpu(cpu)).spare() == spare
 
 
-def test_a_node_always_has_a_placeholder_and_is_kept_again_when_the_room_is_taken():
+def test_node_offered_for_removal_is_kept_again_without_a_gap_when_the_room_is_taken():
     world = Shrinking("a", "bb")
     world.show(node_group(generation=2, autoscaler="ClusterAutoscaler"))
     assert world.spare() is None
@@ -117,7 +117,7 @@ def test_a_node_always_has_a_placeholder_and_is_kept_again_when_the_room_is_take
     ]
 
 
-def test_a_node_that_the_autoscaler_leaves_gives_the_next_one_a_turn():
+def test_next_node_is_offered_for_removal_when_the_autoscaler_does_not_remove_the_first():
     world = Shrinking("a", "aa", "aaa")
     for node in "n0", "n1", "n2", "n0":
         assert world.spare() == node
@@ -127,7 +127,7 @@ def test_a_node_that_the_autoscaler_leaves_gives_the_next_one_a_turn():
 
 
 def turns(world, count, between=lambda: None):
-    """Return the spare nodes of so many turns, in which the autoscaler removes none."""
+    """Return the node that is offered for removal in each of ``count`` turns. The autoscaler removes none."""
     found = []
     for _ in range(count):
         found.append(world.spare())
@@ -136,17 +136,17 @@ def turns(world, count, between=lambda: None):
     return found
 
 
-def test_each_node_gets_its_turns_however_many_the_autoscaler_leaves():
+def test_all_nodes_are_offered_for_removal_in_turn_while_the_autoscaler_removes_none():
     least_used = sorted(f"n{number}" for number in range(12))
     assert turns(Shrinking(*"a" * 12, "aa"), 26) == [*least_used, "n12"] * 2
 
 
-def test_a_new_leader_goes_on_behind_the_node_in_the_status():
+def test_new_leader_offers_the_node_after_the_one_in_the_status_for_removal():
     world = Shrinking("aaa", "a", "aa")
     assert turns(world, 6, lambda: (world.fail_over(), world.run())) == ["n1", "n2", "n0"] * 2
 
 
-def test_a_turn_that_is_cut_short_counts():
+def test_next_node_is_offered_for_removal_after_an_interrupted_offer():
     world = Shrinking("a", "aa", "aaa")
     for node in "n0", "n1", "n2", "n0":
         assert world.spare() == node
@@ -155,7 +155,7 @@ def test_a_turn_that_is_cut_short_counts():
         world.show(o.node("n2", LABELS))
 
 
-def test_the_nodes_of_two_groups_take_turns_and_a_break_of_one_group_keeps_its_place():
+def test_order_of_removal_offers_spans_two_groups_and_survives_a_break_in_consolidation():
     world, other = Shrinking(*"a" * 8, "aa", "aa"), {"pool": "other"}
     world.show(o.node("n8", other), o.node("n9", other))
 
@@ -174,19 +174,19 @@ def test_the_nodes_of_two_groups_take_turns_and_a_break_of_one_group_keeps_its_p
     assert plans(10) == [f"n{number}" for number in range(10)]
 
 
-def test_the_status_names_the_node_while_it_is_released():
+def test_group_status_names_a_node_only_while_it_is_released_to_the_autoscaler():
     world = Shrinking("a", "bb")
     assert (world.spare(), world.engine.fleet("nics", NAMESPACE).group.released_node) == ("n0", "n0")
     world.want("c", "d")
     assert (world.spare(), world.engine.fleet("nics", NAMESPACE).group.released_node) == (None, "")
 
 
-def test_later_plans_reach_a_node_behind_many_that_must_stay():
+def test_second_plan_finds_a_removable_node_behind_many_nodes_that_must_stay():
     world = Shrinking(*"j" * 12, "aa", j={"restartPolicy": "Never"})
     assert [world.plan().spare for _ in range(2)] == ["", "n12"]
 
 
-def test_a_new_leader_keeps_the_node_until_it_has_a_plan():
+def test_new_leader_protects_the_released_node_again_until_it_has_a_plan():
     world = Shrinking("a", "aa")
     assert world.spare() == "n0"
     world.fail_over()
@@ -195,7 +195,7 @@ def test_a_new_leader_keeps_the_node_until_it_has_a_plan():
     assert world.spare() == "n1"
 
 
-def test_no_node_is_spare_while_the_group_grows():
+def test_no_node_is_offered_for_removal_while_the_group_scales_up():
     world = Shrinking("ab", "ab")
     world.want("c")
     assert world.spare() is None
@@ -210,7 +210,7 @@ def test_a_node_stays_if_the_replacement_would_get_another_setting():
 
 
 @pytest.mark.parametrize("gone", ["n0", "n1", "a-0", "group"])
-def test_objects_may_go_between_any_two_steps_of_a_plan(gone):
+def test_scale_up_plan_changes_no_state_when_objects_are_deleted_between_its_steps(gone):
     for done in count():
         world = Shrinking("ab", "ab")
         steps = world.engine.scale_up(world.now, namespace=NAMESPACE)
@@ -243,7 +243,7 @@ def test_a_pod_whose_place_depends_on_other_nodes_keeps_its_node(options):
 
 @pytest.mark.parametrize("policy", ["Pack", "Spread"])
 @pytest.mark.parametrize("seeds", [15, pytest.param(200, marks=pytest.mark.long)])
-def test_no_order_of_the_replacements_strands_a_pod(policy, seeds):
+def test_all_pods_of_a_removed_node_get_a_device_in_any_order_of_replacement(policy, seeds):
     removed = 0
     for seed in range(seeds):
         random = Random(seed)
@@ -258,7 +258,7 @@ def test_no_order_of_the_replacements_strands_a_pod(policy, seeds):
 
 
 @pytest.mark.parametrize(("allowed", "spare"), [(0, "n1"), (1, "n0")])
-def test_a_node_that_a_budget_keeps_takes_no_turn(allowed, spare):
+def test_node_is_not_offered_for_removal_while_a_disruption_budget_forbids_eviction(allowed, spare):
     world = Shrinking("a", "bb")
     budget = {"kind": "PodDisruptionBudget", "metadata": {"namespace": "default", "name": "a", "uid": "a"}}
     budget |= {"spec": {"selector": {"matchLabels": {"app": "a"}}}, "status": {"disruptionsAllowed": allowed}}

@@ -9,7 +9,7 @@ from sharing_affinity.api.sharing.placeholders import NAMESPACE
 
 
 def asking(subnets, *, pod=None, **spec):
-    """A group without nodes, which knows what they look like, and has asked for those that the pods need."""
+    """Return a cluster whose empty node group knows its node type, and has requested nodes for the pods."""
     world = Scaling(node_group(**spec))
     world.remember()
     world.names = world.want(*subnets, **(pod or {}))
@@ -23,7 +23,7 @@ def arrive(world, name, **more):
     return world.steer()
 
 
-def test_from_zero_to_three_nodes_and_back():
+def test_node_group_scales_from_zero_to_three_nodes_and_back():
     world = Scaling(node_group())
     names = world.want(*"abcde")
     world.steer()
@@ -49,14 +49,14 @@ def test_from_zero_to_three_nodes_and_back():
     assert world.kept() == set()
 
 
-def test_the_keep_pod_exists_before_the_bound_ask_pod_goes():
+def test_new_node_gets_its_keep_pod_before_its_bound_ask_pod_is_deleted():
     world = asking("a")
     (ask,) = world.asks()
     arrive(world, "n1", devices=0)
     assert world.writes[1:] == [("create", "nics-keep-n1"), ("delete", ask)]
 
 
-def test_a_holder_before_the_ask_pod_deletes_one_ask_pod_first_even_with_an_old_plan():
+def test_new_node_that_gets_a_holder_first_cancels_one_node_request_even_with_an_old_plan():
     world = asking("abcdefg")
     plan, first = world.plan(), min(world.asks())
     world.boot("n1")
@@ -67,7 +67,7 @@ def test_a_holder_before_the_ask_pod_deletes_one_ask_pod_first_even_with_an_old_
     assert world.writes == [("delete", first), ("create", "nics-keep-n1")]
 
 
-def test_a_keep_pod_that_cannot_be_created_costs_one_ask_pod_only():
+def test_missing_keep_pod_does_not_cancel_a_second_node_request():
     world = asking("abcdefg")
     world.boot("n1")
     world.wait(10)
@@ -76,7 +76,7 @@ def test_a_keep_pod_that_cannot_be_created_costs_one_ask_pod_only():
     assert world.round().delete == []
 
 
-def test_more_pods_for_a_node_that_is_under_way_replace_no_ask_pod():
+def test_node_request_is_not_replaced_when_the_pods_for_that_node_change():
     world = asking("aab", pod=o.cpu("1"))
     asks = world.asks()
     world.want("b", **o.cpu("1"))
@@ -87,14 +87,14 @@ def test_more_pods_for_a_node_that_is_under_way_replace_no_ask_pod():
     assert world.asks() == asks
 
 
-def test_ask_pods_go_with_the_waiting_pods():
+def test_node_requests_are_deleted_when_their_pending_pods_are_deleted():
     world = asking("abcde")
     for name in world.names[1:]:
         world.end(name)
     assert (world.steer().pending, len(world.asks())) == (1, 1)
 
 
-def test_the_maximum_counts_nodes_and_ask_pods_also_after_a_restart():
+def test_max_nodes_counts_nodes_and_node_requests_also_after_a_restart():
     world = asking("abcdefg", maxNodes=2)
     assert (len(world.asks()), world.steer().limited) == (2, True)
     arrive(world, "n1")
@@ -111,14 +111,14 @@ def test_the_maximum_counts_nodes_and_ask_pods_also_after_a_restart():
     assert world.asks() == []
 
 
-def test_an_ask_pod_on_a_node_that_the_watch_lacks_counts():
+def test_placeholder_bound_to_a_node_not_yet_seen_counts_against_max_nodes():
     world = asking("abcd", maxNodes=1)
     world.bind_ask("unseen")
     world.steer()
     assert world.asks() == []
 
 
-def test_a_new_leader_removes_nothing_before_it_has_decided_on_the_pods():
+def test_new_leader_deletes_no_placeholder_before_it_has_tried_the_pending_pods():
     world = asking("abcde")
     arrive(world, "n1", devices=0)
     world.fail_over()
@@ -127,7 +127,7 @@ def test_a_new_leader_removes_nothing_before_it_has_decided_on_the_pods():
     assert world.writes == []
 
 
-def test_a_new_leader_without_a_sample_leaves_the_ask_pods_of_the_last():
+def test_new_leader_that_knows_no_node_type_keeps_the_previous_node_requests():
     world = asking("abcde")
     world.fail_over()
     world.run()
@@ -135,7 +135,7 @@ def test_a_new_leader_without_a_sample_leaves_the_ask_pods_of_the_last():
     assert len(world.asks()) == 3
 
 
-def test_a_newcomer_without_a_decision_does_not_stop_the_scale_down():
+def test_unneeded_node_request_is_deleted_although_a_newer_pod_has_no_decision_yet():
     world = asking("a")
     world.end(world.names[0])
     world.show(o.claim("new", "b"), o.pod("new", created=format_time(world.now + 1)))
@@ -163,7 +163,7 @@ def test_a_node_without_devices_pauses_the_group_for_longer_each_time():
     assert world.steer().pause == Pause()
 
 
-def test_trial_and_pause_outlast_a_restart_and_end_with_a_change_of_the_spec():
+def test_startup_timeout_and_group_pause_survive_a_restart_and_a_spec_change_ends_the_pause():
     world = asking("a", startupTimeoutSeconds=100)
     arrive(world, "bare", devices=0)
     world.now += 100
@@ -179,7 +179,7 @@ def test_trial_and_pause_outlast_a_restart_and_end_with_a_change_of_the_spec():
     assert (world.steer().pause, len(world.asks())) == (Pause(), 1)
 
 
-def test_a_claim_that_is_too_large_costs_one_node_and_pauses_nothing():
+def test_oversized_claim_causes_only_one_new_node_and_does_not_pause_the_group():
     world = Scaling(node_group())
     world.want("a", slots="99")
     world.steer()
@@ -192,7 +192,7 @@ def test_a_claim_that_is_too_large_costs_one_node_and_pauses_nothing():
     assert (world.steer().pause, world.asks()) == (Pause(), [])
 
 
-def test_a_new_node_stays_for_a_second_driver_and_a_wrong_selector_pauses_nothing():
+def test_new_node_without_a_matching_device_is_kept_until_the_timeout_and_causes_no_pause():
     world = Scaling(node_group(startupTimeoutSeconds=100))
     world.want("a", claim={"requests": [o.request(selectors=[o.cel("false")])]})
     world.steer()
@@ -204,7 +204,7 @@ def test_a_new_node_stays_for_a_second_driver_and_a_wrong_selector_pauses_nothin
     assert (world.steer().pause, world.kept(), world.asks()) == (Pause(), set(), [])
 
 
-def test_an_ask_pod_that_gets_no_node_gives_way_at_the_maximum():
+def test_overdue_node_request_is_replaced_by_another_when_the_group_is_at_max_nodes():
     world = Scaling(node_group(maxNodes=1, startupTimeoutSeconds=100))
     world.want("a", nodeSelector={ZONE: "nowhere"})
     world.steer()
@@ -254,7 +254,7 @@ def test_pods_with_the_labels_in_other_namespaces_are_no_placeholders():
     assert [pod.meta.namespace for pod in world.engine.fleet("nics", NAMESPACE).asks] == [NAMESPACE]
 
 
-def test_a_new_node_counts_for_the_need_that_fewest_nodes_satisfy():
+def test_new_node_satisfies_the_most_constrained_node_request_that_it_matches():
     world = asking("abc")
     world.want("d", nodeSelector={ZONE: "b"})
     world.steer()
@@ -282,7 +282,7 @@ STAYING = {"taints": [{"key": "example.com/not-for-all", "effect": "NoSchedule"}
 
 
 def refused_by_its_node(world, name):
-    """A node comes that the waiting pods cannot use, although no sample says so."""
+    """Add a node with a taint that keeps the pending pods off. Returns the orders after the timeout."""
     arrive(world, name, **STAYING)
     world.wait(98)
     assert (world.steer().rests, world.kept()) == ([], {name})
@@ -293,7 +293,7 @@ def refused_by_its_node(world, name):
     return orders
 
 
-def test_pods_that_do_not_use_their_node_rest_for_longer_each_time_and_the_group_goes_on():
+def test_pod_that_does_not_use_its_new_node_backs_off_longer_each_time_without_a_group_pause():
     world = asking("a", startupTimeoutSeconds=100)
     for seconds in (100, 200, 400, 800, 800):
         orders = refused_by_its_node(world, f"n-{world.now}")
@@ -306,7 +306,7 @@ def test_pods_that_do_not_use_their_node_rest_for_longer_each_time_and_the_group
         world.steer()
 
 
-def test_a_rest_covers_equal_pods_but_no_others_and_ends_with_a_change_of_the_spec():
+def test_back_off_from_node_requests_covers_only_equal_pods_and_ends_with_a_spec_change():
     world = asking("a", startupTimeoutSeconds=100)
     stale = world.plan()
     refused_by_its_node(world, "n1")
@@ -331,7 +331,7 @@ def full_old_node(**spec):
     return world
 
 
-def test_an_old_node_is_blocked_before_the_ask_pod_and_only_while_one_fits_there():
+def test_idle_node_gets_a_block_pod_before_a_node_request_and_only_while_the_request_fits_there():
     world = full_old_node()
     world.steer()
     assert [name for _, name in world.writes] == ["nics-block-old", *world.asks()]
@@ -341,7 +341,7 @@ def test_an_old_node_is_blocked_before_the_ask_pod_and_only_while_one_fits_there
     assert (len(world.asks()), world.blocked(), world.kept()) == (1, set(), set())
 
 
-def test_an_ask_pod_that_gets_to_an_old_node_all_the_same_is_replaced():
+def test_node_request_is_replaced_when_its_placeholder_is_bound_to_an_existing_node():
     world = full_old_node(startupTimeoutSeconds=100)
     world.steer()
     world.gone("Pod", "nics-block-old", NAMESPACE)
@@ -353,7 +353,7 @@ def test_an_ask_pod_that_gets_to_an_old_node_all_the_same_is_replaced():
     assert orders.pause == Pause()
 
 
-def test_a_blocked_node_that_gets_a_holder_is_kept_and_costs_no_ask_pod():
+def test_blocked_node_that_gets_a_holder_gets_a_keep_pod_and_cancels_no_node_request():
     world = full_old_node()
     world.steer()
     world.writes.clear()
@@ -362,7 +362,7 @@ def test_a_blocked_node_that_gets_a_holder_is_kept_and_costs_no_ask_pod():
     assert world.writes == [("create", "nics-keep-old"), ("delete", "nics-block-old")]
 
 
-def test_a_new_node_whose_cpu_others_have_taken_is_replaced_at_once():
+def test_another_node_is_requested_at_once_when_other_pods_take_the_new_nodes_cpu():
     world = asking("a", pod=o.cpu("2"), autoscaler="ClusterAutoscaler")
     arrive(world, "n1", devices=0)
     world.show(o.pod("plain", resourceClaims=[], nodeName="n1", **o.cpu("7")))
@@ -385,14 +385,14 @@ def test_a_new_node_stays_for_a_resource_that_a_plugin_has_not_announced_yet():
     assert (world.kept(), world.asks()) == ({"n1"}, [])
 
 
-def test_the_room_that_a_bound_ask_pod_takes_causes_no_second_ask_pod():
+def test_cpu_taken_by_a_bound_placeholder_causes_no_second_node_request():
     world = asking("a", pod=o.cpu("5"))
     world.want("b", **o.cpu("1"))
     arrive(world, "n1")
     assert [name for verb, name in world.writes if verb == "create"][1:] == ["nics-keep-n1"]
 
 
-def test_a_node_that_is_still_starting_is_not_blocked():
+def test_node_that_is_still_starting_gets_no_block_pod():
     world = asking("a", startupTimeoutSeconds=100)
     world.boot("slow", devices=0)
     world.now += 200
@@ -410,7 +410,7 @@ def test_a_holder_keeps_its_node_until_its_deletion_time():
         assert world.kept() == kept
 
 
-def test_a_group_can_have_another_cut_off():
+def test_pods_below_a_custom_priority_cutoff_neither_keep_nor_request_a_node():
     world = Scaling(node_group(priorityCutoff=-100), *machine("n1"))
     world.want("a", priority=-101)
     world.want("b", priority=-101)

@@ -38,7 +38,7 @@ class Pools(Scaling):
 
 @pytest.mark.parametrize("known", [True, False])
 @pytest.mark.parametrize("winner", "abc")
-def test_each_timeout_adds_a_group_and_the_first_node_ends_all_requests(known, winner):
+def test_each_timeout_asks_one_more_node_group_and_the_first_node_ends_all_requests(known, winner):
     world = Pools(known=known)
     (pod,) = world.want("x")
     assert world.asked() == world.asked(TIMEOUT - 1) == {"a": 1}
@@ -50,7 +50,7 @@ def test_each_timeout_adds_a_group_and_the_first_node_ends_all_requests(known, w
     assert world.devices(pod)
 
 
-def test_the_next_group_learns_its_devices_and_goes_on_without_another_timeout():
+def test_fallback_group_requests_the_remaining_nodes_as_soon_as_its_first_node_arrives():
     world = Pools(known=False)
     world.want(*"uvwxy")
     world.asked()
@@ -59,7 +59,7 @@ def test_the_next_group_learns_its_devices_and_goes_on_without_another_timeout()
     assert world.asked(10) == {"a": 1, "b": 2}
 
 
-def test_pods_whose_node_is_starting_stay_in_their_group():
+def test_pods_whose_node_is_starting_are_not_passed_to_the_next_node_group():
     world = Pools()
     world.want(*"x" * 24)
     assert world.asked() == world.asked(TIMEOUT - 10) == {"a": 3}
@@ -68,7 +68,7 @@ def test_pods_whose_node_is_starting_stay_in_their_group():
 
 
 @pytest.mark.parametrize("impossible", [{"nodeSelector": {ZONE: "nowhere"}}, o.cpu("1000")])
-def test_a_pod_that_no_machine_suits_passes_no_other_pod_on(impossible):
+def test_overdue_request_for_an_impossible_pod_passes_no_other_pod_to_the_next_group(impossible):
     world = Pools()
     world.want("x", **impossible)
     world.asked()
@@ -77,7 +77,7 @@ def test_a_pod_that_no_machine_suits_passes_no_other_pod_on(impossible):
     assert world.asked() == {"a": 2, "b": 1}
 
 
-def test_passed_pods_add_to_those_beyond_the_maximum():
+def test_next_groups_request_nodes_both_for_overdue_pods_and_for_pods_beyond_max_nodes():
     world = Pools(maxNodes=2)
     world.want(*"uvwxyz")
     assert world.asked() == {"a": 2, "b": 1}
@@ -86,7 +86,7 @@ def test_passed_pods_add_to_those_beyond_the_maximum():
     assert world.asked(10) == {"a": 2, "b": 1, "c": 1}
 
 
-def test_a_group_whose_maximum_is_used_up_by_nodes_without_holders_passes_at_once():
+def test_next_group_is_asked_at_once_when_nodes_without_holders_use_up_max_nodes():
     world = Pools(maxNodes=1)
     world.boot("old", labels={"pool": "a"})
     world.show(o.pod("plain", resourceClaims=[], nodeName="old", **o.cpu("7")))
@@ -94,7 +94,7 @@ def test_a_group_whose_maximum_is_used_up_by_nodes_without_holders_passes_at_onc
     assert world.asked(10) == {"b": 1}
 
 
-def test_a_new_leader_changes_no_request():
+def test_new_leader_keeps_the_node_requests_of_all_groups():
     world = Pools()
     world.want("x")
     world.asked()
@@ -105,7 +105,7 @@ def test_a_new_leader_changes_no_request():
     assert len(world.writes) == 2
 
 
-def test_an_old_pod_with_the_labels_in_another_namespace_passes_nothing_on():
+def test_old_copy_of_a_placeholder_in_another_namespace_does_not_make_a_request_overdue():
     world = Pools()
     world.want("x")
     world.asked()

@@ -26,7 +26,7 @@ def group(*nodes):
     return world
 
 
-def test_the_sample_of_a_whole_node_stays():
+def test_model_for_new_nodes_keeps_all_devices_when_a_driver_withdraws_some():
     world = group("a", "b")
     world.plan()
     world.show(nics("a", 0), nics("b", 1))
@@ -37,14 +37,14 @@ def test_the_sample_of_a_whole_node_stays():
 
 
 @pytest.mark.parametrize("published", [0, 1])
-def test_a_new_leader_asks_for_one_node_to_learn_from(published):
+def test_new_leader_requests_one_node_when_the_only_node_has_withdrawn_devices(published):
     world = group("a")
     world.show(nics("a", published))
     world.want(*"abcdefgh", claim=NIC)
     assert len(world.wishes()) == 1
 
 
-def test_a_node_with_only_its_gpu_left_is_a_sample_for_gpus_alone():
+def test_node_with_withdrawn_nics_is_a_model_for_new_nodes_only_for_gpu_pods():
     world = group("a")
     world.show(o.device_class("gpu", selectors=[o.cel(f'device.driver == "{GPU}"')]))
     world.show(o.affinity_driver((), GPU), o.fence_rule(GPU, OLD), nics("a", 0))
@@ -57,7 +57,7 @@ def test_a_node_with_only_its_gpu_left_is_a_sample_for_gpus_alone():
     assert len(world.wishes()) == 3
 
 
-def test_a_node_without_published_devices_is_not_starting():
+def test_node_whose_devices_in_use_are_withdrawn_does_not_count_as_starting():
     world = group("a")
     world.show(nics("a", 0))
     unused = world.engine.fleet("nics", NAMESPACE, world.now).unused["a"]

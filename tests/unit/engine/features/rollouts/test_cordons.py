@@ -17,14 +17,14 @@ def cordon_device(world, pool, device="eth1"):
     world.show({**rule, "metadata": o.meta(rule["metadata"]["name"])})
 
 
-def test_as_few_nodes_as_needed_come_first():
+def test_first_remedy_of_a_stalled_rollout_uncordons_as_few_nodes_as_needed():
     world = full(each=3)
     cordon_node(world, "s1")
     cordon_node(world, "s2")
     assert remedies(world) == ["uncordon node(s) s1", "add 1 clean device(s)", unavailable(3), recreate(3)]
 
 
-def test_what_works_without_the_annotation_comes_before_it():
+def test_remedies_that_need_no_deletion_costs_are_listed_before_the_annotation():
     world = full(2)
     cordon_node(world, "s1")
     cordon_node(world, "s2")
@@ -35,14 +35,14 @@ def test_what_works_without_the_annotation_comes_before_it():
     assert remedies(world) == expected
 
 
-def test_a_device_on_a_cordoned_node_needs_both():
+def test_remedy_uncordons_both_the_device_and_its_node_when_both_are_cordoned():
     world = full(each=3)
     cordon_device(world, "s1")
     cordon_node(world, "s1")
     assert remedies(world)[0] == "uncordon node(s) s1 and uncordon device(s) s1/eth1"
 
 
-def test_a_pending_pod_of_another_workload_takes_one_of_them():
+def test_uncordon_remedy_includes_a_node_for_another_workloads_pending_pod():
     world = full(each=3)
     cordon_node(world, "s1")
     assert not world.start("rival", "c")
@@ -52,7 +52,7 @@ def test_a_pending_pod_of_another_workload_takes_one_of_them():
     assert remedies(world)[0] == "uncordon node(s) s1, s2"
 
 
-def test_cordons_that_only_other_pods_wait_for_are_not_named():
+def test_remedy_omits_cordoned_nodes_that_only_other_pods_need():
     world = Rolling(*nodes("n1"))
     world.declare("Deployment", replicas=3, strategy=rolling(1, 0))
     world.fill("a", n1=3)
@@ -63,7 +63,7 @@ def test_cordons_that_only_other_pods_wait_for_are_not_named():
     assert remedies(world)[0] == "uncordon node(s) s2"
 
 
-def test_a_cordoned_node_that_is_down_is_no_remedy():
+def test_stalled_rollout_is_not_advised_to_uncordon_a_node_that_is_down():
     world = full(each=3)
     cordon_node(world, "s1")
     taints = [{"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}]
@@ -71,7 +71,7 @@ def test_a_cordoned_node_that_is_down_is_no_remedy():
     assert remedies(world)[0] == "add 1 clean device(s)"
 
 
-def test_a_daemonset_that_surges():
+def test_surging_daemonset_is_advised_to_uncordon_the_second_device_of_its_node():
     world = Rolling(*nodes("n1", devices=("eth1", "eth2")))
     cordon_device(world, "n1", "eth2")
     world.declare("DaemonSet")

@@ -27,7 +27,7 @@ def write(world):
     return due
 
 
-def test_each_device_has_one_cost_and_the_emptiest_goes_first():
+def test_pods_of_a_device_share_a_deletion_cost_and_the_emptiest_device_gets_the_lowest():
     world = world_with(n1=1, n2=3, n3=2)
     annotate(world, *range(6))
     assert write(world) == {0: -3, 1: -1, 2: -1, 3: -1, 4: -2, 5: -2}
@@ -35,7 +35,7 @@ def test_each_device_has_one_cost_and_the_emptiest_goes_first():
     assert not world.engine.workloads.objects.lacking_costs
 
 
-def test_later_pods_join_their_device_or_go_before_all_others():
+def test_later_pod_gets_the_deletion_cost_of_its_device_or_a_new_lowest_cost():
     world = world_with(n1=2)
     annotate(world, 0, 1)
     write(world)
@@ -44,7 +44,7 @@ def test_later_pods_join_their_device_or_go_before_all_others():
     assert write(world) == {2: -2, 3: -1}
 
 
-def test_a_device_that_another_workload_holds_goes_last():
+def test_pods_on_a_device_shared_with_another_workload_get_the_highest_deletion_cost():
     world = world_with(n1=1, n2=2)
     world.replica("other-0", "a", node="n1")
     annotate(world, 0, 1, 2)
@@ -52,14 +52,14 @@ def test_a_device_that_another_workload_holds_goes_last():
 
 
 @pytest.mark.parametrize("cost", ["100", "0", "-2147483648"])
-def test_the_cost_of_somebody_else_stays_and_is_not_copied(cost):
+def test_deletion_cost_set_by_a_user_is_neither_changed_nor_copied(cost):
     world = world_with(n1=2)
     annotate(world, 0, **{DELETION_COST: cost})
     annotate(world, 1)
     assert write(world) == {1: -1}
 
 
-def test_pods_without_the_annotation_and_members_of_a_statefulset_get_none():
+def test_unannotated_pods_and_statefulset_pods_get_no_deletion_cost():
     assert not world_with(n1=2).engine.workloads.objects.lacking_costs
     world = world_with("StatefulSet", n1=2)
     annotate(world, 0, 1)
@@ -84,26 +84,26 @@ def arrive(world, *places):
     return costs
 
 
-def test_workloads_that_came_in_opposite_orders_leave_in_the_same_order():
+def test_workloads_get_the_same_deletion_cost_per_device_whatever_their_order_of_arrival():
     costs = arrive(world_with(), ("web-1", "n1"), ("api-2", "n2"), ("web-2", "n2"), ("api-1", "n1"))
     assert costs == {"web-1": -1, "api-1": -1, "web-2": -2, "api-2": -2}
 
 
-def test_the_cost_of_an_emptied_device_is_used_again():
+def test_deletion_cost_of_an_emptied_device_is_used_again():
     world = world_with()
     arrive(world, ("web-1", "n1"), ("api-2", "n2"))
     world.end("web-1")
     assert arrive(world, ("db-3", "n3")) == {"db-3": -1}
 
 
-def test_no_two_devices_of_a_workload_get_one_cost_from_the_pods_of_an_earlier_version():
+def test_duplicate_deletion_cost_from_an_earlier_version_is_not_copied_to_a_second_device():
     world = world_with()
     for name, node in (("web-1", "n1"), ("api-2", "n2")):
         world.replica(name, "a", node=node, annotations=BY_DEVICE | {DELETION_COST: "-1"})
     assert arrive(world, ("web-2", "n2")) == {"web-2": -2}
 
 
-def test_costs_begin_again_at_the_end_of_their_range():
+def test_deletion_costs_wrap_around_at_the_end_of_their_range():
     world = world_with()
     world.replica("web-1", "a", node="n1", annotations=BY_DEVICE | {DELETION_COST: "-999999"})
     assert arrive(world, ("web-2", "n2")) == {"web-2": -1}

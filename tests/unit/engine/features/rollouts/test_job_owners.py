@@ -80,7 +80,7 @@ class Batch(Rolling):
 
 @pytest.mark.parametrize("priority", [0, 10])
 @pytest.mark.parametrize("fails_over", [False, True])
-def test_only_siblings_join_a_holder_on_a_closed_device(priority, fails_over):
+def test_only_pods_of_the_holders_jobset_may_join_a_closed_device(priority, fails_over):
     world = Batch(mode="close")
     world.run_job("leader-0", "a")
     world.close_for_pending_pod(priority)
@@ -95,7 +95,7 @@ def test_only_siblings_join_a_holder_on_a_closed_device(priority, fails_over):
     assert not any(map(world.devices, ("bare", "plain-0", "stranger-0")))
 
 
-def test_a_sibling_that_was_refused_with_an_equal_pod_joins_once_the_jobs_are_read():
+def test_refused_jobset_pod_joins_its_closed_device_once_the_jobs_are_read():
     world = Batch(mode="close")
     world.run_job("leader-0", "a")
     world.close_for_pending_pod()
@@ -107,7 +107,7 @@ def test_a_sibling_that_was_refused_with_an_equal_pod_joins_once_the_jobs_are_re
     assert (world.devices("plain-0"), world.devices("workers-0")) == ([], ["eth1"])
 
 
-def test_a_controller_of_ever_new_jobs_does_not_keep_a_closed_device():
+def test_jobset_cannot_keep_a_closed_device_by_creating_ever_new_jobs():
     world = Batch(mode="close")
     world.run_job("first-0", "a")
     world.close_for_pending_pod()
@@ -131,7 +131,7 @@ def test_the_pods_of_a_plain_job_join_no_closed_device(owner):
 
 @every_mode
 @pytest.mark.parametrize("subnet", ["a", "b"])
-def test_jobs_that_are_created_again_get_their_device_back(mode, subnet):
+def test_recreated_jobs_of_a_jobset_get_their_device_back(mode, subnet):
     world = Batch(mode=mode)
     world.run_job("leader-0", "a")
     world.run_job("workers-0", "a")
@@ -146,7 +146,7 @@ def test_jobs_that_are_created_again_get_their_device_back(mode, subnet):
     assert not world.kept_for()
 
 
-def test_a_share_is_kept_beside_other_holders():
+def test_share_of_a_deleted_jobset_pod_stays_reserved_on_a_device_with_other_holders():
     world = Batch(*nodes("n1", slots="2"))
     world.start("neighbour", "a")
     world.run_job("workers-0", "a")
@@ -186,7 +186,7 @@ def test_a_deleted_pod_that_exits_with_0_keeps_its_device_although_the_job_is_go
 
 @pytest.mark.parametrize("owner", [None, TRAIN], ids=["Job", "JobSet"])
 @pytest.mark.parametrize("claim_first", [False, True])
-def test_a_pod_that_succeeds_keeps_nothing_and_its_job_is_not_read(owner, claim_first):
+def test_succeeded_pod_reserves_no_device_and_its_job_is_not_read(owner, claim_first):
     world = Batch()
     world.run_job("workers-0", "a", owner)
     world.start("waiter", "w")
@@ -200,7 +200,7 @@ def test_a_pod_that_succeeds_keeps_nothing_and_its_job_is_not_read(owner, claim_
 
 @plain
 @pytest.mark.parametrize("fails", [False, True])
-def test_nothing_is_kept_for_a_plain_job(owner, fails):
+def test_no_device_is_reserved_for_a_plain_job_after_its_pod_fails_or_is_deleted(owner, fails):
     world = Batch()
     world.run_job("workers-0", "a", owner)
     world.start("waiter", "w")
@@ -210,7 +210,7 @@ def test_nothing_is_kept_for_a_plain_job(owner, fails):
     assert world.asked == ["workers"]
 
 
-def test_a_plain_job_with_the_name_of_a_deleted_one_inherits_nothing():
+def test_plain_job_does_not_inherit_the_reservation_of_a_jobset_job_of_the_same_name():
     world = Batch()
     world.run_job("workers-0", "a")
     world.delete("workers-0")
@@ -218,7 +218,7 @@ def test_a_plain_job_with_the_name_of_a_deleted_one_inherits_nothing():
 
 
 @pytest.mark.parametrize("status", [403, 404, 500])
-def test_a_job_that_cannot_be_read_is_a_plain_one(status):
+def test_unreadable_job_neither_joins_a_closed_device_nor_reserves_one(status):
     world = Batch(mode="close")
     world.status = status
     world.run_job("workers-0", "a")
@@ -230,7 +230,7 @@ def test_a_job_that_cannot_be_read_is_a_plain_one(status):
     assert world.asked == ["workers"]
 
 
-def test_victims_keep_nothing_and_their_siblings_stay_out():
+def test_evicted_jobset_pod_reserves_nothing_and_its_siblings_cannot_join_the_device():
     world = Batch(mode="evict")
     world.run_job("workers-0", "a")
     world.start("waiter", "w", 10)
@@ -241,7 +241,7 @@ def test_victims_keep_nothing_and_their_siblings_stay_out():
     assert world.devices("waiter")
 
 
-def test_a_new_operator_keeps_the_device_of_an_ending_pod():
+def test_restarted_operator_reserves_the_device_of_a_terminating_jobset_pod():
     world = Batch()
     world.run_job("workers-0", "a")
     world.start("waiter", "w")
@@ -253,7 +253,7 @@ def test_a_new_operator_keeps_the_device_of_an_ending_pod():
     assert world.run_job("workers-1", "b") == ["eth1"]
 
 
-def test_a_standby_reads_the_job_while_it_exists():
+def test_standby_replica_reads_the_job_of_a_failed_pod_while_the_job_exists():
     world = Batch()
     world.run_job("workers-0", "a")
     world.change(("default", "workers-0"), "status", phase="Failed")
@@ -261,7 +261,7 @@ def test_a_standby_reads_the_job_while_it_exists():
     assert world.read() == [Ref("Job", "default", "workers")]
 
 
-def test_the_pods_get_no_verdict_about_a_rollout():
+def test_pending_jobset_pods_are_not_reported_as_a_stalled_rollout():
     world = Batch(mode="close")
     world.run_job("leader-0", "a")
     world.run_job("workers-0", "a")

@@ -26,21 +26,21 @@ def emptied(world, replicas=2):
 
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "ReplicaSet", "DaemonSet"])
 @pytest.mark.parametrize("subnet", ["a", "b"])
-def test_the_successor_gets_the_device_whatever_its_setting(kind, subnet):
+def test_replacement_pod_gets_the_reserved_device_with_the_same_or_another_subnet(kind, subnet):
     world = emptied(contested(kind, 1), 1)
     assert "kept for the next pods of a workload" in world.answers["waiter"].message
     assert world.replica("web-9", subnet) == ["eth1"]
     assert not world.devices("waiter")
 
 
-def test_the_watch_of_claims_may_be_ahead_of_that_of_pods():
+def test_device_is_reserved_when_the_claim_is_deleted_before_its_pod_is_seen_to_end():
     world = contested(replicas=1)
     world.gone("ResourceClaim", "web-0", "default")
     world.wait(12)
     assert not world.devices("waiter")
 
 
-def test_the_time_is_bounded():
+def test_reservation_for_a_restart_expires_when_no_replacement_comes():
     world = emptied(contested())
     world.wait(16)
     assert not world.devices("waiter")
@@ -48,7 +48,7 @@ def test_the_time_is_bounded():
     assert world.devices("waiter")
 
 
-def test_a_slow_end_does_not_use_up_the_time():
+def test_reservation_for_a_restart_does_not_expire_while_the_old_pod_terminates_slowly():
     world = contested(replicas=1)
     world.terminate("web-0")
     world.wait(200)
@@ -57,12 +57,12 @@ def test_a_slow_end_does_not_use_up_the_time():
     assert not world.devices("waiter")
 
 
-def test_higher_priority_wins():
+def test_pod_of_higher_priority_takes_a_device_reserved_for_a_restart():
     assert emptied(contested(priority=1)).devices("waiter")
 
 
 @pytest.mark.parametrize("priority", [0, 1])
-def test_a_closed_device_goes_only_to_a_waiter_of_higher_priority(priority):
+def test_closed_device_goes_to_the_preemptor_during_a_restart_only_with_higher_priority(priority):
     world = contested(mode="close", priority=priority)
     assert world.closed() == {"eth1": "waiter"}
     assert bool(emptied(world).devices("waiter")) == bool(priority)
@@ -70,7 +70,7 @@ def test_a_closed_device_goes_only_to_a_waiter_of_higher_priority(priority):
 
 
 @pytest.mark.parametrize("how", ["deleted", "scaled to 0", "a Job"])
-def test_nothing_is_kept_for_pods_that_nobody_wants(how):
+def test_no_device_is_reserved_for_a_job_or_a_deleted_or_scaled_to_zero_deployment(how):
     world = contested("Job" if how == "a Job" else "Deployment")
     if how == "deleted":
         world.gone("Deployment", "web", "default")
@@ -90,7 +90,7 @@ def test_a_scale_down_frees_its_device_at_once():
     assert world.start("waiter", "w")
 
 
-def test_on_a_shared_device_only_the_share_is_kept():
+def test_restart_reserves_only_the_old_pods_share_of_a_device_that_is_still_in_use():
     world = Rolling()
     world.declare("StatefulSet", replicas=2)
     world.fill("a", n1=2)
@@ -99,7 +99,7 @@ def test_on_a_shared_device_only_the_share_is_kept():
     assert world.replica("web-9", "a")
 
 
-def test_a_successor_does_not_wait_behind_an_equal_pod_of_another_workload():
+def test_replacement_pod_does_not_wait_behind_an_equal_pod_of_another_workload():
     world = contested(replicas=1)
     assert not world.replica("web-1", "w", revision="a")
     world.end("web-0")
@@ -107,7 +107,7 @@ def test_a_successor_does_not_wait_behind_an_equal_pod_of_another_workload():
     assert world.devices("web-1")
 
 
-def test_a_successor_that_has_arrived_needs_no_second_share():
+def test_reserved_share_is_used_up_when_the_replacement_pod_arrives():
     world = Rolling()
     world.declare("StatefulSet", replicas=9)
     world.fill("a", n1=3)
@@ -116,7 +116,7 @@ def test_a_successor_that_has_arrived_needs_no_second_share():
     assert world.start("other", "a")
 
 
-def test_an_outdated_read_frees_nothing():
+def test_device_stays_reserved_until_a_fresh_read_shows_the_scale_to_zero():
     world = contested(replicas=1)
     objects, web = world.engine.workloads.objects, Ref("Deployment", "default", "web")
     objects.on_demand = True

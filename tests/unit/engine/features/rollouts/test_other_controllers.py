@@ -109,7 +109,7 @@ def test_a_new_revision_joins_its_siblings_on_a_closed_device(shape):
         (("v1", "Pod", "driver"), {}),
     ],
 )
-def test_pods_that_no_controller_keeps_running_neither_join_nor_reserve(owner, spec):
+def test_run_to_completion_pods_and_pods_of_pods_neither_join_closed_devices_nor_reserve(owner, spec):
     world = Foreign(mode="close")
     world.pod_of(owner, "first", "a", **spec)
     world.start("waiter", "w")
@@ -123,7 +123,7 @@ def test_pods_that_no_controller_keeps_running_neither_join_nor_reserve(owner, s
 @every_shape
 @pytest.mark.parametrize("mode", ["off", "close", "evict"])
 @pytest.mark.parametrize("subnet", ["a", "b"])
-def test_a_restart_beside_a_rival_keeps_the_device(shape, mode, subnet):
+def test_third_party_workload_keeps_its_device_across_a_restart_while_another_pod_waits(shape, mode, subnet):
     world = Foreign(mode=mode)
     world.member(shape, "old", "a", "1")
     world.start("waiter", "w")
@@ -134,7 +134,7 @@ def test_a_restart_beside_a_rival_keeps_the_device(shape, mode, subnet):
 
 
 @every_shape
-def test_the_rival_gets_the_device_if_no_pod_returns(shape):
+def test_pending_pod_gets_the_reserved_device_when_no_replacement_pod_comes(shape):
     world = Foreign()
     world.member(shape, "old", "a", "1")
     world.start("waiter", "w")
@@ -158,7 +158,7 @@ def test_a_new_operator_keeps_the_device_of_an_ending_pod_for_the_next_replica_s
 
 @every_shape
 @pytest.mark.parametrize("mode", ["close", "evict"])
-def test_nothing_is_closed_for_a_canary_that_waits_for_its_stable_pod(shape, mode):
+def test_no_device_is_closed_for_a_canary_that_waits_for_its_own_stable_pod(shape, mode):
     world = Foreign(mode=mode)
     world.member(shape, "stable", "a", "1")
     assert not world.member(shape, "canary", "b", "2")
@@ -170,7 +170,7 @@ def test_nothing_is_closed_for_a_canary_that_waits_for_its_stable_pod(shape, mod
 
 
 @pytest.mark.parametrize("status", [403, 404, 500])
-def test_a_replica_set_that_cannot_be_read_is_the_workload(status):
+def test_unreadable_replica_set_counts_as_the_workload_of_its_pods(status):
     world = Foreign(mode="close")
     world.start("holder", "a")
     world.is_reading, world.status = False, status
@@ -184,7 +184,7 @@ def test_a_replica_set_that_cannot_be_read_is_the_workload(status):
 
 
 @pytest.mark.parametrize(("status", "kind"), [(500, "Rollout"), (0, "Rollout"), (403, "ReplicaSet")])
-def test_a_read_is_repeated_only_after_a_passing_failure(status, kind):
+def test_failed_read_of_a_controller_is_retried_only_after_a_transient_error(status, kind):
     world = Foreign()
     world.is_reading = False
     world.member("Rollout", "first", "a", "1")
@@ -219,7 +219,7 @@ def group(world, number, subnet):
     return world.pod_of(("apps/v1", "StatefulSet", name), f"{name}-{subnet}", subnet)
 
 
-def test_a_further_group_joins_the_others_on_a_closed_device():
+def test_new_leaderworkerset_group_joins_the_other_groups_on_a_closed_device():
     world = Foreign(mode="close")
     group(world, 0, "a")
     world.start("waiter", "w", 10)
@@ -231,7 +231,7 @@ def test_a_further_group_joins_the_others_on_a_closed_device():
 
 
 @pytest.mark.parametrize("is_gone", [True, False], ids=["background", "foreground"])
-def test_a_group_gets_its_device_back_although_its_stateful_set_is_deleted(is_gone):
+def test_leaderworkerset_group_gets_its_device_back_after_its_statefulset_is_deleted(is_gone):
     world = Foreign()
     group(world, 0, "a")
     world.start("waiter", "w")
@@ -243,7 +243,7 @@ def test_a_group_gets_its_device_back_although_its_stateful_set_is_deleted(is_go
     assert group(world, 0, "b") == ["eth1"]
 
 
-def test_owners_may_form_a_cycle():
+def test_pod_gets_its_device_although_its_owner_references_form_a_cycle():
     world = Foreign()
     world.store("ReplicaSet", "a", ("apps/v1", "ReplicaSet", "b"))
     world.store("ReplicaSet", "b", ("apps/v1", "ReplicaSet", "a"))
@@ -252,7 +252,7 @@ def test_owners_may_form_a_cycle():
 
 
 @pytest.mark.parametrize("has_rollout", [False, True])
-def test_the_pods_of_a_replica_set_may_move_only_without_another_controller(has_rollout):
+def test_pods_of_a_replica_set_are_not_movable_when_an_argo_rollout_owns_it(has_rollout):
     world = Foreign()
     world.store("ReplicaSet", "web-1", ROLLOUT, **({} if has_rollout else {"ownerReferences": []}))
     world.pod_of(("apps/v1", "ReplicaSet", "web-1"), "pod", "a")

@@ -18,7 +18,7 @@ def ends_no_pod(world):
 
 
 @pytest.mark.parametrize("mode", ["off", "close"])
-def test_only_more_devices_are_advised_and_they_are_enough(mode):
+def test_rollout_is_advised_only_to_add_devices_while_a_higher_priority_pod_is_pending(mode):
     w = full(mode=mode)
     assert not w.start("rival", "w", 100)
     assert renewed(w) == ["add 2 clean device(s)" + OUTRANKED]
@@ -29,26 +29,26 @@ def test_only_more_devices_are_advised_and_they_are_enough(mode):
 
 
 @pytest.mark.parametrize("subnet", ["a", "b"], ids=["old setting", "new setting"])
-def test_a_pod_that_takes_only_a_share_counts(subnet):
+def test_no_remedy_ends_pods_when_a_higher_priority_pod_needs_only_a_share(subnet):
     w = full()
     assert not w.start("rival", subnet, 100)
     assert ends_no_pod(w)
 
 
-def test_a_pod_of_another_namespace_that_selects_the_last_node_counts():
+def test_no_remedy_ends_pods_when_a_higher_priority_pod_of_another_namespace_needs_one_node():
     w = full(5)
     assert not w.start("rival", "w", 100, namespace="other", nodeSelector={HOST: "n4"})
     assert ends_no_pod(w)
 
 
-def test_a_pod_that_would_preempt_for_cpu_counts():
+def test_no_remedy_ends_pods_when_a_higher_priority_pod_would_preempt_for_cpu():
     w = full()
     w.show(o.pod("db", resourceClaims=[], nodeName="n0", status={"phase": "Running"}, **o.cpu("7")))
     assert not w.start("rival", "w", 100, **o.cpu("4"))
     assert ends_no_pod(w)
 
 
-def test_the_new_pod_of_a_more_important_rollout_counts():
+def test_no_remedy_ends_pods_when_a_higher_priority_rollout_could_take_their_device():
     w = Rolling(*nodes("n0", "n1"))
     for name, node, priority in [("web", "n0", 0), ("api", "n1", 100)]:
         w.declare("Deployment", name, replicas=1, strategy=rolling(1, 0))
@@ -60,7 +60,7 @@ def test_the_new_pod_of_a_more_important_rollout_counts():
 
 
 @pytest.mark.parametrize(("subnet", "is_safe"), [("b", True), ("c", False)])
-def test_two_priorities_of_one_release_end_pods_only_for_the_same_setting(subnet, is_safe):
+def test_remedies_end_pods_of_rollouts_with_different_priorities_only_for_equal_subnets(subnet, is_safe):
     w = Rolling()
     for name, priority in [("web", 0), ("api", 90)]:
         w.declare("Deployment", name, replicas=1, strategy=rolling(1, 0))
@@ -71,7 +71,7 @@ def test_two_priorities_of_one_release_end_pods_only_for_the_same_setting(subnet
     assert any("maxUnavailable of Deployment api to 1" in one for one in remedies(w)) == is_safe
 
 
-def test_a_daemon_set_keeps_its_surge():
+def test_daemonset_is_not_advised_to_drop_max_surge_while_a_higher_priority_pod_is_pending():
     w = Rolling()
     w.declare("DaemonSet", updateStrategy=rolling(1, 0))
     w.fill("a", n1=1)
@@ -86,13 +86,13 @@ def test_a_daemon_set_keeps_its_surge():
     [(0, {}), (100, {"nodeSelector": {HOST: "typo"}}), (100, {"slots": "5"}), (100, o.cpu("100"))],
     ids=["equal priority", "other node", "too many slots", "too much CPU"],
 )
-def test_a_pod_that_cannot_take_the_device_changes_nothing(priority, spec):
+def test_remedies_still_end_pods_when_the_other_pending_pod_cannot_take_the_device(priority, spec):
     w = full()
     assert not w.start("rival", "w", priority, **spec)
     assert renewed(w)[1:] == [unavailable(4), recreate(4)]
 
 
-def test_the_remedies_return_when_the_pod_has_gone():
+def test_remedies_that_end_pods_return_when_the_higher_priority_pod_is_gone():
     w = full()
     assert not w.start("rival", "w", 100)
     assert ends_no_pod(w)

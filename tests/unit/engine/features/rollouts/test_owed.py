@@ -1,4 +1,4 @@
-"""Which judgements refused pods wait for, and that none of them is made twice."""
+"""Which verdicts on rollouts are computed even without spare time, and that none is computed twice."""
 
 from itertools import chain, repeat
 from math import inf
@@ -14,7 +14,7 @@ from sharing_affinity.engine.features.rollouts.verdict import Verdict
 
 
 def without_spare_time(world, seconds):
-    """Let the engine decide, and make only the judgements that are owed."""
+    """Run the engine for some seconds, with decisions and only the urgent (owed) judgements of rollouts."""
     for _ in range(2 * seconds):
         world.now += 0.5
         if world.engine.judge_rollouts_at() <= world.now:
@@ -24,7 +24,7 @@ def without_spare_time(world, seconds):
 
 
 def beside_a_job():
-    """The rollout has long waited for the pod of a Job."""
+    """Return a cluster in which a rollout has long waited for the pod of a Job to free a device."""
     world = Rolling(*nodes("n1", "n2"))
     world.declare("Deployment", replicas=3, strategy=rolling(1, 0))
     world.fill("a", n1=3)
@@ -37,7 +37,7 @@ def beside_a_job():
 
 
 @pytest.mark.parametrize("steps", [1, 1000], ids=["side by side", "one after the other"])
-def test_the_remedies_of_each_sharer_are_searched_once(monkeypatch, steps):
+def test_remedies_are_searched_once_for_each_rollout_that_shares_a_device(monkeypatch, steps):
     names, searches, find = ["web", "api", "db"], [], Remedies.find
     world = unjudged(monkeypatch, names)
     monkeypatch.setattr(Remedies, "find", lambda self: searches.append(self) or find(self))
@@ -50,7 +50,7 @@ def test_the_remedies_of_each_sharer_are_searched_once(monkeypatch, steps):
     assert remedies(world, "db-new")[0] == "add 1 clean device(s)"
 
 
-def test_a_first_verdict_is_owed_and_its_renewal_is_not(monkeypatch):
+def test_first_verdict_on_a_rollout_is_computed_without_spare_time_but_its_refresh_is_not(monkeypatch):
     world = full(each=3)
     without_spare_time(world, 3)
     assert world.answers["web-new"].stall.cause is Cause.STALLED
@@ -59,7 +59,7 @@ def test_a_first_verdict_is_owed_and_its_renewal_is_not(monkeypatch):
     world.engine.judge_rollouts(world.now + 100)
 
 
-def test_a_verdict_is_owed_again_after_an_old_pod_has_gone():
+def test_rollout_verdict_is_updated_without_spare_time_after_an_old_pod_is_gone():
     world = full(each=3)
     assert remedies(world)
     world.declare("Deployment", replicas=2, strategy=rolling(1, 0))
@@ -68,7 +68,7 @@ def test_a_verdict_is_owed_again_after_an_old_pod_has_gone():
     assert "set maxUnavailable to 2 " in world.answers["web-new"].message
 
 
-def test_new_remedies_are_owed_when_another_workload_begins_to_wait(monkeypatch):
+def test_remedies_are_updated_without_spare_time_when_another_workload_becomes_pending(monkeypatch):
     world = full(each=3)
     assert remedies(world)[0] == "add 1 clean device(s)"
     monkeypatch.setattr(world.engine, "plan", lambda _: None)
@@ -79,7 +79,7 @@ def test_new_remedies_are_owed_when_another_workload_begins_to_wait(monkeypatch)
 
 
 @pytest.mark.parametrize("end", ["deleted", "succeeded"])
-def test_a_verdict_is_owed_when_the_awaited_pod_has_gone_in_vain(end):
+def test_stall_is_reported_without_spare_time_when_the_awaited_job_ends_but_frees_no_device(end):
     world = beside_a_job()
     assert world.start("stays", "j")
     if end == "deleted":
@@ -90,7 +90,7 @@ def test_a_verdict_is_owed_when_the_awaited_pod_has_gone_in_vain(end):
     assert world.answers["web-new"].stall.cause is Cause.STALLED
 
 
-def test_nothing_is_owed_while_a_crowd_of_pods_waits_for_its_turn(monkeypatch):
+def test_rollout_verdicts_are_postponed_while_many_pods_are_in_the_queue(monkeypatch):
     world = unjudged(monkeypatch, ["web", "api", "db"])
     monkeypatch.setattr(stalls, "CROWD", 2)
     assert world.engine.judge_rollouts_at() <= world.now
@@ -100,7 +100,7 @@ def test_nothing_is_owed_while_a_crowd_of_pods_waits_for_its_turn(monkeypatch):
     assert world.engine.judge_rollouts_at() <= world.now
 
 
-def test_remedies_are_owed_again_when_a_waiting_neighbour_loses_its_kept_shares():
+def test_remedies_are_updated_without_spare_time_when_another_rollouts_reservation_expires():
     world = Rolling(*nodes("n1", "n2", slots="3"))
     for name, node, replicas in (("web", "n1", 3), ("api", "n2", 1), ("db", "n2", 2)):
         world.declare("Deployment", name, replicas=replicas, strategy=rolling(1, 0))

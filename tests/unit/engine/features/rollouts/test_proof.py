@@ -1,4 +1,4 @@
-"""A rollout is told that it cannot finish only if nothing that is under way can end its wait."""
+"""A rollout is reported as stalled only if no expected change, such as the end of a Job, can make room."""
 
 import pytest
 from harness.builders import objects as o
@@ -45,7 +45,7 @@ def test_a_higher_max_unavailable_is_advised_only_where_the_controller_follows_i
     assert remedies(members(1, policy="OrderedReady", maxUnavailable=1), "web-3") == [devices, delete]
 
 
-def test_the_members_behind_a_waiting_one_count_although_they_do_not_exist():
+def test_remedy_counts_the_statefulset_pods_that_are_not_created_yet():
     world = Rolling(*nodes("n0", "n1", slots="2"))
     world.declare("StatefulSet", replicas=4, updateStrategy={"rollingUpdate": {"maxUnavailable": 3}})
     world.fill("a", n0=1)
@@ -54,7 +54,7 @@ def test_the_members_behind_a_waiting_one_count_although_they_do_not_exist():
     assert remedies(world, "web-1") == ["add 2 clean device(s)"]
 
 
-def test_a_rollout_that_waits_for_its_own_unready_pods_names_one():
+def test_rollout_blocked_by_its_own_unready_pod_names_that_pod():
     world = Rolling(*nodes("n1", "n2", slots="1"))
     world.declare("Deployment", replicas=2, strategy=rolling(1, 1))
     world.fill("a", n1=1)
@@ -77,7 +77,7 @@ def beside(owner, mode="off", priority=0, **spec):
 
 
 @pytest.mark.parametrize("mode", ["off", "close", "evict"])
-def test_a_job_may_free_its_device(mode):
+def test_rollout_is_not_reported_as_stalled_while_a_job_may_free_a_device(mode):
     world = beside("Job/other", mode)
     assert remedies(world) is None
     assert ("the operator has closed" in world.answers["web-new"].message) == (mode != "off")
@@ -85,12 +85,12 @@ def test_a_job_may_free_its_device(mode):
     assert world.devices("web-new")
 
 
-def test_a_pod_without_a_controller_counts_by_its_restart_policy():
+def test_bare_pod_is_expected_to_free_its_device_only_if_it_never_restarts():
     assert cause(beside("", restartPolicy="Never")) is None
     assert cause(beside("", restartPolicy="Always")) is Cause.STALLED
 
 
-def test_a_job_on_a_node_that_is_down_frees_nothing():
+def test_rollout_is_stalled_when_the_job_that_could_free_a_device_is_on_a_down_node():
     world = beside("Job/other")
     node = world.objects["Node", "", "n2"]
     world.show(
@@ -99,7 +99,7 @@ def test_a_job_on_a_node_that_is_down_frees_nothing():
     assert cause(world) is Cause.STALLED
 
 
-def test_a_job_beside_a_service_frees_nothing():
+def test_rollout_is_stalled_when_a_job_shares_its_device_with_a_long_running_pod():
     world = beside("Job/other")
     assert world.start("service", "c", owner="ReplicaSet/service")
     assert cause(world) is Cause.STALLED
@@ -112,7 +112,7 @@ def three_old_pods_and_a_spare_node():
     return world
 
 
-def test_a_job_may_free_the_cpu_beside_a_clean_device():
+def test_rollout_is_not_stalled_while_a_job_may_free_the_cpu_beside_a_clean_device():
     world = three_old_pods_and_a_spare_node()
     cpu = o.cpu(world.objects["Node", "", "spare"]["status"]["allocatable"]["cpu"])
     world.show(o.pod("batch", claims=(), nodeName="spare", restartPolicy="Never", **cpu))
@@ -120,14 +120,14 @@ def test_a_job_may_free_the_cpu_beside_a_clean_device():
     assert remedies(world) is None
 
 
-def test_a_claim_that_has_outlasted_its_pod_is_about_to_be_released():
+def test_rollout_is_not_stalled_while_a_claim_without_a_pod_awaits_deallocation():
     world = beside("ReplicaSet/other")
     world.gone("Pod", "other", "default")
     assert remedies(world) is None
 
 
 @pytest.mark.parametrize("mode", ["off", "close"])
-def test_a_search_for_a_plan_that_cannot_help_delays_no_verdict(mode):
+def test_futile_search_for_preemption_does_not_delay_the_report_of_a_stall(mode):
     world = full(each=3, mode=mode)
     world.now += 3
     world.engine.renew()
@@ -136,14 +136,14 @@ def test_a_search_for_a_plan_that_cannot_help_delays_no_verdict(mode):
     assert world.answers["web-new"].stall
 
 
-def test_victims_free_their_device():
+def test_rollout_is_not_stalled_while_evicted_pods_are_about_to_free_a_device():
     world = beside("ReplicaSet/other", "evict", -1)
     assert world.evicted == ["other"]
     assert remedies(world) is None
 
 
 @pytest.mark.parametrize(("healthy", "expected"), [(1, None), (2, Cause.STALLED)])
-def test_a_budget_may_allow_an_eviction_when_its_pods_are_healthy_again(healthy, expected):
+def test_rollout_is_not_stalled_if_a_disruption_budget_may_allow_an_eviction_once_healthy(healthy, expected):
     world = Rolling(*nodes("n1", "n2"), mode="evict")
     world.declare("Deployment", replicas=3, strategy=rolling(1, 0))
     world.fill("a", n1=3)
@@ -154,14 +154,14 @@ def test_a_budget_may_allow_an_eviction_when_its_pods_are_healthy_again(healthy,
     assert world.engine.explain(("default", "web-new"), world.now).advice.cause is Cause.BUDGET_IN_THE_WAY
 
 
-def test_a_verdict_is_withheld_as_soon_as_an_old_pod_begins_to_end():
+def test_stall_is_no_longer_reported_once_an_old_pod_begins_to_terminate():
     world = full(each=3)
     assert remedies(world)
     world.change(("default", "web-0"), "metadata", deletionTimestamp=format_time(world.now + 30))
     assert world.engine.decide(("default", "web-new"), world.now, world.new_uuid).stall is None
 
 
-def test_a_statefulset_that_scales_down_frees_its_device():
+def test_rollout_is_not_stalled_while_a_statefulset_that_scales_down_will_free_a_device():
     world = three_old_pods_and_a_spare_node()
     world.declare("StatefulSet", "db", replicas=0)
     for number in range(2):
@@ -180,7 +180,7 @@ class WithNodeGroup(WithWorkloads, Scaling):
         self.fill("a", n1=3)
 
 
-def test_a_tenant_with_the_labels_of_an_ask_pod_silences_no_verdict():
+def test_stall_is_reported_although_a_tenants_pod_has_the_labels_of_a_placeholder():
     world = full()
     world.show(group := node_group())
     pod = o.pod("copy", namespace="other", resourceClaims=[], nodeName="n0")
@@ -190,7 +190,7 @@ def test_a_tenant_with_the_labels_of_an_ask_pod_silences_no_verdict():
     assert cause(world) is Cause.STALLED
 
 
-def test_a_node_that_was_asked_for_may_come():
+def test_rollout_is_not_stalled_while_a_requested_node_may_come():
     world = WithNodeGroup()
     world.replica("web-new", "b")
     assert remedies(world) is None
@@ -203,7 +203,7 @@ def test_a_node_that_was_asked_for_may_come():
     assert world.devices("web-new")
 
 
-def test_a_node_that_is_overdue_delays_the_verdict_no_longer():
+def test_rollout_is_reported_as_stalled_once_the_requested_node_is_overdue():
     world = WithNodeGroup()
     world.replica("web-new", "b")
     world.steer()
@@ -215,7 +215,7 @@ def test_a_node_that_is_overdue_delays_the_verdict_no_longer():
     assert remedies(world)
 
 
-def test_a_node_group_that_asks_for_nothing_delays_the_verdict_only_briefly():
+def test_node_group_that_requests_no_node_delays_the_report_of_a_stall_only_briefly():
     world = WithNodeGroup()
     world.replica("web-new", "b", nodeSelector={"kubernetes.io/hostname": "n1"})
     world.steer()
@@ -225,7 +225,7 @@ def test_a_node_group_that_asks_for_nothing_delays_the_verdict_only_briefly():
 
 
 @pytest.mark.parametrize("is_known", [False, True], ids=["unreadable", "OnDelete"])
-def test_without_a_known_rule_there_is_no_verdict(is_known):
+def test_unreadable_or_on_delete_statefulset_gets_only_conditional_advice(is_known):
     world = Rolling()
     world.kind = "StatefulSet"
     if is_known:
@@ -242,14 +242,14 @@ def test_without_a_known_rule_there_is_no_verdict(is_known):
     )
 
 
-def test_without_a_known_rule_the_devices_are_enough_for_the_whole_rollout():
+def test_advice_for_an_unreadable_deployment_adds_devices_for_the_whole_rollout():
     world = full(2)
     world.gone("Deployment", "web", "default")
     (remedy,) = remedies(world)
     assert remedy == f"if they stay until a new pod runs, {annotate('web')}add 1 clean device(s)"
 
 
-def test_a_member_that_waits_after_a_rollback_has_to_be_deleted():
+def test_statefulset_pod_that_is_pending_after_a_rollback_gets_the_advice_to_delete_it():
     world = Rolling()
     world.declare("StatefulSet", replicas=3)
     world.show({**world.objects["StatefulSet", "default", "web"], "status": {"updateRevision": "a"}})
@@ -259,7 +259,7 @@ def test_a_member_that_waits_after_a_rollback_has_to_be_deleted():
 
 
 @pytest.mark.parametrize("with_job", [False, True])
-def test_a_rollback_that_waits_for_its_outdated_member_frees_no_room_unless_that_gets_some(with_job):
+def test_blocked_statefulset_rollback_frees_room_only_if_its_outdated_pod_can_get_a_device(with_job):
     world = Rolling(*nodes("n1", "n2", "n3"))
     lasts = {"owner": "Job/migrate"} if with_job else {"owner": "ReplicaSet/other"}
     assert world.start("other", "o", nodeSelector={"kubernetes.io/hostname": "n3"}, **lasts)

@@ -9,7 +9,7 @@ from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.workloads.objects import Answers
 
 
-def test_equal_values_need_one_device_and_the_message_names_the_others():
+def test_rollouts_to_the_same_subnet_need_one_device_and_the_message_names_the_others():
     world = release(["web", "api", "db"])
     names = ("Deployment web", "Deployment api", "Deployment db")
     assert remedies(world) == [
@@ -24,7 +24,7 @@ def test_equal_values_need_one_device_and_the_message_names_the_others():
     assert remedies(world, "db-new")[0] == "add 1 clean device(s)"
 
 
-def test_a_sharer_is_judged_again_if_the_numbers_of_another_have_changed():
+def test_remedy_is_updated_when_another_rollout_on_the_device_changes_its_replicas():
     world = release(["web", "api"], slots="4")
     assert remedies(world)[0] == "add 1 clean device(s)"
     world.declare("Deployment", "api", replicas=3, strategy=rolling(1, 1))
@@ -32,7 +32,7 @@ def test_a_sharer_is_judged_again_if_the_numbers_of_another_have_changed():
     assert remedies(world)[0] == "add 2 clean device(s)"
 
 
-def test_an_event_has_only_whole_remedies():
+def test_long_message_omits_the_remedies_that_do_not_fit_whole_into_an_event():
     names = [f"{letter * 36}" for letter in "abcde"]
     world = release(names, each=1)
     _, numbers, recreating = remedies(world, f"{names[0]}-new")
@@ -42,31 +42,31 @@ def test_an_event_has_only_whole_remedies():
     assert "Recreate" not in message
 
 
-def test_different_values_need_a_device_each():
+def test_rollouts_to_different_subnets_need_one_clean_device_each():
     assert remedies(release(["web", "api"], api="c")) == ["add 2 clean device(s)"]
 
 
-def test_all_of_them_get_the_annotation():
+def test_remedy_advises_the_deletion_cost_annotation_for_all_rollouts_that_share_devices():
     found = remedies(release(["web", "api"], ("n1", "n2", "n3", "n4"), slots="4"))
     numbers = "set maxUnavailable of Deployment web to 2 and set maxUnavailable of Deployment api to 2"
     assert found[:2] == [f"{annotate('web', 'api')}add 3 clean device(s)", down(numbers, 4)]
 
 
-def test_without_costs_each_replica_set_may_leave_another_device():
+def test_remedies_assume_that_replica_sets_without_deletion_costs_leave_different_devices():
     names = ("Deployment api", "Deployment web")
     found = remedies(release(["api", "web"], ("n1", "n2"), each=1, slots="2"), "api-new")
     assert down(" and ".join(f"set maxUnavailable of {name} to 1" for name in names), 2) in found
     assert any(annotate("api", "web") in remedy for remedy in found)
 
 
-def test_a_pending_pod_with_equal_values_needs_no_device_of_its_own():
+def test_remedy_adds_no_device_for_a_pending_pod_with_the_rollouts_new_subnet():
     world = release(["web"])
     assert not world.start("equal", "b")
     assert remedies(world)[0] == "add 1 clean device(s)"
 
 
 @pytest.mark.parametrize(("subnet", "ends_pods"), [("b", False), ("c", True)])
-def test_a_pending_pod_with_equal_values_takes_the_share_that_has_expired(subnet, ends_pods):
+def test_no_remedy_ends_pods_when_a_pending_pod_with_the_new_subnet_would_take_a_share(subnet, ends_pods):
     world = Rolling(*nodes("n1"))
     world.declare("Deployment", replicas=4, strategy=rolling(0, 1))
     world.fill("a", n1=3)
@@ -75,7 +75,7 @@ def test_a_pending_pod_with_equal_values_takes_the_share_that_has_expired(subnet
     assert remedies(world)[1:] == [unavailable(4), recreate(4)] * ends_pods
 
 
-def test_the_shares_that_are_still_kept_change_no_remedy():
+def test_remedies_are_the_same_before_and_after_the_reserved_shares_expire():
     world = release(["api", "web"], ("n1", "n2"), each=1, slots="2")
     for name, pod in (("api", "api-0"), ("web", "web-1")):
         world.declare("Deployment", name, replicas=2, strategy=rolling(0, 1))
@@ -89,7 +89,7 @@ def test_the_shares_that_are_still_kept_change_no_remedy():
 
 @pytest.mark.parametrize("is_local", [True, False], ids=["local pools", "a pool without a node"])
 @pytest.mark.parametrize(("subnet", "devices"), [("b", 2), ("c", 1)])
-def test_a_rollout_on_other_devices_is_not_named_but_competes(is_local, subnet, devices):
+def test_rollout_on_other_devices_counts_in_the_remedy_but_is_not_named(is_local, subnet, devices):
     world = Rolling(*nodes("n1", "n2"), *[o.metadata_slice(pool="absent")] * (not is_local))
     for name, node in (("web", "n1"), ("api", "n2")):
         world.declare("Deployment", name, replicas=3, strategy=rolling(1, 0))
@@ -117,7 +117,7 @@ def test_a_workload_without_old_pods_is_told_which_rollout_is_in_the_way(first):
     assert world.answers["db-new"].stall is None
 
 
-def test_it_is_not_told_so_if_the_rollout_would_leave_it_no_room():
+def test_pending_pod_blames_no_rollout_if_it_would_not_fit_after_that_rollout():
     world = release(["web"])
     assert not world.replica("db-new", "c")
     assert remedies(world, "db-new") is None
@@ -135,7 +135,7 @@ def under_way(namespace="default", **spec):
     return world
 
 
-def test_another_rollout_that_is_under_way_may_free_a_device():
+def test_rollout_is_advised_to_wait_while_another_rollout_may_free_a_device():
     world = under_way()
     assert remedies(world) == ["wait until it has finished"]
     assert world.answers["web-new"].message.startswith("old pods of Deployment api are in the way")
@@ -144,7 +144,7 @@ def test_another_rollout_that_is_under_way_may_free_a_device():
     assert world.devices("web-new")
 
 
-def test_nobody_is_told_to_just_wait_for_a_rollout_whose_pods_stay_unready():
+def test_advice_to_wait_for_another_rollout_changes_when_its_new_pod_stays_unready():
     world = under_way()
     world.change(("default", "api-new"), "status", conditions=[{"type": "Ready", "status": "False"}])
     assert remedies(world) == ["wait until it has finished"]
@@ -156,7 +156,7 @@ def test_nobody_is_told_to_just_wait_for_a_rollout_whose_pods_stay_unready():
 
 
 @pytest.mark.parametrize(("subnet", "is_named"), [("d", True), ("x", False)])
-def test_a_workload_without_old_pods_waits_for_a_rollout_to_its_own_values(subnet, is_named):
+def test_new_workload_is_advised_to_wait_only_for_a_rollout_to_the_same_subnet(subnet, is_named):
     world = Rolling(*nodes("n1", "n2", slots="1"))
     world.declare("Deployment", "api", replicas=1, strategy=rolling(1, 0))
     assert world.replica("api-0", "c")
@@ -165,13 +165,13 @@ def test_a_workload_without_old_pods_waits_for_a_rollout_to_its_own_values(subne
     assert remedies(world, "db-new") == (["wait until it has finished"] if is_named else None)
 
 
-def test_a_rollout_of_another_namespace_counts_but_is_not_named():
+def test_rollout_in_another_namespace_prevents_a_stall_report_but_is_not_named():
     world = under_way("elsewhere")
     assert remedies(world) is None
     assert "api" not in world.answers["web-new"].message
 
 
-def test_a_statefulset_is_under_way_from_the_end_of_its_first_old_pod():
+def test_statefulset_rollout_counts_as_progressing_once_its_first_old_pod_terminates():
     world = Rolling(*nodes("n1", "n2"))
     world.declare("StatefulSet", "db", replicas=2)
     world.show({**world.objects["StatefulSet", "default", "db"], "status": {"updateRevision": "d"}})
@@ -183,7 +183,7 @@ def test_a_statefulset_is_under_way_from_the_end_of_its_first_old_pod():
     assert remedies(world) == ["wait until it has finished"]
 
 
-def test_nobody_is_told_to_wait_for_a_rollout_of_which_the_rules_are_not_known():
+def test_pod_is_not_advised_to_wait_for_a_rollout_whose_controller_is_unreadable():
     world = Rolling(*nodes("n1"))
     world.kind = "StatefulSet"
     world.fill("a", n1=2)
@@ -192,13 +192,13 @@ def test_nobody_is_told_to_wait_for_a_rollout_of_which_the_rules_are_not_known()
     assert remedies(world, "db-0") is None
 
 
-def test_a_paused_rollout_frees_nothing():
+def test_rollout_is_stalled_when_the_rollout_that_could_free_a_device_is_paused():
     world = under_way(paused=True)
     assert remedies(world)
     assert world.answers["web-new"].stall.cause is Cause.STALLED
 
 
-def test_a_rollout_that_waits_for_a_job_is_under_way_for_others_too():
+def test_rollout_is_advised_to_wait_for_another_rollout_that_waits_for_a_job():
     world = Rolling(*nodes("n1", "n2", "n3"))
     for name, node in (("web", "n1"), ("api", "n2")):
         world.declare("Deployment", name, replicas=1, strategy=rolling(1, 0))
@@ -210,7 +210,7 @@ def test_a_rollout_that_waits_for_a_job_is_under_way_for_others_too():
 
 
 @pytest.mark.parametrize(("starting", "is_kept"), [(120, True), (400, False)])
-def test_a_quick_workload_keeps_its_shares_while_a_slow_one_starts(starting, is_kept):
+def test_quick_rollout_keeps_its_reserved_shares_while_a_slow_rollout_starts_a_pod(starting, is_kept):
     world = Rolling(*nodes("n1", "n2", slots="2"))
     for name in ("api", "web"):
         world.declare("Deployment", name, replicas=2, strategy=rolling(1, 1))
@@ -226,7 +226,7 @@ def test_a_quick_workload_keeps_its_shares_while_a_slow_one_starts(starting, is_
     assert bool(world.replica("api-3", "b")) != is_kept
 
 
-def test_all_controllers_are_asked_for_at_once():
+def test_controllers_of_all_rollouts_in_a_namespace_are_read_in_one_round():
     world = release(["web", "api", "db"])
     objects = world.engine.workloads.objects
     objects.views.clear()

@@ -1,4 +1,4 @@
-"""A large rollout is rehearsed in short steps, which leave the state as it was."""
+"""A large rollout is simulated in short steps, which leave the state as it was."""
 
 from itertools import chain, count, repeat
 from random import Random
@@ -31,7 +31,7 @@ def one_step(world):
     world.engine.plan(world.now, iter((True, False, False)).__next__)
 
 
-def test_each_step_plays_few_pods(monkeypatch):
+def test_each_step_of_a_large_rollout_simulation_places_few_pods(monkeypatch):
     world, arrivals, arrive = full(30), [], RolloutSimulation.arrive
     monkeypatch.setattr(RolloutSimulation, "arrive", lambda *a, **k: arrivals.append(1) or arrive(*a, **k))
     one_step(world)
@@ -44,7 +44,7 @@ def test_each_step_plays_few_pods(monkeypatch):
     assert "add 1 clean device(s), or set maxUnavailable to 4 " in world.answers["web-new"].stall.advice
 
 
-def test_a_first_judgement_goes_before_most_renewals():
+def test_first_verdict_on_a_workload_precedes_refreshes_in_three_of_four_reviews():
     world = full(3)
     world.run()
     assert not world.replica("db-new", "b")
@@ -59,7 +59,7 @@ def test_a_first_judgement_goes_before_most_renewals():
     assert sorted(firsts) == ["db", "db", "db", "web"]
 
 
-def test_a_rehearsal_goes_on_as_soon_as_its_share_of_the_time_allows():
+def test_paused_rollout_simulation_resumes_as_soon_as_its_time_share_allows():
     world, ticks = full(30), count()
     turns = PlanTurns(lambda: next(ticks) / 500)
     turns.take(world.engine, world.now)
@@ -67,7 +67,7 @@ def test_a_rehearsal_goes_on_as_soon_as_its_share_of_the_time_allows():
 
 
 @pytest.mark.parametrize("spec", [{}, {"topologySpreadConstraints": [SPREAD | {"labelSelector": {}}]}])
-def test_pauses_change_neither_the_state_nor_the_remedies(monkeypatch, spec):
+def test_pauses_in_a_rollout_simulation_change_neither_the_state_nor_the_remedies(monkeypatch, spec):
     world = full(4, **spec)
     whole, before = world.engine.explain(PENDING_POD, world.now).stall, memory.fingerprint(world.engine)
     monkeypatch.setattr(simulation, "STEP", 1)
@@ -82,7 +82,9 @@ def test_pauses_change_neither_the_state_nor_the_remedies(monkeypatch, spec):
 
 @pytest.mark.parametrize("steps", [1, 7, 20])
 @pytest.mark.parametrize("gone", ["node", "pod"])
-def test_objects_may_go_between_two_steps(monkeypatch, steps, gone):
+def test_state_stays_correct_when_a_node_or_pod_is_deleted_during_a_rollout_simulation(
+    monkeypatch, steps, gone
+):
     world = full(3)
     monkeypatch.setattr(simulation, "STEP", 1)
     for _ in range(steps):
@@ -96,7 +98,9 @@ def test_objects_may_go_between_two_steps(monkeypatch, steps, gone):
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_the_objects_of_other_rollouts_may_go_between_two_steps(monkeypatch, seed):
+def test_state_stays_correct_when_objects_of_other_rollouts_are_deleted_during_a_simulation(
+    monkeypatch, seed
+):
     pick, world = Random(seed), Rolling(*nodes("n0", "n1", "spare", slots="2"))
     world.show({**world.objects["Node", "", "spare"], "spec": {"unschedulable": True}})
     for name in ("web", "api"):

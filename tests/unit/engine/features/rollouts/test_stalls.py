@@ -23,7 +23,7 @@ from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.engine.features.rollouts.simulation import RolloutSimulation
 
 
-def test_the_message_names_the_workload_and_gives_no_other_advice():
+def test_message_of_a_stalled_rollout_names_the_workload_and_does_not_advise_waiting():
     world = full(each=3, mode="close")
     assert remedies(world) == ["add 1 clean device(s)", unavailable(3), recreate(3)]
     message = world.answers["web-new"].message
@@ -33,7 +33,7 @@ def test_the_message_names_the_workload_and_gives_no_other_advice():
 
 
 @pytest.mark.parametrize(("owner", "closed"), [("Job/other", {"eth1": "web-new"}), ("ReplicaSet/other", {})])
-def test_it_closes_only_a_device_whose_holders_end_by_themselves(owner, closed):
+def test_rollout_closes_only_a_device_whose_holders_end_by_themselves(owner, closed):
     world = Rolling(*nodes("n1", "n2"), mode="close")
     world.declare("Deployment", replicas=1)
     world.fill("a", n1=1)
@@ -42,14 +42,14 @@ def test_it_closes_only_a_device_whose_holders_end_by_themselves(owner, closed):
     assert world.closed() == closed
 
 
-def test_a_device_that_is_closed_for_a_pod_of_higher_priority_is_not_counted_on():
+def test_remedy_does_not_count_on_a_device_closed_for_a_pod_of_higher_priority():
     world = full(2, mode="close")
     world.start("waiter", "w", 1)
     assert world.closed() == {"eth1": "waiter"}
     assert remedies(world) == ["add 3 clean device(s)" + OUTRANKED]
 
 
-def test_the_devices_that_other_pending_pods_would_take_are_counted():
+def test_remedy_includes_the_devices_that_other_pending_pods_would_take():
     world = full(each=3)
     for number in range(5):
         world.start(f"waiter-{number}", "w")
@@ -58,14 +58,14 @@ def test_the_devices_that_other_pending_pods_would_take_are_counted():
     assert remedies(world)[0] == "add 3 clean device(s)"
 
 
-def test_a_later_pod_of_the_release_is_counted_at_once():
+def test_remedy_grows_at_once_when_a_pod_of_another_workload_becomes_pending():
     world = full(each=3)
     assert remedies(world)[0] == "add 1 clean device(s)"
     assert not world.replica("db-0", "c")
     assert remedies(world)[0] == "add 2 clean device(s)"
 
 
-def test_pending_pods_that_cannot_use_the_new_devices_hide_no_rival():
+def test_remedy_counts_a_competing_pod_behind_many_pods_that_cannot_use_the_new_devices():
     world = full(each=3)
     for number in range(20):
         world.start(f"elsewhere-{number}", f"e{number}", nodeSelector={"pool": "other"})
@@ -74,22 +74,22 @@ def test_pending_pods_that_cannot_use_the_new_devices_hide_no_rival():
     assert remedies(world)[0] == "add 2 clean device(s)"
 
 
-def test_without_costs_the_annotation_comes_first():
+def test_first_remedy_advises_the_annotation_when_pods_have_no_deletion_costs():
     assert remedies(full(4)) == [f"{annotate('web')}add 1 clean device(s)", unavailable(4), recreate(16)]
 
 
-def test_with_equal_costs_the_numbers_hold_for_the_worst_order():
+def test_remedies_assume_the_worst_deletion_order_when_all_deletion_costs_are_equal():
     world = full(4)
     for number in range(16):
         world.change(("default", f"web-{number}"), "metadata", annotations={DELETION_COST: "5"})
     assert remedies(world) == ["add 4 clean device(s)", unavailable(13), recreate(16)]
 
 
-def test_the_annotation_is_not_advised_where_it_lowers_no_number():
+def test_deletion_cost_annotation_is_not_advised_when_it_makes_no_remedy_cheaper():
     assert remedies(full(4, each=1)) == ["add 1 clean device(s)", unavailable(1), recreate(4)]
 
 
-def test_with_costs_one_device_is_enough():
+def test_one_added_device_is_enough_for_a_rollout_with_deletion_costs_by_device():
     world = full(4)
     for number in range(16):
         annotations = BY_DEVICE | {DELETION_COST: str(-1 - number // 4)}
@@ -97,7 +97,7 @@ def test_with_costs_one_device_is_enough():
     assert remedies(world) == ["add 1 clean device(s)", unavailable(4), recreate(16)]
 
 
-def test_only_devices_help_if_another_workload_keeps_the_lock():
+def test_adding_devices_is_the_only_remedy_when_another_workload_keeps_the_lock():
     world = full(each=3)
     assert world.start("other", "a")
     assert remedies(world) == ["add 1 clean device(s)"]
@@ -108,11 +108,11 @@ def test_only_devices_help_if_another_workload_keeps_the_lock():
     [{"strategy": rolling(1, 1)}, {"strategy": {"type": "Recreate"}}],
     ids=["the controller goes on", "Recreate"],
 )
-def test_a_rollout_that_has_not_stopped_for_devices_is_not_told(spec):
+def test_no_stall_is_reported_while_the_controller_can_still_remove_old_pods(spec):
     assert remedies(full(**spec)) is None
 
 
-def test_a_clean_device_is_no_remedy_on_a_node_without_cpu():
+def test_remedy_asks_for_a_new_node_when_the_node_with_a_clean_device_lacks_cpu():
     world = Rolling(*nodes("n1", devices=("eth1", "eth2")))
     world.declare("Deployment", replicas=1, strategy=rolling(1, 0))
     half = o.cpu(f"{int(world.objects['Node', '', 'n1']['status']['allocatable']['cpu']) * 600}m")
@@ -121,7 +121,7 @@ def test_a_clean_device_is_no_remedy_on_a_node_without_cpu():
     assert remedies(world) == ["add 1 clean device(s) on 1 new node(s)", unavailable(1), recreate(1)]
 
 
-def test_pods_that_spread_need_devices_in_each_domain():
+def test_remedy_adds_devices_in_each_topology_domain_for_pods_that_spread():
     world, key = Rolling(*nodes("n1", "n2")), "kubernetes.io/hostname"
     selector = {"matchLabels": {"pod-template-hash": "b"}}
     spread = {
@@ -136,7 +136,7 @@ def test_pods_that_spread_need_devices_in_each_domain():
     assert remedies(world)[0] == f"add 1 clean device(s) for each value of node label {key}"
 
 
-def test_the_old_pods_of_a_stopped_rollout_do_not_end_for_a_rival():
+def test_pending_pod_is_not_advised_to_wait_for_the_old_pods_of_a_stalled_rollout():
     world = full(each=3, mode="close")
     world.change(("default", "web-new"), "status", conditions=[{"type": CLAIMS_ALLOCATED, "status": "False"}])
     assert not world.start("rival", "c")
@@ -145,13 +145,13 @@ def test_the_old_pods_of_a_stopped_rollout_do_not_end_for_a_rival():
     assert "wait" not in world.answers["rival"].message.lower()
 
 
-def test_room_that_an_ending_pod_frees_is_awaited():
+def test_no_stall_is_reported_while_a_terminating_pod_will_free_a_device():
     world = full(2, each=1, strategy=rolling(1, 1))
     world.terminate("web-0")
     assert remedies(world) is None
 
 
-def test_it_is_told_soon_if_the_awaited_room_does_not_come():
+def test_stall_is_reported_soon_when_another_pod_takes_the_awaited_device():
     world = full(2, each=1, strategy=rolling(1, 1))
     world.terminate("web-0")
     assert remedies(world) is None
@@ -160,14 +160,14 @@ def test_it_is_told_soon_if_the_awaited_room_does_not_come():
     assert remedies(world)
 
 
-def test_a_pod_that_fits_no_clean_device_gets_its_own_reason():
+def test_no_stall_is_reported_for_a_pod_that_would_not_fit_on_a_clean_device():
     world = full(each=3)
     world.end("web-new")
     world.replica("web-huge", "b", slots="5")
     assert remedies(world, "web-huge") is None
 
 
-def test_the_message_ends_with_its_cause():
+def test_stall_message_follows_a_pause_and_ends_with_the_strategy_recreate():
     world = full(each=3)
     assert remedies(world)
     world.declare("Deployment", replicas=3, paused=True)
@@ -178,7 +178,7 @@ def test_the_message_ends_with_its_cause():
     assert "rollout" not in world.answers["web-new"].message
 
 
-def test_an_equal_pod_of_another_workload_does_not_get_its_remedies():
+def test_equal_pod_of_another_workload_is_referred_to_explain_for_the_rollouts_remedies():
     world = full(each=3)
     world.replica("other-0", "b")
     assert remedies(world)
@@ -191,7 +191,7 @@ def test_an_equal_pod_of_another_workload_does_not_get_its_remedies():
     ("partition", "expected"),
     [(0, ["add 1 clean device(s)", down("delete its 3 old pod(s) at once", 4)]), (3, None)],
 )
-def test_a_statefulset(partition, expected):
+def test_stalled_statefulset_gets_remedies_unless_its_partition_keeps_the_old_pods(partition, expected):
     world = Rolling(*nodes("n1", "n2"))
     world.declare("StatefulSet", replicas=4, updateStrategy={"rollingUpdate": {"partition": partition}})
     world.fill("a", n1=2, n2=2)
@@ -200,7 +200,7 @@ def test_a_statefulset(partition, expected):
     assert remedies(world) == expected
 
 
-def test_a_daemonset_that_surges():
+def test_surging_daemonset_is_advised_to_add_devices_or_to_set_max_surge_to_0():
     world = Rolling(*nodes("n1", "n2"))
     world.declare("DaemonSet")
     world.fill("a", n1=1, n2=1)
@@ -209,7 +209,7 @@ def test_a_daemonset_that_surges():
     assert remedies(world) == [devices, down("set maxSurge to 0 and maxUnavailable to 1", 1)]
 
 
-def test_a_daemonset_beside_its_clients():
+def test_daemonset_is_advised_to_add_devices_on_the_nodes_where_other_pods_keep_the_lock():
     world = Rolling(*nodes("n1", "n2", "n3"))
     world.declare("DaemonSet")
     world.fill("a", n1=1, n2=1, n3=1)
@@ -220,7 +220,7 @@ def test_a_daemonset_beside_its_clients():
     assert remedies(world) == ["add 2 clean device(s) on node(s) n1, n3"]
 
 
-def test_a_rehearsal_leaves_no_failure_of_an_extractor_behind():
+def test_rollout_simulation_leaves_no_extractor_failure_in_the_slice_status():
     world = full(each=3)
     world.start("odd", None, claim={"configs": [o.config(o.nic(subnetID=[]))]})
     assert remedies(world)
@@ -229,7 +229,7 @@ def test_a_rehearsal_leaves_no_failure_of_an_extractor_behind():
     assert not world.engine.slice_status("n0-meta").failures
 
 
-def test_a_rehearsed_pod_spreads_although_the_cluster_does_not_know_it():
+def test_simulated_pod_is_spread_although_it_does_not_exist_in_the_cluster():
     w = Zones(6)
     w.land("web", replica=True)
     state = w.engine._state
