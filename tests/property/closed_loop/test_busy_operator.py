@@ -22,7 +22,7 @@ def test_pods_end_while_a_slow_operator_decides():
 
 
 @pytest.mark.long
-def test_restarts_beside_a_crowd():
+def test_restarts_keep_their_guarantees_beside_many_pending_pods():
     crowded = [seed for seed in range(1000, 1250) if Restarts(seed).is_crowded]
     assert len(crowded) >= 30
     for seed in crowded:

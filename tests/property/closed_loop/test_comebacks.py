@@ -1,4 +1,4 @@
-"""The judge of restarts excuses a missing replica only for the reasons that the promise names."""
+"""The model's check of restarts excuses a missing replica only for the documented reasons."""
 
 from dataclasses import replace
 
@@ -29,19 +29,21 @@ def restart(successor=SAME, machine=PLAIN, device="eth0", ending=(), **others):
 
 
 @pytest.mark.parametrize(("priority", "obstacle"), [(0, ""), (10, ""), (11, "a device is taken")])
-def test_only_a_higher_priority_may_take_the_device_or_its_counters(priority, obstacle):
+def test_a_missing_replica_is_excused_only_if_a_higher_priority_took_its_device_or_counters(
+    priority, obstacle
+):
     assert restart().obstacle(scene(new=(other(priority), "eth0"))) == obstacle
     assert restart(SAME, SPLIT, "whole").obstacle(scene(SPLIT, new=(other(priority), "half-0"))) == obstacle
 
 
 @pytest.mark.parametrize(("priority", "obstacle"), [(10, ""), (11, "the lock limit is too low")])
-def test_only_a_higher_priority_may_take_the_lock_limit(priority, obstacle):
+def test_a_missing_replica_is_excused_only_if_a_higher_priority_used_up_the_lock_limit(priority, obstacle):
     after = replace(scene(new=(other(priority), "eth1")), tenancy=Tenancy(limit=1))
     assert restart().obstacle(after) == obstacle
 
 
 @pytest.mark.parametrize(("successor", "obstacle"), [(SAME, ""), (CHANGED, "a device is taken")])
-def test_a_running_pod_keeps_the_setting_of_the_device(successor, obstacle):
+def test_a_replica_with_a_new_setting_is_excused_while_another_pod_runs_on_its_device(successor, obstacle):
     stays = other(0, "a"), "eth0"
     assert restart(successor, stays=stays).obstacle(scene(stays=stays)) == obstacle
 
@@ -56,15 +58,15 @@ def test_a_running_pod_keeps_the_setting_of_the_device(successor, obstacle):
     ],
     ids=["equal priority", "old setting", "new setting of a lower priority", "more than its share"],
 )
-def test_another_workload_may_return_to_its_own_share(returning, obstacle):
+def test_a_missing_replica_is_excused_if_another_workload_rightly_returned_to_its_share(returning, obstacle):
     comeback = restart(CHANGED, ending=["former"], former=(other(returning.priority, "a"), "eth0"))
     assert comeback.obstacle(scene(new=(returning, "eth0"))) == obstacle
 
 
-def test_any_pod_may_take_the_cpu():
+def test_a_missing_replica_is_excused_if_any_pod_took_the_cpu_of_its_node():
     assert restart().obstacle(scene(new=(other(0, cpu=8), "eth1"))) == "a node is full"
 
 
-def test_a_replica_is_back_when_a_successor_runs_on_any_device():
+def test_a_replica_counts_as_restored_when_its_replacement_runs_on_any_device():
     assert restart().missing(scene(ending=["old"], old=(WEB, "eth0"))) == 1
     assert restart().missing(scene(new=(SAME, "eth1"))) == 0

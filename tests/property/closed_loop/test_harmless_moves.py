@@ -41,7 +41,7 @@ def phases(engine, now):
 
 @controllers
 @pytest.mark.parametrize("traits", [{"gpu": True}, {"grace": 45}, {"warmup": 20, "min_ready": 90}])
-def test_moves_outlast_ordinary_claims_and_slow_pods(controller, traits):
+def test_moves_finish_despite_ordinary_claims_and_slow_pods(controller, traits):
     cluster = spread(WEB._replace(controller=controller, **traits))
     cluster.wait(12 * TICK)
     start(cluster, WAITER)
@@ -60,7 +60,7 @@ def test_replicas_on_one_node_move_to_one_other_node_also_under_a_new_leader():
     assert (outcome(cluster), reopened(cluster)) == ((2, []), [])
 
 
-def test_no_replica_moves_while_another_one_is_ending():
+def test_no_replica_moves_while_another_replica_is_terminating():
     cluster = spread(WEB._replace(grace=300))
     cluster.scale(ask_of(cluster), 5)
     start(cluster, WAITER)
@@ -70,7 +70,7 @@ def test_no_replica_moves_while_another_one_is_ending():
 
 
 @pytest.mark.parametrize("mode", ["close", "evict"])
-def test_a_move_outlasts_an_urgent_pod_that_wants_its_new_device(mode):
+def test_a_move_finishes_although_a_pod_of_higher_priority_wants_its_new_device(mode):
     cluster = pair(mode=mode, controller="StatefulSet", grace=35, wants=(Want("a", 3),))
     start(cluster, WAITER)
     start(cluster, Ask("urgent", (Want("a"),), priority=1000, zone="b"))
@@ -84,7 +84,7 @@ def test_a_move_outlasts_an_urgent_pod_that_wants_its_new_device(mode):
 
 @controllers
 @pytest.mark.parametrize("restart", [None, 0, 1, 2, 3, 4])
-def test_the_replacement_gets_its_old_device_before_any_waiter(controller, restart):
+def test_after_a_failed_move_the_replacement_gets_its_old_device_before_any_pending_pod(controller, restart):
     cluster = pair(controller=controller, grace=35)
     start(cluster, WAITER._replace(priority=100), 2)
     cluster.cordon(TARGET)
@@ -98,7 +98,7 @@ def test_the_replacement_gets_its_old_device_before_any_waiter(controller, resta
     assert not any(row.closed_for for table in cluster.engine.lock_table() for row in table.devices)
 
 
-def test_a_replacement_that_can_return_evicts_nobody():
+def test_a_replacement_that_can_return_to_its_old_device_causes_no_further_eviction():
     cluster = pair(mode="evict", priority=100, grace=35, wants=(Want("a", 3),))
     cluster.add_node("a")
     start(cluster, Ask("batch", (Want("b"),)))
@@ -107,7 +107,7 @@ def test_a_replacement_that_can_return_evicts_nobody():
     assert (outcome(cluster), len(done(cluster, "evict"))) == ((1, ["waiter"]), 1)
 
 
-def test_the_old_device_is_kept_also_if_the_waiter_is_deleted():
+def test_the_old_device_stays_reserved_for_the_replacement_if_the_preemptor_is_deleted():
     cluster = pair(controller="StatefulSet", grace=25)
     start(cluster, WAITER)
     start(cluster, Ask("second", (Want("x"),)))
@@ -117,7 +117,7 @@ def test_the_old_device_is_kept_also_if_the_waiter_is_deleted():
 
 
 @pytest.mark.parametrize(("end", "ticks"), [("retire", 1), ("stall", 10)])
-def test_the_old_device_is_not_kept_for_a_replica_that_does_not_come(end, ticks):
+def test_the_old_device_does_not_stay_reserved_for_a_replacement_that_is_never_created(end, ticks):
     cluster = pair(controller="StatefulSet", grace=35)
     start(cluster, WAITER)
     cluster.cordon(TARGET)
@@ -130,7 +130,7 @@ def test_the_old_device_is_not_kept_for_a_replica_that_does_not_come(end, ticks)
 
 @pytest.mark.parametrize("restart", [False, True])
 @pytest.mark.parametrize("deleted", [False, True])
-def test_the_waiter_is_kept_out_as_long_as_a_workload_without_pods_wants_one(restart, deleted):
+def test_the_preemptor_waits_while_the_moved_workload_still_has_to_create_its_replacement(restart, deleted):
     cluster = pair(controller="StatefulSet")
     waiters = start(cluster, WAITER)
     cluster.end_pod("web-0")
@@ -169,7 +169,7 @@ def fail_probe(cluster, pod):
 
 
 def grow(cluster, pod):
-    """The controller has not made the new pod yet."""
+    """Scale a workload up, before its controller has created the new pod."""
     cluster.show(workloads.controller(cluster.asks_of[pod], 2))
 
 
@@ -187,7 +187,7 @@ def test_a_change_of_the_second_workload_stops_the_moves(change, moves):
 
 
 @pytest.mark.parametrize("change", [prune, fail_probe, grow])
-def test_a_change_between_the_plan_and_its_first_eviction_is_seen(change):
+def test_a_workload_change_between_the_plan_and_its_first_eviction_stops_the_move(change):
     cluster = pair()
     cluster.deploy(WAITER)
     while not cluster.engine.plans():
@@ -198,7 +198,7 @@ def test_a_change_between_the_plan_and_its_first_eviction_is_seen(change):
     assert outcome(cluster) == (0, ["waiter"])
 
 
-def test_nothing_moves_beside_an_ending_replica():
+def test_moves_start_only_after_a_terminating_replica_has_ended():
     cluster = spread(web := WEB._replace(grace=55), 7)
     cluster.scale(web, 6)
     start(cluster, WAITER)
@@ -213,7 +213,7 @@ def test_nothing_moves_while_a_quota_refuses_the_claim_of_another_pod(template, 
     assert outcome(cluster)[0] == moves
 
 
-def test_two_plans_never_move_one_workload():
+def test_two_repacking_plans_never_move_pods_of_the_same_workload():
     cluster = spread(spread_devices=0, replicas=0)
     cluster.add_node("b")
     start(cluster, WEB, 4)
@@ -224,7 +224,7 @@ def test_two_plans_never_move_one_workload():
 
 
 @pytest.mark.parametrize("replicas", [5, 7])
-def test_scaling_during_a_move_does_not_stall_it(replicas):
+def test_scaling_a_workload_does_not_stall_its_move(replicas):
     cluster = spread()
     start(cluster, WAITER)
     cluster.scale(WEB, replicas)
@@ -234,7 +234,7 @@ def test_scaling_during_a_move_does_not_stall_it(replicas):
 
 @pytest.mark.parametrize("mode", ["off", "evict"])
 @pytest.mark.parametrize(("grace", "moves"), [(45, 0), (float("inf"), 1)])
-def test_nothing_moves_for_a_pod_whose_device_is_being_freed_unless_that_is_stuck(mode, grace, moves):
+def test_nothing_moves_while_a_terminating_pod_is_freeing_a_device_unless_it_is_stuck(mode, grace, moves):
     cluster = pair(mode=mode)
     cluster.add_node("a")
     (leaving,) = start(cluster, other := Ask("other", (Want("o"),), grace=45))
@@ -285,7 +285,7 @@ def test_a_pod_keeps_its_place_in_the_queue_while_workloads_are_read():
 
 
 @pytest.mark.parametrize("kind", ["ReplicaSet", "ResourceClaimTemplate"])
-def test_without_the_right_to_read_nothing_moves_and_evictions_work(kind):
+def test_without_permission_to_read_workloads_nothing_moves_but_preemption_still_evicts(kind):
     cluster = pair(mode="evict")
     cluster.forbidden = {kind}
     start(cluster, WAITER._replace(priority=100, zone="a"))
@@ -297,7 +297,7 @@ def test_without_the_right_to_read_nothing_moves_and_evictions_work(kind):
 
 @controllers
 @pytest.mark.parametrize("fails", [False, True])
-def test_a_fresh_engine_computes_the_same_phase_after_every_event(controller, fails):
+def test_a_restarted_engine_computes_the_same_phase_of_a_move_after_every_event(controller, fails):
     cluster, random, seen = pair(2, controller=controller, grace=35, warmup=10), Random(0), set()
     cluster.wait(TICK)
     observe = cluster.engine.observe
@@ -322,7 +322,7 @@ def test_a_fresh_engine_computes_the_same_phase_after_every_event(controller, fa
 # Errors.
 
 
-def test_a_survey_in_steps_holds_no_turn_and_finds_the_same_move(monkeypatch):
+def test_the_search_for_devices_to_empty_can_pause_and_still_finds_the_move(monkeypatch):
     cluster, looked, candidates = pair(), [], Repacker._candidates
     monkeypatch.setattr(admission, "SURVEY_STEP", 1)
     monkeypatch.setattr(Repacker, "_candidates", lambda *given: looked.append(1) or candidates(*given))
@@ -339,7 +339,7 @@ def broken(*_):
     raise KeyError("a fault of the planner")
 
 
-def test_an_error_in_a_plan_ends_it_and_the_replica_still_returns(monkeypatch):
+def test_an_internal_error_ends_the_repacking_plan_and_the_replica_still_returns(monkeypatch):
     cluster = pair(controller="StatefulSet", grace=25)
     start(cluster, WAITER._replace(controller="Deployment"))
     cluster.cordon(TARGET)
@@ -351,7 +351,7 @@ def test_an_error_in_a_plan_ends_it_and_the_replica_still_returns(monkeypatch):
     assert outcome(cluster) == (1, ["waiter"])
 
 
-def test_an_error_in_a_later_step_of_a_survey_is_not_repeated(monkeypatch):
+def test_an_internal_error_in_the_search_for_devices_to_empty_is_raised_only_once(monkeypatch):
     cluster, turns = pair(), PlanTurns(lambda: 0.0)
     cluster.deploy(WAITER)
     refuse_all(cluster)
@@ -360,7 +360,7 @@ def test_an_error_in_a_later_step_of_a_survey_is_not_repeated(monkeypatch):
     assert [len(turns.take(cluster.engine, cluster.now + n).errors) for n in range(2)] == [1, 0]
 
 
-def test_an_error_in_planning_drops_the_pod_until_its_next_try(monkeypatch):
+def test_an_internal_error_in_planning_skips_the_pod_until_its_next_attempt(monkeypatch):
     cluster, turns = pair(), PlanTurns(lambda: 0.0)
     cluster.deploy(WAITER)
     refuse_all(cluster)

@@ -1,4 +1,4 @@
-"""Each prediction is played out in a model of a cluster (`harness/closed_loop`)."""
+"""Each prediction is checked in a model of a cluster (`harness/closed_loop`)."""
 
 from collections import Counter
 
@@ -22,19 +22,19 @@ def play(kind, seeds):
     return done
 
 
-def test_some_histories():
+def test_predictions_hold_in_random_histories_with_preemption_and_autoscaling():
     assert play(History, range(7)).keys() >= {"close", "evict", "preempt", "add", "remove"}
 
 
-def test_some_contests():
+def test_predictions_hold_in_random_contests_for_devices():
     assert play(Contest, range(4))["evict"] >= 3
 
 
-def test_some_repackings():
+def test_predictions_hold_in_random_histories_with_repacking():
     assert play(Repackings, range(10, 15))["move"] >= 2
 
 
-def test_a_new_node_waits_for_its_pod_after_an_equal_pod_got_the_other_one():
+def test_a_new_node_is_kept_for_its_pod_after_an_equal_pod_got_another_node():
     assert play(Repackings, [817])["add"]
 
 
@@ -54,15 +54,15 @@ def test_simulate_foresees_the_devices_that_a_spreading_gang_leaves_to_pending_p
     assert play(History, [33, 804])
 
 
-def test_a_new_node_waits_until_a_busy_operator_has_tried_its_pods():
+def test_a_new_node_is_kept_until_a_busy_operator_has_tried_its_pods():
     assert play(Restarts, [468])["add"]
 
 
-def test_some_restarts():
+def test_replicas_get_their_devices_back_in_random_restarts():
     assert play(Restarts, range(8))["back"] >= 6
 
 
-def test_some_histories_with_labels():
+def test_predictions_hold_in_random_histories_with_relabelled_pods():
     assert play(Labels, range(3)).keys() >= {"back", "relabel running", "relabel waiting"}
 
 
@@ -89,13 +89,13 @@ def test_2000_histories(start):
 
 @pytest.mark.long
 @pytest.mark.parametrize("start", range(0, 1000, 250))
-def test_1000_contests(start):
+def test_predictions_hold_in_1000_contests_for_devices(start):
     assert play(Contest, range(start, start + 250))["evict"] >= 125
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("start", range(0, 1000, 250))
-def test_1000_repackings(start):
+def test_predictions_hold_in_1000_histories_with_repacking(start):
     assert play(Repackings, range(start, start + 250))["move"] >= 100
 
 

@@ -1,4 +1,7 @@
-"""Situations on a busy cluster, played in the model. In each, evictions have to serve their pod."""
+"""Situations on a busy cluster, simulated in the model.
+
+In each, the preemptor has to get the freed devices.
+"""
 
 import pytest
 from harness.closed_loop import predictions
@@ -42,7 +45,7 @@ def outcome(cluster):
     ]
 
 
-def test_a_rival_of_low_priority_takes_the_freed_cpu():
+def test_the_preemptor_runs_although_a_pod_of_low_priority_takes_the_freed_cpu():
     cluster = held()
     start(cluster, Ask("rival", cpu=5))
     start(cluster, IMPORTANT)
@@ -66,7 +69,7 @@ def cordon(cluster):
     ],
     ids=["slice", "node", "cordon"],
 )
-def test_something_is_away_while_the_victims_end(absence, new_leader):
+def test_the_preemptor_runs_although_its_node_or_slice_is_unavailable_while_victims_end(absence, new_leader):
     cluster = held()
     start(cluster, IMPORTANT)
     absence(cluster)
@@ -75,7 +78,7 @@ def test_something_is_away_while_the_victims_end(absence, new_leader):
     assert outcome(cluster) == [["important"], ["quick", "slow"], []]
 
 
-def test_two_waiters_do_not_count_on_the_cpu_of_one_node():
+def test_two_preemptors_do_not_count_on_the_same_cpu_of_one_node():
     cluster = running(machine=PLAIN)
     for subnet in "abcd":
         if subnet == "c":
@@ -86,7 +89,7 @@ def test_two_waiters_do_not_count_on_the_cpu_of_one_node():
     assert outcome(cluster) == [["a", "c", "e", "f"], ["b", "d"], []]
 
 
-def test_replacements_do_not_take_the_cpu_of_the_waiter():
+def test_replacements_do_not_take_the_cpu_of_the_preemptor():
     cluster = running(Ask("other", (Want("c"),), cpu=0, priority=2000), machine=PLAIN)
     start(cluster, Ask("slow", (Want("a"),), cpu=0, grace=25))
     start(cluster, IMPORTANT)
@@ -94,7 +97,7 @@ def test_replacements_do_not_take_the_cpu_of_the_waiter():
     assert outcome(cluster) == [["important", "other"], ["slow"], []]
 
 
-def test_a_node_that_is_locked_and_full_is_served():
+def test_the_preemptor_gets_a_node_whose_device_is_locked_and_whose_cpu_is_full():
     cluster = running(Ask("holder", (Want("a"),), cpu=0), Ask("filler", cpu=7), IMPORTANT)
     assert outcome(cluster) == [["important"], ["holder"], ["filler"]]
 
@@ -102,12 +105,12 @@ def test_a_node_that_is_locked_and_full_is_served():
 @pytest.mark.parametrize(
     ("filler", "waiter"), [({"priority": 1000}, {}), ({}, {"preempts": False})], ids=["equal", "Never"]
 )
-def test_nobody_is_evicted_if_kube_scheduler_could_not_free_the_cpu(filler, waiter):
+def test_no_pod_is_evicted_if_kube_scheduler_could_not_free_the_cpu(filler, waiter):
     asks = Ask("holder", (Want("a"),), cpu=0), Ask("filler", cpu=7, **filler), IMPORTANT._replace(**waiter)
     assert outcome(running(*asks)) == [["filler", "holder"], [], []]
 
 
-def test_the_victims_of_both_preemptions_choose_the_node():
+def test_the_node_is_chosen_by_the_victims_of_the_operator_and_of_kube_scheduler_together():
     cluster = running(Ask("alone", (Want("a"),), cpu=0))
     start(cluster, Ask("filler", cpu=2), 4)
     cluster.add_node()
@@ -117,7 +120,7 @@ def test_the_victims_of_both_preemptions_choose_the_node():
 
 
 @pytest.mark.parametrize(("whole", "victims"), [(True, ["single"]), (False, ["gang"])])
-def test_a_gang_that_ends_as_a_whole_counts_with_all_its_pods(whole, victims):
+def test_a_gang_that_is_preempted_as_a_whole_counts_all_its_pods_as_victims(whole, victims):
     cluster = running(Ask("single", cpu=7), nodes=4)
     start(cluster, Ask("gang", (Want("b"),), cpu=7, gang=3, controller="", whole=whole), 3)
     start(cluster, IMPORTANT)
@@ -125,7 +128,7 @@ def test_a_gang_that_ends_as_a_whole_counts_with_all_its_pods(whole, victims):
 
 
 @pytest.mark.parametrize(("cpu", "evicted"), [(1, ["c"]), (5, ["a", "c"])], ids=["both fit", "one fits"])
-def test_a_later_pod_of_higher_priority_follows_the_first_onto_its_device(cpu, evicted):
+def test_a_later_preemptor_of_higher_priority_shares_the_freed_device_if_both_fit(cpu, evicted):
     cluster = running(*(Ask(name, (Want(name),), grace=25, controller="") for name in "ac"), nodes=2)
     start(cluster, Ask("first", (Want("b"),), cpu=cpu, priority=500))
     start(cluster, IMPORTANT)
@@ -133,7 +136,7 @@ def test_a_later_pod_of_higher_priority_follows_the_first_onto_its_device(cpu, e
     assert ({"first", "important"} <= {*runs}, victims, preempted) == (True, evicted, [])
 
 
-def test_nobody_is_evicted_while_a_clean_device_settles():
+def test_no_pod_is_evicted_while_a_newly_fenced_device_is_about_to_become_usable():
     cluster = running(Ask("holder", (Want("a"),)), fence_settle=10.0)
     cluster.add_node()
     start(cluster, IMPORTANT)
@@ -142,19 +145,19 @@ def test_nobody_is_evicted_while_a_clean_device_settles():
 
 
 @pytest.mark.parametrize(("crashes", "runs"), [(True, "important"), (False, "holder")])
-def test_a_budget_does_not_keep_the_lock_of_a_crashing_holder(crashes, runs):
+def test_a_disruption_budget_does_not_protect_a_crashing_pod_from_eviction(crashes, runs):
     cluster = running(Ask("holder", (Want("a"),), spare=0, crashes=crashes), IMPORTANT)
     assert outcome(cluster)[0] == [runs]
 
 
-def test_an_older_pod_that_never_preempts_does_not_take_what_was_evicted_for_another():
+def test_an_older_pod_that_never_preempts_does_not_take_the_device_freed_for_a_preemptor():
     cluster = running(*(Ask(name, (Want(name),)) for name in "ac"), machine=PLAIN)
     start(cluster, Ask("polite", (Want("d"),), priority=2000, preempts=False))
     start(cluster, IMPORTANT)
     assert outcome(cluster) == [["a", "important"], ["c"], []]
 
 
-def test_another_partition_does_not_take_the_counters_that_were_freed():
+def test_another_partition_does_not_take_the_counters_freed_for_a_preemptor():
     machine = Machine({"eth0": 0, "half": 1, "whole": 2})
     cluster = running(
         Ask("slow", (Want("c"),), grace=25), Ask("quick", (Want("a"),), grace=0), machine=machine
@@ -163,7 +166,7 @@ def test_another_partition_does_not_take_the_counters_that_were_freed():
     assert outcome(cluster) == [["important"], ["quick", "slow"], []]
 
 
-def test_a_replica_whose_spreading_counts_on_a_waiter_is_placed_after_it():
+def test_a_replica_whose_topology_spread_depends_on_a_preemptor_waits_for_its_bind():
     cluster = running(Ask("holder", (Want("a"),), grace=25, controller=""))
     cluster.add_node("b")
     start(cluster, Ask("web", (Want("b"),), priority=100, spreads=True), 3)
@@ -172,14 +175,14 @@ def test_a_replica_whose_spreading_counts_on_a_waiter_is_placed_after_it():
     assert [entry for entry in cluster.log if entry[0] in ("refuse", "clear")] == []
 
 
-def test_simulate_knows_that_kube_scheduler_does_not_count_the_waiter():
+def test_simulate_knows_that_kube_scheduler_does_not_count_an_unbound_preemptor():
     sharing = Ask("sharing", (SHARED[0],), cpu=3, priority=1000)
     cluster = running(sharing, Ask("holder", (Want("c"),), cpu=0, grace=25), IMPORTANT, machine=PLAIN)
     cluster.create(sharing)
     predictions.of_commands(cluster)
 
 
-def test_a_pod_with_the_same_claim_does_not_take_it_to_a_node_that_the_waiter_cannot_use():
+def test_a_shared_claim_is_not_allocated_on_a_node_that_its_preemptor_cannot_use():
     cluster = held()
     start(cluster, Ask("important", SHARED[1:], priority=1000, zone="a"))
     cluster.add_node("b")

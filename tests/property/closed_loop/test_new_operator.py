@@ -29,7 +29,7 @@ def change_setting(cluster, old):
     return new
 
 
-def test_the_model_allocates_before_the_status_names_the_claim_and_tells_a_refused_pod():
+def test_the_cluster_model_allocates_generated_claims_early_and_marks_refused_pods():
     cluster = one_device()
     start(cluster, WEB)
     statuses = [event.raw.get("status") or {} for event, _ in cluster.journal if isinstance(event, Applied)]
@@ -60,7 +60,7 @@ def test_a_workload_that_waits_for_a_job_gets_its_device_back(controller, rival,
 
 
 @pytest.mark.parametrize("rival", RIVALS)
-def test_a_restart_during_an_outage_goes_before_an_older_workload_that_was_refused(rival):
+def test_a_workload_restarted_during_an_operator_outage_goes_before_an_older_refused_one(rival):
     cluster, old = one_device(), WEB._replace(app="www", controller="Deployment")
     start(cluster, RIVALS[rival], 0)
     cluster.wait(TICK)

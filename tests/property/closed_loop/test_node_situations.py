@@ -20,7 +20,7 @@ def app(subnet, **more):
 
 
 def held(machine=ONE_DEVICE, most=4, **options):
-    """A group whose only node has a holder."""
+    """Return a cluster with a node group whose only node has an allocated device."""
     cluster = Troubled(machine, most=most, **options)
     cluster.add_node()
     cluster.deploy(app("a"))
@@ -38,7 +38,7 @@ def settled(cluster):
 
 @both
 @pytest.mark.parametrize("new_leader", [False, True])
-def test_a_node_comes_after_a_drain(autoscaler, new_leader):
+def test_a_node_is_added_after_a_drain(autoscaler, new_leader):
     cluster = held(autoscaler=autoscaler)
     cluster.deploy(Ask("plain"))
     cluster.run()
@@ -50,7 +50,7 @@ def test_a_node_comes_after_a_drain(autoscaler, new_leader):
 
 
 @both
-def test_a_node_comes_beside_one_whose_cpu_is_full(autoscaler):
+def test_a_node_is_added_when_the_existing_node_has_a_free_device_but_no_cpu(autoscaler):
     cluster = Troubled(ONE_DEVICE, most=4, autoscaler=autoscaler)
     cluster.add_node()
     cluster.deploy(Ask("plain", cpu=7))
@@ -68,7 +68,7 @@ HOPELESS = {
 
 
 @pytest.mark.parametrize("case", HOPELESS)
-def test_pods_that_no_node_can_serve_cost_nothing_and_stop_nobody(case):
+def test_pods_that_no_node_can_serve_add_no_node_and_block_no_other_pod(case):
     cluster = held(ONE_DEVICE._replace(agent=True), most=3)
     cluster.deploy(*HOPELESS[case])
     assert settled(cluster) == (0, {"x"})
@@ -90,7 +90,7 @@ def test_a_gang_that_cannot_start_leaves_the_room_to_one_that_can():
 
 
 @pytest.mark.parametrize(("priority", "patience"), [(0, 0), (1000, 2 * TIMEOUT)])
-def test_mistyped_selectors_do_not_keep_the_last_place(priority, patience):
+def test_pods_with_mistyped_selectors_do_not_block_the_last_node_below_the_maximum(priority, patience):
     """More important ones get one try each."""
     cluster = held(most=2)
     for subnet in "xy":
@@ -102,7 +102,7 @@ def test_mistyped_selectors_do_not_keep_the_last_place(priority, patience):
     assert settled(cluster) == (1, {"x", "y"})
 
 
-def test_a_gang_gets_no_node_until_it_has_places_for_all():
+def test_a_gang_gets_no_node_until_the_group_maximum_has_room_for_all_its_members():
     cluster = held(most=3)
     cluster.deploy(app("x", zone="typo", priority=1000))
     cluster.deploy(app("y", cpu=5, gang=2, controller=""), 2)
@@ -111,7 +111,7 @@ def test_a_gang_gets_no_node_until_it_has_places_for_all():
     assert settled(cluster) == (2, {"x"})
 
 
-def test_the_last_place_goes_to_the_most_important_pod():
+def test_the_last_node_below_the_maximum_goes_to_the_pod_of_highest_priority():
     cluster = held(most=2)
     cluster.deploy(app("b"))
     cluster.deploy(app("c", zone="b", priority=1000))
@@ -119,7 +119,7 @@ def test_the_last_place_goes_to_the_most_important_pod():
 
 
 @both
-def test_a_dead_node_goes_and_leaves_its_place_to_a_new_one(autoscaler):
+def test_a_dead_node_is_replaced_although_the_group_is_at_its_maximum(autoscaler):
     cluster = held(most=1, autoscaler=autoscaler)
     cluster.kill("node-01")
     assert settled(cluster) == (1, set())
@@ -138,7 +138,7 @@ def test_a_new_node_that_is_out_of_service_before_its_pod_comes_is_replaced_at_o
 
 
 @pytest.mark.parametrize(("autoscaler", "nodes"), [("Karpenter", 2), (CLUSTER_AUTOSCALER, 0)])
-def test_expendable_pods_neither_ask_nor_keep(autoscaler, nodes):
+def test_expendable_pods_add_and_keep_nodes_with_karpenter_but_not_with_cluster_autoscaler(autoscaler, nodes):
     cluster = Troubled(ONE_DEVICE, most=4, autoscaler=autoscaler)
     cluster.add_node()
     for subnet in "ab":
@@ -148,7 +148,7 @@ def test_expendable_pods_neither_ask_nor_keep(autoscaler, nodes):
 
 
 @both
-def test_an_ask_pod_that_admission_has_changed_stays(autoscaler):
+def test_a_placeholder_pod_that_admission_has_changed_is_not_recreated(autoscaler):
     cluster = Troubled(ONE_DEVICE, most=4, autoscaler=autoscaler, limit_range=True)
     cluster.deploy(app("x", zone="typo"))
     assert settled(cluster) == (0, {"x"})

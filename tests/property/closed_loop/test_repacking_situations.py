@@ -1,4 +1,4 @@
-"""Repacking on a busy cluster, played in the model. Each node has one device with four slots."""
+"""Repacking on a busy cluster, simulated in the model. Each node has one device with four slots."""
 
 import pytest
 from harness.closed_loop.cluster import TICK, Cluster
@@ -40,20 +40,20 @@ def test_nothing_moves_while_no_pod_waits_for_a_lock():
 @pytest.mark.parametrize(
     "trait", [{}, {"controller": "Job"}, {"controller": ""}, {"stays": True}, {"spare": 0}, {"crashes": True}]
 )
-def test_pods_that_may_not_move(trait):
+def test_repacking_does_not_move_job_bare_opted_out_budgeted_or_crashing_pods(trait):
     cluster = pair(**trait)
     start(cluster, WAITER)
     assert outcome(cluster) == ((0, ["waiter"]) if trait else (1, []))
 
 
-def test_a_service_keeps_two_nodes():
+def test_repacking_keeps_a_workload_on_at_least_two_nodes():
     cluster = spread(replicas=3)
     start(cluster, WAITER)
     start(cluster, Ask("second", (Want("x"),)))
     assert outcome(cluster) == (1, ["second"])
 
 
-def test_a_required_spread_is_kept():
+def test_repacking_does_not_violate_a_required_topology_spread():
     cluster = spread(replicas=0)
     start(cluster, WEB._replace(spreads=True), 3)
     start(cluster, WAITER._replace(zone="b"))
@@ -61,7 +61,7 @@ def test_a_required_spread_is_kept():
 
 
 @pytest.mark.parametrize("rival", [Ask("rival", (Want("a", 2),)), Ask("rival", (Want("a"),), cpu=6)])
-def test_the_room_of_a_replacement_is_kept(rival):
+def test_other_pods_cannot_take_the_room_reserved_for_a_moved_replica(rival):
     cluster = spread(WEB._replace(controller="StatefulSet", grace=25))
     start(cluster, WAITER)
     start(cluster, rival, 2)
@@ -96,7 +96,7 @@ def test_a_replacement_that_does_not_become_ready_stops_the_plan():
     assert cluster.engine.plans() == ()
 
 
-def test_a_controller_that_makes_no_replacement_loses_one_pod_only():
+def test_a_controller_that_creates_no_replacement_loses_only_one_pod_to_repacking():
     cluster = spread()
     start(cluster, WAITER)
     cluster.stall(WEB)
@@ -104,7 +104,7 @@ def test_a_controller_that_makes_no_replacement_loses_one_pod_only():
     assert len(done(cluster, "move")) == 1
 
 
-def test_the_waiter_gets_the_device_of_a_service_that_is_deleted_meanwhile():
+def test_the_preemptor_gets_the_device_if_the_moving_workload_is_deleted():
     cluster = spread(WEB._replace(grace=25), replicas=3)
     start(cluster, WAITER._replace(zone="b"))
     cluster.retire(WEB._replace(grace=25))
@@ -113,7 +113,7 @@ def test_the_waiter_gets_the_device_of_a_service_that_is_deleted_meanwhile():
 
 
 @pytest.mark.parametrize("ticks", range(4))
-def test_a_new_leader_goes_on_and_repeats_nothing(ticks):
+def test_a_new_leader_continues_repacking_and_repeats_no_move(ticks):
     cluster = spread(WEB._replace(controller="StatefulSet"))
     start(cluster, WAITER)
     cluster.wait(ticks * TICK)
@@ -121,7 +121,7 @@ def test_a_new_leader_goes_on_and_repeats_nothing(ticks):
     assert (outcome(cluster), reopened(cluster)) == ((2, []), [])
 
 
-def test_a_plan_outlasts_the_absence_of_the_pools_that_take_the_replacements():
+def test_a_repacking_plan_survives_while_the_destination_pools_are_briefly_missing():
     cluster = spread()
     start(cluster, WAITER)
     for node in cluster.named("Node").keys() - {cluster.engine.plans()[0].node}:
@@ -129,7 +129,7 @@ def test_a_plan_outlasts_the_absence_of_the_pools_that_take_the_replacements():
     assert (outcome(cluster), reopened(cluster)) == ((2, []), [])
 
 
-def test_moves_are_bounded_for_each_hour():
+def test_repacking_moves_at_most_the_configured_number_of_pods_per_hour():
     cluster = spread(repack_moves=2, spread_devices=0, replicas=0)
     cluster.add_node("b")
     start(cluster, WEB, 8)
@@ -140,7 +140,7 @@ def test_moves_are_bounded_for_each_hour():
     assert outcome(cluster) == (4, [])
 
 
-def test_no_pod_moves_back():
+def test_repacking_does_not_move_a_pod_back_to_the_device_that_it_left():
     cluster = spread(replicas=0, spread_devices=4)
     cluster.add_node("c")  # so the workload has two zones without the replica in zone b
     start(cluster, WEB, 4)
@@ -180,7 +180,7 @@ def test_an_operator_without_repacking_ends_a_stored_plan_that_repacks():
     assert storing(review.orders[0].plan, "")["status"]["conditions"][0]["reason"] == "EvictedBefore"
 
 
-def test_the_waiter_the_victim_and_its_workload_are_told():
+def test_repacking_is_reported_to_the_preemptor_the_victim_and_its_workload():
     cluster = spread(WEB._replace(grace=25))
     (waiter,) = start(cluster, WAITER)
     told = cluster.engine.explain(("default", waiter), cluster.now)
@@ -192,7 +192,7 @@ def test_the_waiter_the_victim_and_its_workload_are_told():
     assert text.endswith("; its replacement has room elsewhere")
 
 
-def test_a_new_leader_keeps_the_room_from_its_first_decision_on():
+def test_a_new_leader_reserves_the_room_of_a_moved_replica_from_its_first_decision():
     cluster = spread(WEB._replace(controller="StatefulSet", grace=25))
     start(cluster, WAITER)
     rivals = cluster.deploy(Ask("rival", (Want("a", 2),)), 2)

@@ -57,7 +57,7 @@ def kill(cluster, _services, node):
 
 
 @pytest.mark.parametrize("seed", first(3, range(40)))
-def test_replicas_return_beside_pods_that_wait_at_the_limit(seed):
+def test_replicas_are_replaced_although_other_pods_wait_at_the_namespace_lock_limit(seed):
     random = Random(seed)
     tenancy = Tenancy(random.randint(1, 2), random.random() < 0.5)
     cluster = Troubled(workloads.PLAIN, random.choice(("off", "close", "evict")), 0, tenancy)
@@ -87,7 +87,7 @@ def test_replicas_return_beside_pods_that_wait_at_the_limit(seed):
 
 
 @pytest.mark.parametrize(("exempt", "allowed"), [((), False), (("eth1",), True)])
-def test_the_judge_allows_a_further_lock_only_beside_an_exempt_device(exempt, allowed):
+def test_the_lock_limit_check_allows_a_further_lock_only_beside_an_exempt_device(exempt, allowed):
     def scene(**held):
         return Scene(workloads.PLAIN, {}, {}, {}, held, tenancy=Tenancy(limit=1))
 
@@ -95,7 +95,7 @@ def test_the_judge_allows_a_further_lock_only_beside_an_exempt_device(exempt, al
     assert scene(old=old, new=new).keeps_limit(scene(old=old), "default") == allowed
 
 
-def test_a_return_to_a_shared_device_leaves_the_limit_to_a_more_important_restart():
+def test_a_restart_on_a_shared_device_leaves_the_lock_limit_to_a_restart_of_higher_priority():
     cluster = Restarting(workloads.ONE_DEVICE, "off", 0, Tenancy(limit=2), repack=False)
     for zone in "aab":
         cluster.add_node(zone)

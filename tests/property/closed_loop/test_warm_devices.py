@@ -1,4 +1,4 @@
-"""The other features keep their promises for a driver that keeps its setting, played in the model."""
+"""The other features keep their promises for a driver that keeps its setting, simulated in the model."""
 
 import pytest
 from harness.builders import objects as o
@@ -25,7 +25,7 @@ def keeps_setting(monkeypatch):
 @pytest.mark.parametrize(
     "seeds", [range(3), pytest.param(range(3, 100), marks=pytest.mark.long)], ids=["some", "many"]
 )
-def test_histories(kind, seeds):
+def test_predictions_hold_in_random_histories_for_a_driver_that_keeps_its_setting(kind, seeds):
     for seed in seeds:
         history = kind(seed)
         assert not [*map(str, history.play())], seed
@@ -33,7 +33,7 @@ def test_histories(kind, seeds):
 
 
 @pytest.mark.parametrize("controller", ["ReplicaSet", "StatefulSet"])
-def test_a_moved_replica_does_not_return_to_its_warm_device(controller):
+def test_a_moved_replica_does_not_return_to_the_old_device_that_still_has_its_setting(controller):
     cluster = spread(WEB._replace(controller=controller))
     cluster.show(o.affinity_driver(keepsSetting=True))
     start(cluster, WAITER)

@@ -57,7 +57,7 @@ def change(w, rng):
 
 
 @pytest.mark.parametrize("seed", sizes.first(2, range(8)))
-def test_a_restart_ranks_the_same(seed, monkeypatch):
+def test_incrementally_updated_pod_counts_rank_nodes_as_a_restarted_engine_does(seed, monkeypatch):
     if seed % 2:
         monkeypatch.setattr(census, "_SELECTIONS", 2)
     rng, w, placed = random.Random(seed), Zones(6, ranked=True, packing=False), 0

@@ -106,7 +106,7 @@ def replaced(raw: JSON, path: tuple[Any, ...], value: Any) -> Any:
 
 
 @given(data=st.data())
-def test_an_invalid_object_is_refused_alone(data: st.DataObject) -> None:
+def test_an_invalid_object_raises_no_error_and_does_not_affect_other_pods(data: st.DataObject) -> None:
     w = nics(o.node("bad"), o.claim("good", "A", requests=[TOLERANT]), o.pod("good"))
     for _ in range(3):
         raw = data.draw(st.sampled_from(OBJECTS))

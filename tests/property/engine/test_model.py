@@ -68,7 +68,7 @@ class Hold:
 
 
 def numbers(table: Iterable[PoolLocks]) -> dict[PoolId, tuple[int, int]]:
-    """Locked and unreconstructable devices of each pool."""
+    """Count the locked and the unreconstructable devices of each pool."""
     found = {}
     for locks in table:
         states = [device.state for device in locks.devices]
@@ -157,7 +157,7 @@ class ClusterLife(RuleBasedStateMachine):
             pass
 
     def take(self, changes: Changes) -> None:
-        """As the operator keeps its gauges: only pools that changes name are counted again."""
+        """Update the gauges as the operator does: count only the pools that the changes name."""
         for pool in changes.pools:
             self.numbers.pop(pool, None)
             self.numbers.update(numbers(self.engine.lock_table([pool])))
@@ -180,8 +180,7 @@ class ClusterLife(RuleBasedStateMachine):
 
     @rule(subnet=st.sampled_from(["A", "B"]), slots=st.integers(1, 2), assume=st.booleans())
     def run_a_pod(self, subnet: str, slots: int, assume: bool) -> None:
-        """The everyday case in one step, so that devices fill up: created, seen, decided, and often
-        written."""
+        """Create, observe and place a pod in one step, and often write its claim, so that devices fill up."""
         self.create(subnet, slots, 1, 1, None)
         self.deliver_all()
         name = next(reversed(self.stored))[1]
@@ -191,7 +190,7 @@ class ClusterLife(RuleBasedStateMachine):
 
     @rule(subnet=st.sampled_from(["A", "B"]))
     def run_a_small_pod(self, subnet: str) -> None:
-        """Rules are picked with equal probability, and sharing a device should happen often."""
+        """Run a pod that shares a device. Rules are equally likely, and sharing should happen often."""
         self.run_a_pod(subnet, 1, False)
 
     @precondition(lambda self: self.queues)
@@ -202,7 +201,7 @@ class ClusterLife(RuleBasedStateMachine):
     @precondition(lambda self: self.history)
     @rule(data=st.data())
     def deliver_again(self, data: st.DataObject) -> None:
-        """Watches restart and lists race: an old event comes once more."""
+        """Deliver an old event once more, as after the restart of a watch or a race with a list."""
         self.take(self.engine.observe(data.draw(st.sampled_from(self.history)), self.now))
 
     @rule()
@@ -231,13 +230,13 @@ class ClusterLife(RuleBasedStateMachine):
     @precondition(lambda self: self.writes)
     @rule(data=st.data(), lost=st.booleans())
     def write(self, data: st.DataObject, lost: bool) -> None:
-        """The write reaches the server, or does not; a conflict is a certain no."""
+        """Send an allocation write, which may not reach the server. A conflict is a certain failure."""
         self.finish_write(data.draw(st.sampled_from(sorted(self.writes))), lost)
 
     @precondition(lambda self: self.writes)
     @rule(data=st.data())
     def lose_the_answer(self, data: st.DataObject) -> None:
-        """The record is stored. The allocation may or may not be stored."""
+        """Simulate a write without an answer: the record is stored, and the allocation may or may not be."""
         uid = data.draw(st.sampled_from(sorted(self.writes)))
         write, _ = self.writes[uid]
         if self.is_stale(write):
@@ -252,7 +251,7 @@ class ClusterLife(RuleBasedStateMachine):
     @precondition(lambda self: self.lost)
     @rule(data=st.data(), lands=st.booleans())
     def settle(self, data: st.DataObject, lands: bool) -> None:
-        """The lost write lands after all, unless the claim has changed or its record is removed first."""
+        """Apply an unanswered write late, unless the claim has changed or its record is removed first."""
         uid = data.draw(st.sampled_from(sorted(self.lost)))
         write = self.lost.pop(uid)
         raw = self.stored.get(("ResourceClaim", write.name))
@@ -267,7 +266,10 @@ class ClusterLife(RuleBasedStateMachine):
 
     @rule()
     def lead_anew(self) -> None:
-        """Another leader reads everything. Decisions that the first leader had not sent are lost."""
+        """Start a new leader, which reads all objects.
+
+        Decisions that the old leader had not sent are lost.
+        """
         self.writes.clear()
         self.queues.clear()
         self.history.clear()
@@ -310,7 +312,7 @@ class ClusterLife(RuleBasedStateMachine):
     @precondition(lambda self: self.allocated())
     @rule(data=st.data())
     def deallocate(self, data: st.DataObject) -> None:
-        """Somebody else takes an allocation back (controller or scheduler)."""
+        """Deallocate a claim, as kube-controller-manager or kube-scheduler would."""
         name = data.draw(st.sampled_from(self.allocated()))
         raw = {k: v for k, v in self.stored[("ResourceClaim", name)].items() if k != "status"}
         self.store(raw)
@@ -330,8 +332,9 @@ class ClusterLife(RuleBasedStateMachine):
 
     @rule(node=st.sampled_from(NODES), what=st.sampled_from(["same", "same", "other", "restart"]))
     def disturb(self, node: str, what: str) -> None:
-        """The driver publishes again, also with other extractors; or a kubelet starts and wipes its
-        slices."""
+        """Let the driver publish again, possibly with other extractors, or let a starting kubelet wipe its
+        slices.
+        """
         if what == "restart":
             for key in (("ResourceSlice", f"{node}-dev"), ("SharingAffinitySlice", f"{node}-meta")):
                 if key in self.stored:

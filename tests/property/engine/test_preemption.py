@@ -49,7 +49,7 @@ def start(w, ask, **spec):
 
 
 def fits(waiter, holders):
-    """Whether a node has enough devices for the waiter beside these holders and their devices."""
+    """Check whether a node has enough devices for the preemptor beside these holders and their devices."""
 
     def has_room(device):
         here = [ask for ask, devices in holders.items() if device in devices]
@@ -60,7 +60,7 @@ def fits(waiter, holders):
 
 
 def harm(victims):
-    """kube-scheduler's order: top priority, sum of priorities, number, and the start of the first."""
+    """Rank victims as kube-scheduler does: top priority, sum of priorities, number, and earliest start."""
     top = max(ask.priority for ask in victims)
     first = min(int(ask.name) for ask in victims if ask.priority == top)
     return top, sum(ask.priority + 2**31 for ask in victims), len(victims), -first
@@ -76,7 +76,7 @@ def possible_victims(waiter, holders, allowed):
 
 
 @pytest.mark.parametrize("seeds", sizes.first(1, [range(n, n + 40) for n in range(0, 160, 40)]), ids=str)
-def test_the_victims_are_those_of_a_brute_force_search(seeds):
+def test_preemption_chooses_victims_as_well_as_a_brute_force_search(seeds):
     evicting = 0
     for seed in seeds:
         random = Random(seed)
@@ -122,7 +122,7 @@ class Watched(Preempting):
 
 
 @pytest.mark.parametrize("seed", sizes.first(2, range(12)))
-def test_replaced_victims_and_new_leaders_cause_no_ping_pong(seed):
+def test_evictions_come_to_an_end_although_victims_are_replaced_and_leaders_change(seed):
     """Each victim comes back as a new pod. Evictions go only downwards, so they end."""
     random = Random(seed)
     w = cluster({"x": 3, "y": 1}, Watched)

@@ -94,7 +94,7 @@ def world(rng):
 
 
 def run(problem, ledger, prune_after):
-    """The solution, None or the error, and the steps."""
+    """Run a device search. Returns the solution, None or the error, and the number of steps."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(search, "_PRUNE_AFTER", prune_after)
         patch.setattr(search, "_STEPS_PER_PROBE", 0)
@@ -106,7 +106,7 @@ def run(problem, ledger, prune_after):
 
 
 @pytest.mark.parametrize("seeds", [60, sizes.long(120)])
-def test_counting_changes_no_result(seeds):
+def test_a_pruned_device_search_has_the_same_result_as_an_exhaustive_search(seeds):
     seen = Counter()
     for seed in range(seeds):
         w = world(Random(seed))

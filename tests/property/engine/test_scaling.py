@@ -79,7 +79,7 @@ class Cloud(Scaling):
 
 
 @pytest.mark.parametrize("seed", sizes.first(8, range(25)))
-def test_whatever_happens_during_a_plan_the_maximum_holds_and_all_ends_well(seed):
+def test_random_events_during_a_scale_up_never_exceed_the_maximum_or_leave_unused_nodes(seed):
     random = Random(seed)
     world = Cloud(random, random.choice((2, 4, 100)))
     for _ in range(12):
@@ -99,7 +99,7 @@ def test_whatever_happens_during_a_plan_the_maximum_holds_and_all_ends_well(seed
 
 
 @pytest.mark.parametrize("seed", sizes.first(3, range(10)))
-def test_equal_shares_get_the_fewest_nodes_that_their_locks_allow(seed):
+def test_pods_with_equal_requests_get_the_fewest_new_nodes_that_their_locks_allow(seed):
     random = Random(seed)
     world, subnets = Cloud(random, 100), random.choices("abcdefg", k=random.randint(1, 40))
     world.names = world.want(*subnets)

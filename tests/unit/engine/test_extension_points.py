@@ -11,7 +11,7 @@ ALWAYS = {"rollouts", "giving way"}
 
 
 def features_called(world, holder="holder", waiter="waiter"):
-    """Play a pod that runs, one that waits, and the end of both."""
+    """Simulate a pod that runs, one that waits, and the end of both."""
     called = set()
 
     def note(frame, event, _):
@@ -38,11 +38,11 @@ def features_called(world, holder="holder", waiter="waiter"):
         ({"repack": True}, {"preemption", "repacking", "moves"}),
     ],
 )
-def test_only_the_features_of_the_flags_are_called(options, features):
+def test_only_the_features_that_flags_enable_are_called(options, features):
     assert features_called(Rolling(**options)) == {*ALWAYS, *features}
 
 
-def test_node_groups_are_called_while_one_exists():
+def test_the_node_group_feature_is_called_only_while_a_node_group_exists():
     world, group = Rolling(), node_group()
     world.show(group)
     assert features_called(world) == {*ALWAYS, "node_groups"}

@@ -66,13 +66,13 @@ def node(w):
 @pytest.mark.parametrize(
     ("message", "priority", "wakes"), [(FULL, -1, MAX_WAKES), (FULL, 0, 0), (UNALLOCATED, -1, 0)]
 )
-def test_a_pod_is_woken_only_if_it_sleeps_and_can_preempt(message, priority, wakes):
+def test_an_allocated_pod_is_requeued_only_if_nodes_were_full_and_it_can_preempt(message, priority, wakes):
     w = placed(o.pod("other", nodeName="node-a", priority=priority))
     refuse(w, message)
     assert steps(w.restarted(), 300) == steps(w, 300) == [Step.NOMINATE] * wakes
 
 
-def test_a_mark_is_no_nomination():
+def test_the_dummy_nomination_that_requeues_a_pod_is_ignored_and_removed():
     w = nics(o.claim("pod", "A"), o.pod("pod"), o.pod("second", ["pod"]))
     before = memory.fingerprint(w.engine)
     edit(w, "Pod", nominatedNodeName=WAKING_NODE)
@@ -82,13 +82,13 @@ def test_a_mark_is_no_nomination():
 
 
 @GUARDS
-def test_a_guarded_pod_is_woken(consumers):
+def test_a_pod_whose_claim_has_a_guard_is_requeued_after_a_refusal_for_full_nodes(consumers):
     w = guarded(consumers)
     refuse(w, FULL)
     assert steps(w) == [Step.NOMINATE]
 
 
-def test_a_guard_goes_at_once_when_kube_scheduler_has_reserved_the_claim():
+def test_the_guard_is_removed_at_once_when_kube_scheduler_has_reserved_the_claim():
     w = guarded([guard_for(POD), POD])
     edit(w, "Pod", nominatedNodeName="node-a")
     assert steps(w, 1) == [Step.UNGUARD]
@@ -114,7 +114,7 @@ def test_a_guard_stays_while_the_pod_is_nominated(consumers):
     ],
 )
 @GUARDS
-def test_a_guard_goes_when_it_has_no_use(consumers, event):
+def test_the_guard_is_removed_when_the_pod_is_bound_deleted_or_cannot_use_its_claim(consumers, event):
     w = guarded(consumers)
     event(w)
     assert Step.UNGUARD in steps(w)
@@ -129,7 +129,7 @@ def test_a_node_on_which_kube_scheduler_preempts_is_not_excluded():
     assert node(w) == "node-a"
 
 
-def test_a_claim_moves_after_the_proof_and_the_check():
+def test_a_cool_down_ends_early_once_kube_scheduler_has_seen_the_claim_unallocated():
     w = placed()
     clear(w)
     refuse(w, CLEARED, UNALLOCATED)
@@ -145,7 +145,7 @@ def test_a_claim_moves_after_the_proof_and_the_check():
     [((), [CLEARED]), ((), [UNALLOCATED]), ((), [CLEARED, FULL]), ([CLEARED], [UNALLOCATED])],
     ids=["stale cache", "cleared by another", "other reason", "earlier clear"],
 )
-def test_other_refusals_prove_nothing(before, after):
+def test_a_cool_down_continues_if_refusals_do_not_prove_that_the_deallocation_was_seen(before, after):
     w = placed()
     refuse(w, *before)
     clear(w)
@@ -163,7 +163,7 @@ def test_other_refusals_prove_nothing(before, after):
     ],
     ids=["second pod", "second claim", "nomination"],
 )
-def test_a_claim_stays_in_doubt(doubt):
+def test_a_cool_down_continues_with_a_second_pod_a_second_claim_or_a_nomination(doubt):
     w = placed()
     clear(w)
     doubt(w)
@@ -171,7 +171,7 @@ def test_a_claim_stays_in_doubt(doubt):
     assert steps(w) == []
 
 
-def test_a_late_check_does_not_end_a_later_cool_down():
+def test_a_late_check_of_an_earlier_deallocation_does_not_end_the_current_cool_down():
     w = placed(exclusion=0.0)
     clear(w)
     refuse(w, CLEARED, UNALLOCATED)
@@ -183,7 +183,7 @@ def test_a_late_check_does_not_end_a_later_cool_down():
     assert node(w) is None
 
 
-def test_a_guard_that_outlasts_three_attempts_is_reported():
+def test_a_guard_is_reported_after_three_failed_attempts_to_remove_it():
     w = guarded([guard_for(POD), POD])
     assert steps(w, 7) == [Step.UNGUARD] * 3
     assert not w.engine.notices()

@@ -44,7 +44,7 @@ def edit_claims(w, *names, **status):
 
 
 def refuse(w, *names):
-    """kube-scheduler has tried the gang in vain."""
+    """Mark these members of a gang as refused by kube-scheduler."""
     condition = {"type": "PodScheduled", "status": "False", "message": "pod group is unschedulable"}
     for name in names:
         w.show({**w.objects["Pod", "default", name], "status": {"conditions": [condition]}})
@@ -54,7 +54,7 @@ def released(w):
     return [release.name for release in w.engine.releases(w.now)]
 
 
-def test_explain_lets_the_members_of_a_gang_share_devices():
+def test_explain_and_decide_agree_on_how_many_gang_members_fit_on_shared_devices():
     names = [f"a{number}" for number in range(5)]
     claims = (o.claim(name, "A", requests=[o.request(slots="8")]) for name in names)
     w = nics(group("a", 5), *claims, *(o.pod(name, schedulingGroup={"podGroupName": "a"}) for name in names))
@@ -75,7 +75,7 @@ def test_a_gang_waits_for_its_group_its_members_and_their_claims():
     assert settle(w) == ["a1", "a2"]
 
 
-def test_a_gang_is_told_what_the_claim_of_a_member_lacks():
+def test_the_message_of_a_gang_names_the_config_field_that_a_members_claim_lacks():
     w = nics(group("a", 2), *members("a1"), o.claim("a2"), members("a2")[1])
     assert 'with field "subnetID" in a config of kind NICConfig' in w.decide("a1").message
 
@@ -94,7 +94,7 @@ def test_a_gang_without_room_leaves_the_devices_to_others():
     assert settle(w) == ["a3"]
 
 
-def test_two_gangs_run_one_after_the_other():
+def test_two_gangs_that_do_not_fit_together_run_one_after_the_other():
     late = members("a2", "b2", created="2026-06-01T00:00:00Z")
     w = nics(group("a", 2), group("b", 2), *members("a1", "b1"), *late)
     first = settle(w)
@@ -103,7 +103,7 @@ def test_two_gangs_run_one_after_the_other():
     assert sorted([first, settle(w)]) == [["a1", "a2"], ["b1", "b2"]]
 
 
-def test_two_half_gangs_give_their_devices_back():
+def test_two_partly_allocated_gangs_are_deallocated_so_that_one_can_start():
     w = nics(group("a", 1), group("b", 1), *members("a1", "b1"))
     settle(w)
     w.show(group("a", 2), group("b", 2), *members("a2", "b2"))
@@ -120,7 +120,7 @@ def test_two_half_gangs_give_their_devices_back():
     assert released(w) == []
 
 
-def test_a_gang_that_kube_scheduler_does_not_bind_yields_to_another():
+def test_a_gang_that_kube_scheduler_refuses_is_deallocated_for_another_gang():
     w = nics(group("a", 2), *members("a1", "a2"))
     settle(w)
     edit_claims(w, "a1", "a2")
@@ -135,7 +135,7 @@ def test_a_gang_that_kube_scheduler_does_not_bind_yields_to_another():
     assert settle(w) == ["b1", "b2"]
 
 
-def test_members_count_on_their_nodes_without_reservations():
+def test_an_allocated_gang_member_blocks_its_host_port_without_an_entry_in_reserved_for():
     port = {"containers": [{"name": "main", "ports": [{"hostPort": 80}]}]}
     w = nics(group("a", 1), *members("a1", **port))
     assert settle(w) == ["a1"]
@@ -152,7 +152,7 @@ def test_a_member_without_a_claim_of_its_own_completes_a_gang(claims):
     assert settle(w) == ["a1"]
 
 
-def test_members_of_a_basic_group_are_single_pods():
+def test_members_of_a_pod_group_without_a_gang_policy_are_placed_one_by_one():
     assert len(settle(nics(group("a", 0), *members("a1", "a2", "a3")))) == 2
 
 
@@ -164,7 +164,7 @@ def test_members_of_a_basic_group_are_single_pods():
         ({"parentCompositePodGroupName": "all"}, "parentCompositePodGroupName"),
     ],
 )
-def test_unsupported_groups_are_refused(spec, says):
+def test_a_pod_group_with_unsupported_fields_is_refused(spec, says):
     assert says in nics(group("a", 1, **spec), *members("a1")).decide("a1").message
 
 
@@ -176,7 +176,7 @@ def test_a_large_gang_with_two_kinds_of_members_is_planned():
     assert len(settle(w)) == 300
 
 
-def test_new_members_of_a_refused_gang_share_one_plan(monkeypatch):
+def test_new_members_of_a_refused_gang_do_not_each_replan_the_whole_gang(monkeypatch):
     w = nics(group("a", 3), *members("a1", "a2", "a3"))
     settle(w)
     calls, decide = [], Placer.decide
@@ -190,7 +190,7 @@ def test_new_members_of_a_refused_gang_share_one_plan(monkeypatch):
 
 
 @pytest.mark.parametrize(("policy", "advice"), [("Never", "wait until"), ("Always", "long-running pods")])
-def test_a_gang_is_told_to_wait_only_for_holders_that_end(policy, advice):
+def test_a_gang_is_advised_to_wait_only_if_the_pods_on_the_devices_end_by_themselves(policy, advice):
     w = nics(o.claim("holder", "other"), o.pod("holder", restartPolicy=policy))
     assert settle(w) == ["holder"]
     devices = len(w.engine.lock_table()[0].devices)

@@ -88,7 +88,7 @@ def test_without_a_refusal_the_claim_leaves_a_lost_node_after_ten_cool_downs(cas
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_after_a_refusal_it_leaves_after_one(case):
+def test_after_a_refusal_the_claim_leaves_a_lost_node_after_one_cool_down(case):
     world = on_a_lost_node(case)
     for name in [name for kind, _, name in world.objects if kind == "Pod"]:
         world.refuse_with(name, TAINTED)
@@ -97,7 +97,7 @@ def test_after_a_refusal_it_leaves_after_one(case):
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_a_new_leader_waits_as_well(case):
+def test_a_claim_stays_on_a_lost_node_across_a_leader_change_while_a_bind_is_possible(case):
     world = on_a_lost_node(case)
     world.wait(40)
     world.fail_over()
@@ -112,7 +112,7 @@ def test_the_refusal_of_one_pod_does_not_free_a_shared_claim():
     assert world.node_of("pod") == "n1"
 
 
-def test_a_pod_with_a_scheduling_gate_delays_nothing():
+def test_a_pod_with_a_scheduling_gate_does_not_keep_a_shared_claim_on_a_lost_node():
     world = on_a_lost_node(shared)
     world.show(o.pod("gated", ["claim"], schedulingGates=[{"name": "example.com/wait"}]))
     for name in ("first", "pod"):
@@ -152,7 +152,7 @@ def misplaced(world):
     return [name for reason, name, _ in world.events if reason == "Misplaced"]
 
 
-def test_a_misplaced_pod_is_told_within_seconds():
+def test_a_pod_bound_to_another_node_than_its_claim_is_reported_once_within_seconds():
     world = on_a_lost_node(plain)
     world.wait(350)
     world.change(("default", "pod"), "spec", nodeName="n1")
@@ -162,7 +162,7 @@ def test_a_misplaced_pod_is_told_within_seconds():
     assert misplaced(world) == ["pod"]
 
 
-def test_a_pod_is_not_misplaced_because_the_watch_of_claims_is_behind():
+def test_a_pod_is_not_reported_as_misplaced_while_the_watch_of_claims_lags():
     world = Behind(*nodes("n1", "n2"))
     world.show(o.allocated(o.claim("pod", "a"), "eth1", pool="n1"), o.pod("pod", nodeName="n2"))
     world.wait(2)
@@ -175,7 +175,7 @@ def test_a_pod_is_not_misplaced_because_the_watch_of_claims_is_behind():
     ("reason", "message"),
     [("Unschedulable", "0/1 nodes are available: 1 Insufficient cpu."), ("SchedulerError", "504 Timeout")],
 )
-def test_a_refusal_whose_cause_has_ended_does_not_free_the_claim_of_a_lost_device(reason, message):
+def test_a_temporary_refusal_does_not_speed_up_the_deallocation_of_a_lost_device(reason, message):
     world = Behind(*nodes("n1"))
     plain(world)
     condition = {"type": "PodScheduled", "status": "False", "reason": reason, "message": message}
@@ -187,7 +187,7 @@ def test_a_refusal_whose_cause_has_ended_does_not_free_the_claim_of_a_lost_devic
     assert world.node_of("pod") == "n2"
 
 
-def test_a_new_process_accepts_the_stored_refusal_of_a_pod_whose_device_is_needed():
+def test_after_a_failover_a_refused_pod_still_loses_its_device_to_a_pod_that_needs_it():
     world = Behind(*nodes("n1"))
     plain(world)
     world.refuse_with("pod", NOT_THERE)

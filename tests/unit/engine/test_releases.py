@@ -38,7 +38,7 @@ def unreserve(w: World, claim: str = "pod") -> None:
 
 
 def tried(w: World, pod: str = "pod", message: str = "no node will do") -> None:
-    """kube-scheduler looked for a node in vain."""
+    """Mark a pod as refused by kube-scheduler."""
     condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message}
     change(w, "Pod", pod, status={"conditions": [condition]})
 
@@ -72,18 +72,18 @@ def test_allocation_of_a_finished_pod_is_freed(edit: JSON) -> None:
     assert reasons(w) == ["no live pod references the claim"]
 
 
-def test_reserved_claims_are_left_to_kube_controller_manager() -> None:
+def test_the_claim_reserved_for_a_deleted_pod_is_left_to_kube_controller_manager() -> None:
     w = placed()
     w.gone("Pod", "pod", "default")
     assert reasons(w) == []
 
 
-def test_allocations_of_others_are_not_touched() -> None:
+def test_claims_that_another_allocator_allocated_are_not_deallocated() -> None:
     w = nics(o.allocated(o.claim("foreign", "A"), "eth1"))
     assert reasons(w) == []
 
 
-def test_record_of_an_older_allocation_does_not_count() -> None:
+def test_a_foreign_allocation_is_kept_although_the_claim_has_an_old_operator_record() -> None:
     """Another allocator allocated the claim after the operator's allocation was cleared. The record is still
     there."""
     w = placed()
@@ -95,7 +95,7 @@ def test_record_of_an_older_allocation_does_not_count() -> None:
     assert reasons(w) == []
 
 
-def test_a_record_can_be_as_long_as_an_annotation() -> None:
+def test_a_claim_whose_record_nearly_fills_the_annotation_limit_is_still_deallocated() -> None:
     """Thirty-two devices with eight keys of 850 characters each: the API server takes that."""
     keys = [{"name": f"key{number}", "expression": "object.subnetID"} for number in range(8)]
     devices = [o.device(f"eth{number}") for number in range(32)]
@@ -198,7 +198,7 @@ def test_no_allocation_is_freed_before_the_grace_time() -> None:
     assert reasons(w) == [WANTED]
 
 
-def test_a_pod_refused_before_its_allocation_keeps_it_until_the_scheduler_tries_others() -> None:
+def test_a_pod_refused_before_its_allocation_keeps_its_device_while_a_bind_is_possible() -> None:
     """Refused for its affinity, say: then kube-scheduler doesn't look at it again when its claims change."""
     w = nics(devices=[o.device("eth1")], grace=120.0)
     w.show(o.claim("pod", "A"), o.pod("pod"))
@@ -240,7 +240,7 @@ def test_no_device_is_freed_for_a_pod_that_cannot_use_the_node() -> None:
         "0/2 nodes are available: 2 resourceclaim not available on the node.",
     ],
 )
-def test_a_pod_refused_for_its_claims_before_its_allocation_keeps_it_until_it_is_refused_again(
+def test_a_pod_refused_for_unallocated_claims_keeps_its_new_device_until_refused_again(
     message: str,
 ) -> None:
     """It may be waiting to be bound. With thousands of pods, this takes kube-scheduler minutes."""
@@ -276,7 +276,7 @@ def test_one_allocation_is_freed_for_each_waiting_pod() -> None:
     assert [release.name for release in w.engine.releases(w.now)] == [release.name for release in begun]
 
 
-def test_the_allocation_is_cleared_a_scheduling_cycle_after_the_reservation() -> None:
+def test_the_allocation_is_cleared_one_cool_down_after_reserved_for() -> None:
     w = placed(cool_down=30.0)
     w.gone("Node", "node-a")
     tried(w)
@@ -299,7 +299,7 @@ def test_a_nominated_pod_keeps_its_allocation() -> None:
     assert reasons(w) == ["node node-a is gone"]
 
 
-def test_a_claim_released_by_the_operator_excludes_its_node() -> None:
+def test_a_pod_avoids_the_node_on_which_the_operator_deallocated_its_claim() -> None:
     w = one_device()
     unreserve(w)
     freed = {k: v for k, v in w.objects["ResourceClaim", "default", "pod"].items() if k != "status"}
@@ -319,7 +319,7 @@ def test_allocation_is_freed_if_the_other_claims_of_the_pod_do_not_fit() -> None
     assert reasons(w) == ["the pod's other claims cannot be allocated on that node"]
 
 
-def test_a_shared_claim_stays_for_the_pod_that_can_use_it() -> None:
+def test_a_shared_claim_stays_allocated_while_one_of_its_pods_can_use_it() -> None:
     """Another pod that shares it lacks a claim that cannot follow; the first is about to be bound."""
     w = nics(o.claim("shared", "A"), o.claim("more", "A"), devices=[o.device("eth1", "1")])
     w.show(o.pod("first", ["shared"]))
@@ -346,7 +346,7 @@ def test_an_allocation_is_freed_if_another_pod_needs_the_room_on_its_node() -> N
     assert reasons(w) == [WANTED]
 
 
-def test_a_device_is_freed_for_one_of_many_pods_that_wait_for_the_node() -> None:
+def test_a_device_is_freed_for_the_only_pod_that_fits_among_many_pending_pods() -> None:
     """Only some can be examined in one search, and most of them do not fit whatever is freed."""
     w = nics(devices=[o.device("eth1")], grace=120.0)
     w.show(o.pod("busy", ["none"], nodeName="node-a", **o.cpu("4")))
@@ -366,7 +366,7 @@ def test_a_device_is_freed_for_one_of_many_pods_that_wait_for_the_node() -> None
     assert found == [WANTED]
 
 
-def test_a_search_for_releases_is_short_if_thousands_of_pods_share_a_claim(
+def test_deallocating_a_claim_that_many_pods_share_needs_no_scheduling_attempt(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     w = nics(o.claim("shared", "A"), o.claim("too-much", "A", requests=[o.request(slots="1000")]))
@@ -384,14 +384,14 @@ def test_a_search_for_releases_is_short_if_thousands_of_pods_share_a_claim(
     assert not decisions
 
 
-def test_misplaced_pods_are_reported() -> None:
+def test_a_pod_bound_to_another_node_than_its_claim_is_reported_as_misplaced() -> None:
     w = placed()
     w.show(o.node("node-b"))
     change(w, "Pod", "pod", spec={"nodeName": "node-b"})
     assert [(n.reason, n.name) for n in memory.misplaced(w.engine)] == [("Misplaced", "pod")]
 
 
-def test_misplaced_pods_are_searched_in_steps_that_span_events(monkeypatch) -> None:
+def test_the_search_for_misplaced_pods_tolerates_a_deletion_between_its_steps(monkeypatch) -> None:
     w = placed()
     w.show(o.node("node-b"), o.pod("other", nodeName="node-b"))
     change(w, "Pod", "pod", spec={"nodeName": "node-b"})
@@ -403,7 +403,7 @@ def test_misplaced_pods_are_searched_in_steps_that_span_events(monkeypatch) -> N
     assert [[notice.name for notice in step] for step in steps] == [["pod"], []]
 
 
-def test_audit_names_what_differs() -> None:
+def test_audit_reports_each_claim_that_differs_between_memory_and_the_list() -> None:
     w = placed()
     claims = [raw for (kind, _, _), raw in w.objects.items() if kind == "ResourceClaim"]
     assert memory.differences(w.engine, claims) == ()
@@ -418,7 +418,7 @@ def test_audit_names_what_differs() -> None:
     assert w.locks() == {"eth2": "subnet=A"}
 
 
-def test_audit_leaves_assumptions_alone_and_rebuild_keeps_them() -> None:
+def test_audit_ignores_assumed_allocations_and_rebuild_keeps_them() -> None:
     w = nics()
     w.assume("pod", "A")
     claims = [raw for (kind, _, _), raw in w.objects.items() if kind == "ResourceClaim"]
@@ -428,7 +428,9 @@ def test_audit_leaves_assumptions_alone_and_rebuild_keeps_them() -> None:
     assert len(w.engine.assumed()) == 1
 
 
-def test_searching_many_waiting_pods_takes_linear_time(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_search_for_unused_allocations_is_linear_in_the_number_of_unbound_pods(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """The scheduler is away: pods are allocated, and none is bound."""
     pods = 100
     w = World(

@@ -51,14 +51,14 @@ def long_list(length, number=0):
 
 
 @pytest.mark.parametrize("shape", OURS)
-def test_a_pod_at_the_limit_is_served(shape):
+def test_a_pod_exactly_at_a_size_limit_is_accepted(shape):
     with mock.patch.object(large_pods, "dense", lambda *given: long_list(*given)["cel"]["expression"]):
         decision = World(*small_cluster(*large_pod(shape, SHAPES[shape].most))).decide(*POD)
     assert isinstance(decision, Placed) or "PersistentVolumeClaim v0 does not exist" in decision.message
 
 
 @pytest.mark.parametrize("shape", OURS)
-def test_a_pod_above_it_is_told_the_limit(shape, compiled):
+def test_a_pod_above_a_size_limit_is_refused_with_a_message_that_names_the_limit(shape, compiled):
     most = SHAPES[shape].most
     w = World(*small_cluster(*large_pod(shape, most + 1)))
     refused = w.decide(*POD)
@@ -68,24 +68,24 @@ def test_a_pod_above_it_is_told_the_limit(shape, compiled):
     assert w.place("plain", "a")
 
 
-def test_the_manual_has_each_limit():
+def test_the_manual_lists_each_size_limit():
     manual = (Path(__file__).parents[3] / "docs/limitations.md").read_text()
     assert [one for one in Limit if f"| {one.counts} | {one.most:,} |" not in manual] == []
 
 
-def test_equal_selectors_count_once():
+def test_equal_selectors_count_once_towards_the_size_limit():
     requests = [o.request(f"r{n}", selectors=[long_list(10_000)]) for n in range(8)]
     assert World(*small_cluster()).place("pod", "a", requests=requests)
 
 
-def test_a_pod_for_other_devices_is_left_to_kube_scheduler(compiled):
+def test_an_oversized_pod_for_ordinary_devices_is_left_to_kube_scheduler(compiled):
     other = o.device_class(selectors=[o.cel("device.driver == 'other.example.com'")])
     w = World(*small_cluster(other, *large_pod("selectors", 513)))
     assert isinstance(left := w.decide(*POD), NotServed)
     assert (left.reason, compiled) == (Reason.NOT_OURS, [])
 
 
-def test_a_member_of_a_gang_makes_nobody_compile_its_selectors(compiled):
+def test_the_selectors_of_an_oversized_gang_member_are_not_compiled(compiled):
     head = {"apiVersion": "scheduling.k8s.io/v1beta1", "kind": "PodGroup", "metadata": o.meta("g", "large")}
     raws = [*large_pod("selectors", 513), *large_pod("claims", 1, 1)]
     for pod in (raw for raw in raws if raw["kind"] == "Pod"):
@@ -103,7 +103,7 @@ def running_above_the_limit():
     return o.allocated(claim, "gpu0", pool="n1", requests=["r0"]), pod
 
 
-def test_a_running_pod_keeps_its_device_and_lock(compiled):
+def test_a_running_pod_above_a_size_limit_keeps_its_device_and_lock(compiled):
     w = World(*small_cluster(*running_above_the_limit()), o.node("m"), large_pods.gpus("m", 1), scoring=True)
     w.show(o.node("m", unschedulable=True))
     assert (w.place("same", "a"), w.place("other", "b")) == (["gpu0"], ["gpu1"])
@@ -111,7 +111,7 @@ def test_a_running_pod_keeps_its_device_and_lock(compiled):
     assert (w.engine.releases(w.now + 3600), compiled) == ((), [])
 
 
-def test_preflight_fails_for_a_running_workload(compiled):
+def test_preflight_fails_for_a_running_workload_above_a_size_limit(compiled):
     proposal = Proposal((o.DRIVER,), (o.affinity_driver(),))
     found = findings(small_cluster(*running_above_the_limit()), proposal, Options(), "default")
     (said,) = (one.found for one in found if one.fails())
@@ -120,7 +120,7 @@ def test_preflight_fails_for_a_running_workload(compiled):
 
 
 def deployment_with_three_templates():
-    """Each is within the limit."""
+    """Return a Deployment with three claim templates, each of which is within the size limit."""
     made = workload("Deployment", "big", "t0")
     entries = [{"name": f"c{n}", "resourceClaimTemplateName": f"t{n}"} for n in range(3)]
     made["spec"]["template"]["spec"]["resourceClaims"] = entries
@@ -136,14 +136,14 @@ def test_commands_name_the_workload_whose_claims_are_too_large_together(cli, com
     assert compiled == []
 
 
-def test_lint_names_a_template_that_no_pod_uses(cli, compiled):
+def test_lint_reports_an_oversized_template_that_no_pod_uses(cli, compiled):
     made = template("big", {"devices": large_pods.selector_text(70_000, 0)[0][0]})
     code, _, said = cli.run("lint", "--strict", "-f", cli.file(made))
     assert (code, compiled) == (1, [])
     assert "ResourceClaimTemplate default/big: claim big has 70,000" in said
 
 
-def test_explain_names_the_limit(cli, compiled):
+def test_explain_names_the_size_limit_that_a_pod_exceeds(cli, compiled):
     file = cli.file(*small_cluster(*large_pod("selector_text", 70_000)))
     code, said, _ = cli.run("explain", "pod", "large-0", "-n", "large", "-f", file)
     assert (code, compiled) == (1, [])

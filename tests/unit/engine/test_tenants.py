@@ -28,7 +28,7 @@ def pending(decision: Decision) -> bool:
     return isinstance(decision, Unplaced) and decision.reason is Reason.EXTRACTION_PENDING
 
 
-def test_namespaces_take_turns() -> None:
+def test_many_large_selectors_of_one_namespace_do_not_delay_another_namespace() -> None:
     """A hundred pods wait for large selectors. A new selector of another namespace waits for one of them."""
     w = nics()
     for number in range(100):
@@ -48,7 +48,7 @@ def test_namespaces_take_turns() -> None:
     assert looked_up <= 2
 
 
-def test_pods_that_fill_the_index_are_decided_one_after_another() -> None:
+def test_pods_that_each_fill_the_device_index_are_all_decided_one_after_another() -> None:
     """Each of them fits, two together do not: one is looked up after the other."""
     devices = o.device_slice([o.device(slots="1000")])
     w = World(o.node(), o.device_class(), o.metadata_slice(), devices, memory=2 << 20)
@@ -65,7 +65,7 @@ def test_pods_that_fill_the_index_are_decided_one_after_another() -> None:
     raise AssertionError(f"never looked up: {waiting}")
 
 
-def test_a_pod_that_needs_more_than_the_index_holds_gets_a_reason() -> None:
+def test_a_pod_with_more_selectors_than_the_device_index_holds_is_refused_with_a_reason() -> None:
     w = nics(memory=1 << 20)
     requests = [{**odd(i), "name": f"r{i}"} for i in range(64)]
     refused = w.refuse("large", "A", requests=requests)
@@ -74,7 +74,7 @@ def test_a_pod_that_needs_more_than_the_index_holds_gets_a_reason() -> None:
     assert w.place("plain", "A")
 
 
-def test_a_pod_with_too_much_configuration_gets_a_reason() -> None:
+def test_a_pod_with_too_large_opaque_configs_is_refused_with_a_reason() -> None:
     w = nics(memory=1 << 20)
     configs = [o.config(o.nic("A", note="x" * 9000 + str(i))) for i in range(20)]
     refused = w.refuse("large", configs=configs)
@@ -83,7 +83,7 @@ def test_a_pod_with_too_much_configuration_gets_a_reason() -> None:
     assert w.place("plain", configs=configs[:3])
 
 
-def test_deleted_claims_leave_no_memory() -> None:
+def test_memory_does_not_grow_with_deleted_claims() -> None:
     """Half of them are deleted before their selectors are looked up."""
     w = nics(memory=1 << 20)
 

@@ -17,7 +17,7 @@ from sharing_affinity.engine import Applied, Placed
 
 
 class Loop(World):
-    """Takes turns as the controller does when each step is long."""
+    """Runs the engine as the controller does when each step takes long."""
 
     def __init__(self, *more, policy="Spread", **options):
         super().__init__(*large_pods.cluster(policy), *more, scoring=True, **options)
@@ -82,7 +82,9 @@ def work():
     ],
 )
 @pytest.mark.parametrize("policy", ["Pack", "Spread"])
-def test_a_newcomer_waits_for_one_turn_of_many_large_pods(work, policy, shape, size, step, most):
+def test_many_large_pods_delay_a_pod_of_another_namespace_by_at_most_one_turn(
+    work, policy, shape, size, step, most
+):
     loop = Loop(policy=policy)
     for number in range(20):
         loop.arrive(*large_pod(shape, size, number))
@@ -93,7 +95,7 @@ def test_a_newcomer_waits_for_one_turn_of_many_large_pods(work, policy, shape, s
     assert work[step] <= most
 
 
-def test_a_newcomer_passes_between_the_long_selectors_of_one_pod(work):
+def test_a_pod_of_another_namespace_is_placed_between_the_long_selectors_of_one_pod(work):
     loop = Loop()
     loop.arrive(*large_pod("selector_text", 60_000, 0))
     loop.until("a selector is compiled", lambda: work["_compile_once"])
@@ -102,7 +104,7 @@ def test_a_newcomer_passes_between_the_long_selectors_of_one_pod(work):
     assert work["_compile_once"] == 1
 
 
-def test_large_pods_get_their_share_beside_a_stream_of_small_ones():
+def test_large_pods_are_not_starved_by_a_stream_of_small_pods():
     loop = Loop(policy="Pack")
     for number in range(3):
         loop.arrive(*large_pod("claims", 32, number))
@@ -122,7 +124,7 @@ def test_a_selector_is_compiled_once_although_the_cache_is_too_small_for_all(wor
     assert work["_compile_once"] == 4
 
 
-def test_a_debt_lets_no_lower_priority_pass():
+def test_expensive_pods_are_not_overtaken_by_a_pod_of_lower_priority():
     loop = Loop(policy="Pack")
     loop.arrive(*large_pods.pod_with([large_pods.devices()], {}, "first", "small"))
     loop.until_placed("first")
@@ -157,7 +159,7 @@ def test_the_lock_of_a_new_holder_does_not_wait_for_the_configs_of_pending_pods(
     assert not loop.engine._state.holders.unextracted
 
 
-def test_the_affinity_terms_of_pending_pods_do_not_make_the_trials_of_a_newcomer_long():
+def test_many_affinity_terms_of_pending_pods_do_not_slow_the_decision_on_a_new_pod():
     loop = Loop()
     for number in range(40):
         loop.arrive(*large_pod("anti_affinity", 100, number))
@@ -170,7 +172,7 @@ def test_the_affinity_terms_of_pending_pods_do_not_make_the_trials_of_a_newcomer
     assert census.rule_steps - before < 30_000
 
 
-def test_neither_do_their_long_searches():
+def test_long_device_searches_of_pending_pods_do_not_slow_the_decision_on_a_new_pod():
     loop = Loop()
     for number in range(10):
         loop.arrive(*large_pod("constraints", 32, number))

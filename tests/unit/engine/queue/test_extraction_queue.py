@@ -55,7 +55,7 @@ def keys(*extractors: str, configs: list[DeviceConfig]) -> Extraction:
     return extract([Extractor(e, e) for e in extractors], configs, Table())
 
 
-def test_scope() -> None:
+def test_only_configs_of_the_same_driver_and_request_are_in_scope() -> None:
     configs = [
         config({}),
         config({}, "nic"),
@@ -74,7 +74,7 @@ def test_values_are_merged_over_configs_and_extractors() -> None:
     assert found == Extracted((("x", "1"), ("y", "2")))
 
 
-def test_errors_come_before_conflicts_and_conflicts_before_missing_keys() -> None:
+def test_extraction_reports_errors_before_conflicts_and_conflicts_before_missing_keys() -> None:
     assert keys("x", "y", "z", configs=[config({"x": "1"})]) == Unsatisfied(("y", "z"))
     torn = [config({"x": "1"}), config({"x": "2"})]
     assert keys("x", "y", configs=torn) == ClaimError("x", ("1", "2"))
@@ -95,7 +95,9 @@ CONFIGS = st.lists(
 
 
 @given(CONFIGS)
-def test_order_does_not_matter(configs: list[DeviceConfig]) -> None:
+def test_extraction_does_not_depend_on_the_order_of_extractors_and_configs(
+    configs: list[DeviceConfig],
+) -> None:
     extractors = [Extractor(e, e) for e in "xyz"]
     outcomes = {
         extract(some, many, Table())
@@ -105,7 +107,7 @@ def test_order_does_not_matter(configs: list[DeviceConfig]) -> None:
     assert len(outcomes) == 1
 
 
-def test_all_evaluations_of_a_request_share_one_budget() -> None:
+def test_all_evaluations_of_a_request_share_one_cost_budget() -> None:
     """Over extractors and configs together."""
     extractors, half = [Extractor("x", "x"), Extractor("y", "x")], names.POOL_COST_BUDGET // 2
     one, two = [config({"x": "1"})], [config({"x": "1"}), config({"x": "1"}, "r")]
@@ -115,7 +117,7 @@ def test_all_evaluations_of_a_request_share_one_budget() -> None:
         assert over.kind == "cost"
 
 
-def test_results_and_errors_are_cached() -> None:
+def test_results_and_errors_of_extractors_are_cached() -> None:
     evaluator = CelEvaluator()
     for expression, parameters in (("object.x", {"x": "1"}), ("object.x", {}), ("1 +", {})):
         extractor = Extractor("x", expression)
@@ -137,7 +139,7 @@ def test_results_over_the_cost_limit_stay_cached_longest() -> None:
 
 
 @pytest.mark.parametrize("kind", ["parse", "type", "length", "runtime", "non-string"])
-def test_kinds_of_errors(kind: str) -> None:
+def test_a_failing_extractor_reports_the_kind_of_its_error(kind: str) -> None:
     expression = {
         "parse": "object.",
         "type": "nobody",
@@ -148,7 +150,7 @@ def test_kinds_of_errors(kind: str) -> None:
     assert CelEvaluator().evaluate(Extractor("x", expression), config({"number": 1})).error_kind == kind
 
 
-def test_decisions_evaluate_no_extractor() -> None:
+def test_a_decision_queues_extractor_evaluations_instead_of_running_them() -> None:
     """Missing results are queued, and the decision says so: selectors first, then extractors."""
     w = nics()
     w.engine.observe(Applied(o.claim("pod", "A")), w.now)
@@ -165,7 +167,7 @@ def test_decisions_evaluate_no_extractor() -> None:
     assert w.engine.extractions.evaluations == before + 1
 
 
-def test_a_decision_between_two_steps_may_finish_the_look_up() -> None:
+def test_a_decision_can_finish_an_index_update_that_is_still_queued() -> None:
     """All selectors are evaluated, but the pool is not updated yet. The decision does that, and the queue
     continues."""
     w = nics(devices=[o.device("eth1")])
@@ -228,7 +230,7 @@ def test_drivers_with_the_same_extractor_keep_separate_results() -> None:
     assert w.place("pod", requests=[o.request(device_class="any")], configs=configs) == ["x1"]
 
 
-def test_engines_can_share_cached_results() -> None:
+def test_a_cached_extraction_is_reused_for_an_equal_config_of_another_request() -> None:
     extractions = ExtractionQueue()
     extractor = (Extractor("x", "object.x"),)
     awaited = extractions.outcome(extractor, [config({"x": "1"}, "r")])

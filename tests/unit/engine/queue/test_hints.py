@@ -12,7 +12,7 @@ JSON = dict[str, Any]
 
 
 def refused(w: World, name: str = "pod", subnet: str = "A", **claim: Any) -> None:
-    """The pod has had its turn, and waits."""
+    """Add a pod and let the engine refuse it, so that the pod waits for queueing hints."""
     w.add(name, subnet, **claim)
     w.turns()
     assert f"uid-{name}" not in w.engine.assumed()
@@ -28,7 +28,7 @@ def full(subnet: str) -> World:
     return w
 
 
-def test_a_pod_of_another_lock_waits_for_the_last_holder() -> None:
+def test_a_pod_with_other_values_is_retried_only_when_the_last_holder_leaves() -> None:
     w = full("B")
     refused(w)
     w.release("first")
@@ -38,7 +38,7 @@ def test_a_pod_of_another_lock_waits_for_the_last_holder() -> None:
     assert w.turns() == {"pod"}
 
 
-def test_a_pod_of_the_same_lock_waits_for_any_holder() -> None:
+def test_a_pod_with_the_same_values_is_retried_when_any_holder_leaves() -> None:
     w = full("A")
     refused(w, requests=[o.request(slots="1")])
     w.release("first")
@@ -46,7 +46,7 @@ def test_a_pod_of_the_same_lock_waits_for_any_holder() -> None:
     assert w.turns() == {"pod"}
 
 
-def test_a_pod_that_asks_for_more_than_any_device_has_waits_for_other_devices() -> None:
+def test_a_pod_that_asks_for_more_than_any_device_has_is_retried_only_when_devices_change() -> None:
     w = full("A")
     refused(w, requests=[o.request(slots="3")])
     w.release("first")
@@ -57,7 +57,7 @@ def test_a_pod_that_asks_for_more_than_any_device_has_waits_for_other_devices() 
     assert w.turns() == {"pod"}
 
 
-def test_a_pod_whose_claims_are_allocated_does_not_wait_for_pools() -> None:
+def test_a_pod_whose_claims_are_allocated_is_not_retried_when_a_pool_changes() -> None:
     """kube-scheduler may take a while to bind it, and drivers publish all the time."""
     w = full("A")
     w.show(o.device_slice([o.device("eth1", slots="4")], generation=2), o.metadata_slice(generation=2))
@@ -65,7 +65,7 @@ def test_a_pod_whose_claims_are_allocated_does_not_wait_for_pools() -> None:
     assert w.turns() == set()
 
 
-def test_pods_that_end_on_other_nodes_give_no_hint() -> None:
+def test_a_pod_that_waits_for_a_device_is_not_retried_when_an_unrelated_pod_ends() -> None:
     """Two unrelated pods end every second, and hundreds wait for a device."""
     w = full("B")
     w.show(o.pod("other", ["none"], nodeName="node-a"))
@@ -75,7 +75,7 @@ def test_pods_that_end_on_other_nodes_give_no_hint() -> None:
     assert w.turns() == set()
 
 
-def test_a_pod_without_room_on_its_node_waits_for_room_there() -> None:
+def test_a_pod_that_lacks_cpu_is_retried_only_when_a_pod_leaves_the_node_with_its_device() -> None:
     w = nics(o.node("node-b"))
     for node in ("node-a", "node-b"):
         w.show(o.node(node, allocatable={"cpu": "2"}))
@@ -89,7 +89,7 @@ def test_a_pod_without_room_on_its_node_waits_for_room_there() -> None:
     assert w.turns() == {"pod"}
 
 
-def test_a_pod_that_asks_for_more_than_the_node_has_does_not_wait_for_room() -> None:
+def test_a_pod_larger_than_the_node_is_not_retried_when_another_pod_leaves() -> None:
     w = nics(o.node(allocatable={"cpu": "2"}), o.pod("other", ["none"], nodeName="node-a", **o.cpu("1")))
     w.show(o.claim("pod", "A"), o.pod("pod", **o.cpu("3")))
     w.turns()
@@ -106,7 +106,7 @@ def database(**spec: Any) -> JSON:
     return {**raw, "metadata": {**raw["metadata"], "labels": {"app": "db"}}}
 
 
-def test_a_pod_that_wants_to_be_near_others_waits_for_pods_of_their_namespace() -> None:
+def test_a_pod_with_pod_affinity_is_retried_only_for_pods_of_the_selected_namespace() -> None:
     w = nics()
     required = {"requiredDuringSchedulingIgnoredDuringExecution": [TERM]}
     w.show(o.claim("pod", "A"), o.pod("pod", affinity={"podAffinity": required}))
@@ -119,7 +119,7 @@ def test_a_pod_that_wants_to_be_near_others_waits_for_pods_of_their_namespace() 
     assert w.engine.assumed()
 
 
-def test_a_pod_that_keeps_away_from_others_waits_until_they_go_or_change() -> None:
+def test_a_pod_with_anti_affinity_is_retried_when_the_conflicting_pod_is_relabelled() -> None:
     w = nics(database())
     required = {"requiredDuringSchedulingIgnoredDuringExecution": [TERM]}
     w.show(o.claim("pod", "A"), o.pod("pod", affinity={"podAntiAffinity": required}))
@@ -149,7 +149,9 @@ def test_a_changed_pod_is_tried_again_if_the_change_matters(edits: JSON, matters
     assert w.turns() == ({"pod"} if matters else set())
 
 
-def test_equal_pods_that_come_later_get_the_answer_without_a_search(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_equal_pods_that_come_later_get_the_cached_refusal_without_a_search(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     w = full("B")
     refused(w)
     monkeypatch.setattr(w.engine, "decide", None)
@@ -160,7 +162,7 @@ def test_equal_pods_that_come_later_get_the_answer_without_a_search(monkeypatch:
     assert w.engine.waiting().total() == 6
 
 
-def test_pods_of_a_job_get_one_answer_though_another_pod_has_anti_affinity(
+def test_pods_of_a_job_share_a_cached_refusal_though_another_pod_has_anti_affinity(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Each has the label of its index, which nothing selects."""
@@ -174,7 +176,7 @@ def test_pods_of_a_job_get_one_answer_though_another_pod_has_anti_affinity(
         monkeypatch.setattr(w.engine, "decide", None)
 
 
-def test_a_pod_that_names_a_claim_twice_is_not_like_one_with_two_claims() -> None:
+def test_a_pod_that_names_one_claim_twice_is_placed_though_a_pod_with_two_claims_is_refused() -> None:
     w = nics(devices=[o.device("eth1", "1")])
     w.show(o.claim("a", "A"), o.claim("b", "A"), o.claim("c", "A"))
     w.show(o.pod("two", ["a", "b"]), o.pod("one", ["c", "c"], created="2026-01-01T00:01:00Z"))

@@ -33,7 +33,10 @@ def result(decision):
 
 
 def drawn(seed):
-    """Amounts that nearly fill small nodes, some with alternatives, counts and constraints."""
+    """Return a random cluster and pod whose requests nearly fill the small nodes.
+
+    Some requests have alternatives, counts and constraints.
+    """
     pick = Random(seed)
 
     def way(name):
@@ -63,7 +66,7 @@ def short_turns(monkeypatch):
     monkeypatch.setattr(progress, "_SHORT", 10)
 
 
-def test_pauses_change_no_result():
+def test_a_paused_device_search_has_the_same_result_as_an_uninterrupted_one():
     paused_and = {True: 0, False: 0}
     for seed in range(40):
         w = drawn(seed)
@@ -75,14 +78,14 @@ def test_pauses_change_no_result():
 
 
 def hard():
-    """No node has room for the pod, which takes long to find out."""
+    """Return a cluster in which no node has room for the pod, and the search for it takes long."""
     raws = [o.device_class(), o.affinity_driver(), o.fence_rule(), o.node("n1"), large_pods.gpus("n1", 4)]
     requests = [o.request(f"r{number}", slots=str(340 + number)) for number in range(7)]
     held = o.allocated(o.claim("holder", "b"), "gpu3", pool="n1")
     return World(*raws, held, o.claim("pod", "a", requests=requests), o.pod("pod"))
 
 
-def test_a_device_that_is_freed_during_a_pause_is_found():
+def test_a_device_that_is_freed_while_the_search_is_paused_is_found():
     assert turns(hard())[1] > 1
     w = hard()
     decision, _ = turns(
@@ -91,7 +94,7 @@ def test_a_device_that_is_freed_during_a_pause_is_found():
     assert isinstance(decision, Placed)
 
 
-def test_a_decision_ends_although_its_devices_keep_changing():
+def test_a_long_search_gives_up_although_its_devices_keep_changing():
     w, names = hard(), (f"other{number}" for number in range(2000))
 
     def change():
@@ -101,14 +104,14 @@ def test_a_decision_ends_although_its_devices_keep_changing():
         assert "given up" in turns(w, change)[0].message
 
 
-def test_the_budget_holds_across_turns():
+def test_the_step_budget_of_a_search_counts_across_its_pauses():
     with mock.patch.object(budget, "MAX_STEPS", 50), mock.patch.object(budget, "MAX_ALL_STEPS", 70):
         decision, paused = turns(hard())
     assert ("given up after 70 steps" in decision.message, paused) == (True, 2)
 
 
 @pytest.mark.parametrize("later", [1, 5])
-def test_long_searches_of_one_namespace_all_end_after_a_takeover(later, monkeypatch):
+def test_long_searches_of_one_namespace_all_finish_after_a_leader_change(later, monkeypatch):
     """A new leader takes turns between the pods that it has found and newer ones."""
     monkeypatch.setattr(progress, "TURN", 4000)
     names = [f"pod{number}" for number in range(1 + later)]

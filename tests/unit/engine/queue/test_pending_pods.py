@@ -1,4 +1,4 @@
-"""Whose turn it is: the rules at the top of the module, one by one."""
+"""The order of the scheduling queue: one test for each rule at the top of `pending_pods.py`."""
 
 from __future__ import annotations
 
@@ -37,12 +37,12 @@ class Queue(PendingPods):
         return turn.pod[1] if turn is not None else None
 
     def refuse(self, name: str, *hints: Hint, like: Hashable = None, retry_at: float | None = None) -> int:
-        """How many pods have another answer than before."""
+        """Refuse a pod. Returns how many pods get the refusal reported."""
         parking = Parking(like or name, frozenset(hints or (POOLS,)), NO, retry_at)
         return len(self.park(("default", name), parking, self.now))
 
     def turns(self) -> list[str]:
-        """Everybody who has a turn now; each is refused again."""
+        """Refuse each pod that is due now, and return the names in order."""
         found = []
         while (name := self.turn()) is not None:
             found.append(name)
@@ -54,11 +54,11 @@ class Queue(PendingPods):
         self.now += durations.MAX_POD_BACKOFF
 
 
-def test_higher_priority_first_then_by_name() -> None:
+def test_pods_are_tried_by_priority_and_then_by_name() -> None:
     assert Queue("b", "a", late=-1, first=5).turns() == ["first", "a", "b", "late"]
 
 
-def test_a_refused_pod_waits_for_one_of_its_hints() -> None:
+def test_a_refused_pod_is_retried_only_for_one_of_its_queueing_hints() -> None:
     queue = Queue("pod")
     queue.turn()
     queue.refuse("pod", POOLS)
@@ -70,7 +70,7 @@ def test_a_refused_pod_waits_for_one_of_its_hints() -> None:
     assert queue.turns() == ["pod"]
 
 
-def test_new_pods_come_before_woken_pods_of_the_same_priority() -> None:
+def test_new_pods_come_before_requeued_pods_of_the_same_priority() -> None:
     queue = Queue("a", "b")
     queue.refuse_all()
     queue.happened([POOLS])
@@ -89,7 +89,7 @@ def test_a_pod_that_had_to_wait_for_an_evaluation_keeps_its_place() -> None:
 
 
 @pytest.mark.parametrize("priority", [0, 9])
-def test_woken_and_new_pods_both_get_turns(priority: int) -> None:
+def test_neither_requeued_nor_new_pods_are_starved(priority: int) -> None:
     """Whatever the priority of repeatedly failing pods, and however many new pods come."""
     queue = Queue(**{f"old{number}": priority for number in range(20)})
     queue.refuse_all()
@@ -116,7 +116,7 @@ def test_one_of_several_equal_pods_is_tried_for_all() -> None:
     assert queue.turn() is None
 
 
-def test_when_a_pod_of_a_group_is_placed_the_next_one_is_tried_at_once() -> None:
+def test_when_one_of_several_equal_pods_is_placed_the_next_is_tried_at_once() -> None:
     queue = Queue("a", "b")
     for name in ("a", "b"):
         queue.turn()
@@ -129,7 +129,7 @@ def test_when_a_pod_of_a_group_is_placed_the_next_one_is_tried_at_once() -> None
     assert queue.turn() == "b"
 
 
-def test_equal_pods_share_an_answer_until_a_hint() -> None:
+def test_equal_pods_share_a_cached_refusal_until_a_queueing_hint_arrives() -> None:
     queue = Queue("a")
     queue.turn()
     queue.refuse("a", like="kind")
@@ -144,7 +144,7 @@ def test_equal_pods_share_an_answer_until_a_hint() -> None:
     assert queue.standing("kind") is None
 
 
-def test_equal_pods_are_told_less_and_less_often_that_numbers_have_changed() -> None:
+def test_a_changing_refusal_is_reported_to_equal_pods_at_growing_intervals() -> None:
     queue, everybody = Queue("a", "b"), []
     for nodes in range(60):
         answer = Unplaced(Reason.NO_NODE, diagnosis=Diagnosis(total_nodes=nodes))
@@ -158,7 +158,7 @@ def test_equal_pods_are_told_less_and_less_often_that_numbers_have_changed() -> 
     assert everybody == [10, 30, 70, 150, 300, 450]
 
 
-def test_pods_may_wait_for_days() -> None:
+def test_the_back_off_does_not_overflow_for_a_pod_that_waits_for_days() -> None:
     """No float holds a pause that has doubled 1024 times."""
     queue = Queue("pod")
     for nodes in range(1, 1100):
@@ -192,7 +192,7 @@ def test_back_off_doubles_up_to_its_limit_and_starts_again_after_a_pause() -> No
     assert queue.next_at() - queue.now == pytest.approx(durations.INITIAL_POD_BACKOFF)
 
 
-def test_back_off_does_not_change_the_order() -> None:
+def test_a_longer_back_off_does_not_let_a_pod_of_lower_priority_go_first() -> None:
     queue = Queue("low", high=5)
     queue.turns()
     for _ in range(5):
@@ -203,7 +203,7 @@ def test_back_off_does_not_change_the_order() -> None:
     assert queue.turns() == ["high", "low"]
 
 
-def test_a_pod_that_lost_its_devices_is_tried_at_once() -> None:
+def test_the_back_off_of_a_pod_is_reset_each_time_it_gets_devices() -> None:
     """kube-scheduler refuses one node after the other, and the twentieth would do."""
     queue = Queue("pod")
     for _ in range(20):
@@ -214,7 +214,7 @@ def test_a_pod_that_lost_its_devices_is_tried_at_once() -> None:
         queue.now += durations.INITIAL_POD_BACKOFF
 
 
-def test_other_pods_overtake_a_pod_whose_allocation_was_refused() -> None:
+def test_other_pods_overtake_a_pod_whose_allocation_the_api_server_refused() -> None:
     queue = Queue("low", high=5)
     queue.refuse_all()
     queue.let_pass(("default", "high"))
@@ -248,7 +248,7 @@ def test_every_pod_is_tried_again_without_a_hint_after_some_time() -> None:
     assert turn.unhinted
 
 
-def test_a_changed_pod_is_new() -> None:
+def test_a_refused_pod_that_changes_is_tried_again_at_once() -> None:
     queue = Queue("pod")
     queue.turns()
     queue.add("pod")
@@ -256,7 +256,7 @@ def test_a_changed_pod_is_new() -> None:
     assert queue.turn() == "pod"
 
 
-def test_hints_without_waiting_pods_are_not_stored() -> None:
+def test_the_queue_keeps_no_hints_or_groups_after_its_pods_are_dropped() -> None:
     queue = Queue("a", "b")
     queue.turns()
     for name in ("a", "b"):
@@ -274,7 +274,9 @@ STEPS = st.lists(
 
 
 @given(STEPS)
-def test_no_pod_is_lost_and_none_is_tried_twice_at_a_time(steps: list[tuple[str, str, int]]) -> None:
+def test_no_pod_is_lost_from_the_queue_in_random_sequences_of_operations(
+    steps: list[tuple[str, str, int]],
+) -> None:
     queue, known = Queue(), set()
     for action, name, number in steps:
         if action == "add":
@@ -312,7 +314,9 @@ def test_no_pod_is_lost_and_none_is_tried_twice_at_a_time(steps: list[tuple[str,
         (5, durations.TAKEOVER_PRIORITY_ORDER, "xaybcd"),
     ],
 )
-def test_newcomers_do_not_wait_until_a_new_leader_has_tried_all_pods(priority, seconds, order) -> None:
+def test_new_pods_do_not_wait_until_a_new_leader_has_tried_its_whole_backlog(
+    priority, seconds, order
+) -> None:
     queue = Queue(**dict.fromkeys("abcd", priority))
     queue.take_over(queue.now)
     queue.add("x")
@@ -325,7 +329,7 @@ def test_newcomers_do_not_wait_until_a_new_leader_has_tried_all_pods(priority, s
 
 
 @pytest.mark.parametrize("fate", ["untried", "behind a backlog", "behind an equal pod", "woken"])
-def test_pods_that_have_gone_leave_nothing_behind(fate: str) -> None:
+def test_the_memory_of_the_queue_does_not_grow_with_deleted_pods(fate: str) -> None:
     queue, weights = Queue("first"), []
     if fate == "behind a backlog":
         queue.take_over(queue.now)

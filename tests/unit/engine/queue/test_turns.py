@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from sharing_affinity.engine.queue.turns import Turns
 
 
-def test_a_long_lane_does_not_delay_a_short_one() -> None:
+def test_a_long_lane_of_the_queue_does_not_delay_a_short_lane() -> None:
     turns: Turns[str, str] = Turns(1 << 20)
     for index in range(1000):
         turns.put("many", f"m{index}", 100)
@@ -22,7 +22,7 @@ def test_a_long_lane_does_not_delay_a_short_one() -> None:
 
 
 @pytest.mark.parametrize("questions", [1, 2, 3, 4])
-def test_lanes_with_the_same_debt_take_turns_however_often_the_next_is_asked_for(questions):
+def test_lanes_with_equal_debt_alternate_however_often_the_next_lane_is_queried(questions):
     turns = Turns(1 << 20)
     for lane in "abc":
         for index in range(2):
@@ -54,7 +54,7 @@ def test_a_full_queue_accepts_nothing_from_lanes_above_their_share() -> None:
         )
     )
 )
-def test_the_item_to_wait_for_is_always_queued(steps: list[tuple[str, int, int] | str]) -> None:
+def test_put_always_returns_an_item_that_is_in_the_queue(steps: list[tuple[str, int, int] | str]) -> None:
     turns: Turns[str, tuple[str, int]] = Turns(2000)
     waiting: set[tuple[str, int]] = set()
     for step in steps:

@@ -43,7 +43,7 @@ def test_pods_share_and_separate_on_devices_of_a_driver_that_publishes_no_metada
 
 
 @pytest.mark.parametrize("order", [slice(None), slice(None, None, -1)], ids=["object first", "devices first"])
-def test_the_order_of_objects_does_not_matter(order: slice) -> None:
+def test_a_pool_is_usable_in_either_order_of_driver_rule_and_slice_events(order: slice) -> None:
     objects = [o.affinity_driver(), o.fence_rule(), plain()]
     w = World(o.node(), o.device_class(), *objects[order])
     w.now += 3600.0
@@ -51,7 +51,7 @@ def test_the_order_of_objects_does_not_matter(order: slice) -> None:
     assert w.place("a", "A") == ["eth1"]
 
 
-def test_without_a_fence_the_devices_are_kube_schedulers() -> None:
+def test_devices_without_a_fence_are_left_to_kube_scheduler() -> None:
     """Before the rule is there, and after the object and its rule were deleted."""
     w = World(o.node(), o.device_class(), o.affinity_driver(), plain())
     assert pools(w) == {}
@@ -64,7 +64,7 @@ def test_without_a_fence_the_devices_are_kube_schedulers() -> None:
     assert pools(w) == {}
 
 
-def test_devices_are_used_when_no_scheduling_cycle_from_before_the_fence_is_left() -> None:
+def test_newly_fenced_devices_are_used_only_after_the_cool_down() -> None:
     w = World(o.node(), o.device_class(), o.affinity_driver(), o.fence_rule(), plain(), fence_settle=10.0)
     assert w.refuse("pod", "A").retry_at == w.now + 30.0
     w.now += 30.0
@@ -74,7 +74,7 @@ def test_devices_are_used_when_no_scheduling_cycle_from_before_the_fence_is_left
     assert w.place("c", "C") == ["eth3"], "published under the rule, and fenced from its first moment"
 
 
-def test_every_complete_pool_is_used_and_no_other() -> None:
+def test_only_the_complete_pools_of_a_declared_driver_are_used() -> None:
     w = world(plain(name="half", pool="node-b", count=2), plain("eth1", pool="node-c"))
     assert {name: table.reason for name, table in pools(w).items()} == {
         "node-a": "Joined",
@@ -85,14 +85,14 @@ def test_every_complete_pool_is_used_and_no_other() -> None:
     assert pools(w)["node-b"].reason == "Joined"
 
 
-def test_an_empty_pool_is_no_problem() -> None:
+def test_an_empty_pool_is_not_reported_as_withheld() -> None:
     """Drivers publish one on each node without devices."""
     w = world(o.device_slice([], name="empty", pool="node-b"))
     (status,) = w.engine.driver_statuses(w.now)
     assert (status.pools, status.withheld) == (2, ())
 
 
-def test_what_a_driver_publishes_itself_has_priority() -> None:
+def test_extractors_that_a_driver_publishes_override_the_sharing_affinity_driver() -> None:
     w = world(o.metadata_slice([o.PKEY]), plain("eth1", pool="node-b"))
     assert {name: [key for key, _ in table.extractors] for name, table in pools(w).items()} == {
         "node-a": ["pkey"],
@@ -100,7 +100,7 @@ def test_what_a_driver_publishes_itself_has_priority() -> None:
     }
 
 
-def test_an_empty_list_lets_one_claim_combine_shared_and_ordinary_devices() -> None:
+def test_a_driver_declared_without_keys_can_share_a_claim_with_affinity_devices() -> None:
     card = {"name": "gpu0"}
     w = world(
         o.device_slice([card], pool="node-a-gpu", driver=GPU, nodeName="node-a"),
@@ -125,7 +125,7 @@ def test_an_empty_list_lets_one_claim_combine_shared_and_ordinary_devices() -> N
         (["gpu"], "split it into two claims"),
     ],
 )
-def test_a_claim_is_not_told_to_split_across_a_constraint(tied: list[str], advice: str) -> None:
+def test_the_advice_to_split_a_claim_is_not_given_across_a_constraint(tied: list[str], advice: str) -> None:
     root = {"attributes": {"resource.kubernetes.io/pcieRoot": {"string": "pci0"}}}
     w = world(
         o.device_slice([o.device(fence=False, **root)]),
@@ -141,7 +141,7 @@ def test_a_claim_is_not_told_to_split_across_a_constraint(tied: list[str], advic
     assert w.locks() == {"eth1": "subnet=A", "gpu0": "Locked"}
 
 
-def test_extractors_that_cannot_be_used_withhold_the_driver() -> None:
+def test_the_pools_of_a_driver_with_invalid_or_unsupported_extractors_are_not_used() -> None:
     w = world(o.affinity_driver([{"name": "k", "expression": f"object.{x}"} for x in "ab"]))
     (table,) = pools(w).values()
     assert (table.reason, "declared twice" in table.message) == ("Invalid", True)
@@ -159,7 +159,7 @@ def foreign(name: str = "foreign", when: str = LATER, **request: Any) -> JSON:
     return claim
 
 
-def test_a_scheduler_that_ignores_the_rule_withholds_the_driver() -> None:
+def test_a_drivers_pools_are_not_used_after_a_scheduler_has_ignored_its_taint_rule() -> None:
     w = world(foreign(), plain("eth1", pool="node-b"))
     for seen in (w, w.restarted()):
         for table in pools(seen).values():
@@ -172,7 +172,7 @@ def test_a_scheduler_that_ignores_the_rule_withholds_the_driver() -> None:
     assert pools(w)["node-a"].reason == "Joined"
 
 
-def test_a_new_rule_is_a_new_start_after_a_breach() -> None:
+def test_a_recreated_taint_rule_ends_a_fence_breach() -> None:
     w = world(foreign())
     w.gone("DeviceTaintRule", f"sharing-affinity-{o.DRIVER}")
     another = o.fence_rule(added="2026-01-01T01:30:00Z")
@@ -190,13 +190,13 @@ def test_a_new_rule_is_a_new_start_after_a_breach() -> None:
     ],
     ids=["on its way when the fence came", "tolerates every taint", "admin access"],
 )
-def test_what_does_not_prove_that_a_rule_is_ignored(claim: JSON) -> None:
+def test_early_tolerating_and_admin_allocations_are_no_fence_breach(claim: JSON) -> None:
     if claim["spec"]["devices"]["requests"][0]["exactly"].get("adminAccess"):
         claim["status"]["allocation"]["devices"]["results"][0]["adminAccess"] = True
     assert pools(world(claim))["node-a"].reason == "Joined"
 
 
-def test_own_allocations_are_no_breach() -> None:
+def test_the_operators_own_allocations_are_no_fence_breach() -> None:
     w = world()
     w.place("own", "A")
     w.now += 3600.0
@@ -204,7 +204,7 @@ def test_own_allocations_are_no_breach() -> None:
     assert pools(w.restarted())["node-a"].reason == "Joined"
 
 
-def test_a_restored_rule_settles_again():
+def test_devices_wait_for_the_cool_down_again_after_their_taint_rule_is_recreated():
     restored = o.fence_rule()
     restored["metadata"] |= {"uid": "restored", "creationTimestamp": LATER}
     # Without a deletion between the two rules, as after an interrupted watch.
@@ -214,7 +214,7 @@ def test_a_restored_rule_settles_again():
         assert seen.engine.driver_statuses(w.now)[0].settling
 
 
-def test_a_renewed_rule_ends_a_breach_and_settles_again():
+def test_a_renewed_taint_ends_a_fence_breach_and_restarts_the_cool_down():
     w = world(foreign(), o.fence_rule(added=LATER), fence_settle=10.0)
     assert w.refuse("pod", "A").retry_at == w.now + 30.0
     w.now += 30.0
@@ -245,7 +245,7 @@ def test_a_typo_in_an_extractor_is_reported(typo, condition, reason):
     assert ready(w, "ExtractorsHealthy") == ("True", "Healthy")
 
 
-def test_a_typo_in_the_only_claim_does_not_end_readiness():
+def test_a_driver_stays_ready_when_its_only_claim_has_a_typo():
     w = world(o.affinity_driver([{"name": "subnet", "expression": "parameters.subnetID"}]))
     w.refuse("typo", configs=[o.config(o.nic(subnett="A"))])
     assert ready(w, "ExtractorsHealthy") == ("False", "EvaluationFailed")
@@ -257,7 +257,7 @@ def test_a_pool_whose_extractor_does_not_compile_is_not_shown_as_usable():
     assert (pool.status, pool.reason) == (False, "DoesNotCompile")
 
 
-def test_neither_a_shortage_nor_one_bad_claim_ends_readiness():
+def test_a_driver_stays_ready_despite_a_device_shortage_or_one_invalid_claim():
     w = world()
     w.place("a", "A")
     w.place("b", "B")

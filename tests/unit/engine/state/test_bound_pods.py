@@ -51,7 +51,7 @@ def test_the_next_pod_of_a_shared_claim_is_placed_at_once() -> None:
         assert node_of(w, "new") == "node-b"
 
 
-def test_a_pod_can_replace_one_that_was_deleted_before_it_was_bound() -> None:
+def test_a_shared_claim_can_change_node_when_its_first_pod_is_deleted_before_the_bind() -> None:
     w = two()
     w.show(o.claim("shared", "A"), o.pod("first", ["shared"]), o.pod("second", ["shared"]))
     w.write(w.assume_for("first"))
@@ -70,7 +70,7 @@ def test_a_deallocation_by_the_scheduler_excludes_the_node_only_for_that_pod() -
     assert node_of(w, "second") == "node-a"
 
 
-def test_a_bound_pod_whose_claim_lost_its_allocation_gets_another_on_its_node() -> None:
+def test_a_bound_pod_whose_claim_was_deallocated_gets_a_new_allocation_on_its_node() -> None:
     w = two()
     w.show(o.claim("claim", "A"))
     bind(w, "pod", ["claim"], "node-b")
@@ -91,7 +91,7 @@ def test_a_bound_pod_that_cannot_get_its_device_back_gets_a_reason() -> None:
     assert refused.message.startswith("a claim of the pod lost its allocation on node node-a")
 
 
-def test_a_pod_created_with_a_node_name_is_not_served() -> None:
+def test_a_pod_created_with_a_node_name_gets_no_device_at_first() -> None:
     w = two()
     w.show(o.claim("claim", "A"), o.pod("pod", ["claim"], nodeName="node-a"))
     assert w.engine.pods() == (("default", "pod"),)
@@ -108,7 +108,7 @@ def test_a_pod_with_a_node_name_gets_a_device_once_its_kubelet_reports_it() -> N
     assert [d.node for d in decisions if isinstance(d, Placed)] == ["node-b"]
 
 
-def test_a_claim_goes_where_one_of_its_pods_is_nominated() -> None:
+def test_a_shared_claim_is_allocated_on_the_node_for_which_one_of_its_pods_is_nominated() -> None:
     """That pod may be in the middle of being bound."""
     w = two()
     w.show(o.claim("shared", "A"), o.pod("first", ["shared"], status={"nominatedNodeName": "node-b"}))
@@ -132,7 +132,7 @@ def test_pods_that_share_a_claim_need_no_room_until_they_are_bound() -> None:
     assert node_of(w, "other") == "node-a"
 
 
-def test_a_pod_that_waits_for_room_is_tried_when_a_reservation_is_removed() -> None:
+def test_a_pod_that_waits_for_cpu_is_retried_when_another_pod_leaves_reserved_for() -> None:
     w = World(o.device_class(), *o.equipped("node-a", "nic"), o.node("node-a", allocatable={"cpu": "2"}))
     w.show(o.claim("claim", "A"), o.pod("pod", ["claim"], **o.cpu("2")))
     w.write(w.assume_for("pod"))

@@ -20,7 +20,7 @@ def used(w: World, device: str) -> str:
 
 
 # https://github.com/kubernetes/kubernetes/pull/139040
-def test_shares_count_after_a_restart() -> None:
+def test_allocated_shares_still_use_capacity_after_a_restart() -> None:
     w = nics(o.allocated(o.claim("c1", "A"), "eth1", slots="10")).restarted()
     assert w.locks() == {"eth1": "subnet=A"}
     assert used(w, "eth1") == "10"
@@ -48,7 +48,7 @@ def test_backtracking_leaves_no_tentative_state(scoring: bool) -> None:
     assert w.place("c2", "B") == ["eth1"]
 
 
-def test_a_refused_device_keeps_no_tentative_lock() -> None:
+def test_a_device_rejected_for_its_taint_keeps_no_tentative_lock() -> None:
     """Taints are checked after affinity. The tentative lock of the first request must not block the
     second."""
     taint = {"key": "odd", "effect": "NoSchedule"}
@@ -93,7 +93,7 @@ def test_a_full_device_is_skipped() -> None:
     assert w.place("c1", "A") == ["eth2"]
 
 
-def test_two_devices_for_one_request() -> None:
+def test_a_request_with_count_two_gets_shares_on_two_different_devices() -> None:
     w = nics(o.allocated(o.claim("most", "A"), "eth1", slots="15"))
     w.refuse("three", "A", requests=[o.request(count=3)])
     assert w.place("two", "A", requests=[o.request(count=2)]) == ["eth1", "eth2"]
@@ -103,18 +103,18 @@ def test_two_devices_for_one_request() -> None:
     assert w.locks() == {"eth1": "subnet=A", "eth2": "subnet=A"}
 
 
-def test_requests_of_one_claim_add_up() -> None:
+def test_the_requests_of_one_claim_add_up_against_a_devices_capacity() -> None:
     w = nics(devices=[o.device("eth1", "3")])
     w.refuse("four", "A", requests=[o.request(f"r{i}") for i in range(4)])
     assert w.place("three", "A", requests=[o.request(f"r{i}") for i in range(3)]) == ["eth1"] * 3
 
 
-def test_requests_of_one_claim_continue_on_the_next_device():
+def test_requests_of_one_claim_use_the_next_device_when_the_first_is_full():
     w = nics(devices=[o.device("eth1", "3"), o.device("eth2", "3")])
     assert w.place("four", "A", requests=[o.request(f"r{i}") for i in range(4)]) == ["eth1"] * 3 + ["eth2"]
 
 
-def test_the_lock_table_follows_a_cordon():
+def test_the_lock_table_shows_a_device_as_cordoned_while_its_taint_rule_exists():
     w, rule = nics(), cordon_of(DeviceName(o.DRIVER, "node-a", "eth1"), "resource.k8s.io/v1")
     rule["metadata"]["uid"] = "rule"
     assert w.show(rule).pools == {(o.DRIVER, "node-a")}
@@ -170,7 +170,7 @@ def test_a_recreated_claim_holds_no_devices_of_its_predecessor() -> None:
 
 
 @pytest.mark.parametrize("where", ["spec", "allocation", "both"])
-def test_an_invalid_claim_keeps_its_devices_after_a_change(where: str) -> None:
+def test_a_claim_that_becomes_invalid_keeps_its_devices(where: str) -> None:
     """A held device is never free, also after a restart."""
     held = o.allocated(o.claim("odd", "A"), "eth1")
     if where != "allocation":
@@ -197,7 +197,7 @@ def test_late_events_have_no_effect() -> None:
     assert w.locks() == {}
 
 
-def test_confirmed_assumption_is_not_forgotten() -> None:
+def test_a_confirmed_allocation_stays_when_forget_is_called() -> None:
     w = nics()
     uid = assumed(w, "c1", "A")
     w.engine.confirm(uid)
@@ -221,7 +221,7 @@ def test_a_claim_that_the_api_server_refuses_does_not_block_others() -> None:
     assert placed == ["refused", "other"]
 
 
-def test_a_confirmed_assumption_updates_the_lock_table() -> None:
+def test_the_lock_table_changes_when_the_watch_shows_an_assumed_allocation() -> None:
     """The holders are the same, but nothing is assumed any more, and people look at that."""
     w = nics()
     decision = w.assume("c1", "A")
@@ -231,7 +231,7 @@ def test_a_confirmed_assumption_updates_the_lock_table() -> None:
     assert [h.assumed for h in w.lock("eth1").holders] == [False]
 
 
-def test_an_allocation_cleared_before_the_watch_showed_it() -> None:
+def test_an_assumed_allocation_is_dropped_when_the_watch_shows_a_newer_unallocated_claim() -> None:
     """The watch may show only the last of several states: the claim was deallocated after the write."""
     w = nics()
     uid = assumed(w, "c1", "A")
@@ -245,7 +245,7 @@ def test_an_allocation_cleared_before_the_watch_showed_it() -> None:
     assert w.locks() == {}
 
 
-def test_a_confirmation_after_the_claim_was_deallocated() -> None:
+def test_a_confirmation_that_arrives_after_the_deallocation_frees_the_device() -> None:
     """The watch was faster than the answer to the write. The freed device gives a hint."""
     w = nics()
     uid = assumed(w, "c1", "A")
@@ -258,7 +258,7 @@ def test_a_confirmation_after_the_claim_was_deallocated() -> None:
     assert changes.pools == {(o.DRIVER, "node-a")}
 
 
-def test_changed_extractors_close_a_device_in_use() -> None:
+def test_changed_extractors_make_a_device_in_use_unreconstructable_until_it_is_drained() -> None:
     """By the record, before and after a restart alike, until drained."""
     w = nics()
     w.place("c1", "A")
@@ -271,7 +271,7 @@ def test_changed_extractors_close_a_device_in_use() -> None:
     assert w.lock("eth1").state is DeviceState.CLEAN
 
 
-def test_a_record_of_another_allocation_does_not_count() -> None:
+def test_a_stale_or_invalid_record_annotation_does_not_affect_the_lock() -> None:
     w = nics()
     w.place("c1", "A")
     raw = w.objects[("ResourceClaim", "default", "c1")]

@@ -28,7 +28,7 @@ def chosen(world):
 
 
 @pytest.mark.parametrize("order", list(permutations(range(3))))
-def test_a_pod_is_placed_when_its_last_claim_exists(order):
+def test_a_pod_is_placed_as_soon_as_its_last_generated_claim_exists(order):
     world, objects = nics(), [pod("nic", "other"), claim("one"), claim("two", "other")]
     for index in order:
         assert not world.engine.is_decided(("default", "web"), "uid-web")
@@ -40,7 +40,7 @@ def test_a_pod_is_placed_when_its_last_claim_exists(order):
 
 
 @pytest.mark.parametrize("step", [1, -1])
-def test_commands_find_the_claim_as_the_operator_does(step):
+def test_commands_find_a_generated_claim_before_the_pod_status_names_it(step):
     world = nics(*[pod(), claim("one")][::step])
     simulation = of_objects(list(world.objects.values()), world.options, world.now)
     offline.settle(simulation)
@@ -48,7 +48,7 @@ def test_commands_find_the_claim_as_the_operator_does(step):
     assert simulation.node_of(("default", "web")) == "node-a"
 
 
-def test_the_status_causes_no_second_decision():
+def test_naming_the_generated_claim_in_the_pod_status_causes_no_second_decision():
     world = nics(pod(), claim("one"))
     assert world.turns() == {"web"}
     for later in (pod(), pod(nic="one")):
@@ -65,11 +65,11 @@ def test_the_status_causes_no_second_decision():
         [claim("one"), claim("two")],
     ],
 )
-def test_in_doubt_the_pod_waits_for_its_status(claims):
+def test_a_pod_waits_for_its_status_unless_exactly_one_generated_claim_matches(claims):
     assert nics(pod(), *claims).decide("web").finding.cause is Cause.NOT_GENERATED
 
 
-def test_a_claim_that_is_deleted_before_it_is_named_is_replaced():
+def test_a_pod_uses_a_new_generated_claim_if_the_first_is_deleted_before_it_is_named():
     world = nics(pod(), claim("one"))
     world.gone("ResourceClaim", "one", "default")
     assert world.decide("web").finding.cause is Cause.NOT_GENERATED
@@ -78,7 +78,7 @@ def test_a_claim_that_is_deleted_before_it_is_named_is_replaced():
 
 
 @pytest.mark.parametrize("restart", [False, True])
-def test_the_early_allocation_is_released_if_the_status_names_another_claim(restart):
+def test_a_generated_claim_is_deallocated_if_the_pod_status_names_another_claim(restart):
     world = nics(pod(), claim("one"))
     world.write(world.assume_for("web"))
     world.show(claim("two"))
@@ -96,7 +96,7 @@ def test_the_early_allocation_is_released_if_the_status_names_another_claim(rest
 
 
 @pytest.mark.parametrize("order", list(permutations([("Pod", "web"), ("ResourceClaim", "one")])))
-def test_nothing_stays_of_a_pod_that_never_got_its_status(order):
+def test_no_state_remains_of_a_pod_deleted_before_its_status_named_its_claim(order):
     world = nics(pod(), claim("one"))
     for kind, name in order:
         world.gone(kind, name, "default")

@@ -60,7 +60,7 @@ def delete(w, raw):
         (v.claim("data", storage_class=""), Cause.UNBOUND_PVC),
     ],
 )
-def test_a_pod_gets_no_device_until_its_claim_is_usable(claim, cause):
+def test_a_pod_gets_no_device_until_its_volume_claim_is_usable(claim, cause):
     w = world(v.storage_class(), v.volume("pv", {HOST: "b1"}), claim)
     add(w, "pod", "data")
     assert w.decide("pod").finding.cause is cause
@@ -119,14 +119,14 @@ def test_a_placed_pod_that_lost_its_volume_takes_the_next_one():
 
 
 @pytest.mark.parametrize(("volumes", "nodes"), [([], {"a2"}), ([v.volume("pv", {ZONE: "a"})], {"a1", "a2"})])
-def test_a_shared_unbound_claim_follows_the_placed_pod(volumes, nodes):
+def test_pods_that_share_an_unbound_volume_claim_are_restricted_by_the_first_placed_pod(volumes, nodes):
     w = world(v.storage_class(provisioner=CSI), *volumes, v.claim("data"))
     assert nodes_for(w, "data") == ALL
     place(w, "first", "a2", "data")
     assert nodes_for(w, "data") == nodes
 
 
-def test_a_nominated_pod_is_not_in_its_own_way():
+def test_a_nominated_pod_does_not_conflict_with_its_own_volume():
     once = {"accessModes": ["ReadWriteOncePod"]}
     w = world(v.storage_class(), v.volume("pv", {HOST: "a2"}, **once), v.claim("data", **once))
     w.show(v.csi_node("a2", {CSI: 1}))
@@ -134,7 +134,7 @@ def test_a_nominated_pod_is_not_in_its_own_way():
 
 
 @pytest.mark.parametrize("provisioner", [CSI, v.STATIC])
-def test_a_placed_pod_takes_an_attachment(provisioner):
+def test_a_placed_pod_counts_against_the_volume_attachment_limit_of_its_node(provisioner):
     w = world(v.storage_class(provisioner=provisioner), v.claim("first"), v.csi_node("a1", {CSI: 1}))
     w.show(v.volume("pv", phase="Bound"), v.claim("second", "pv"), *[v.volume("free")] * (provisioner != CSI))
     assert nodes_for(w, "second") == ALL
@@ -142,7 +142,7 @@ def test_a_placed_pod_takes_an_attachment(provisioner):
     assert nodes_for(w, "second") == ALL - {"a1"}
 
 
-def test_a_read_write_once_pod_claim_has_one_pod_which_can_be_preempted():
+def test_a_read_write_once_pod_claim_serves_one_pod_and_a_higher_priority_preempts_it():
     w = world(v.volume("pv"), v.claim("data", "pv", accessModes=["ReadWriteOncePod"]))
     place(w, "first", "a2", "data")
     assert nodes_for(w, "data") == set()
@@ -169,7 +169,7 @@ def test_a_read_write_once_pod_claim_has_one_pod_which_can_be_preempted():
         ),
     ],
 )
-def test_an_unseen_kind_excludes_no_node(kind, objects):
+def test_a_storage_kind_that_cannot_be_read_excludes_no_node(kind, objects):
     w = world(*objects, unseen.marker(kind))
     assert nodes_for(w, "data") == ALL
     delete(w, unseen.marker(kind))
@@ -188,14 +188,14 @@ def test_an_unseen_kind_excludes_no_node(kind, objects):
         (v.attachment("pv", "a1"), False, True),
     ],
 )
-def test_only_changes_that_may_help_give_the_hint(raw, created, deleted):
+def test_only_storage_changes_that_may_help_a_pod_give_a_queueing_hint(raw, created, deleted):
     w = world()
     annotated = {**raw, "metadata": {**raw["metadata"], "annotations": {"note": "x"}}}
     changes = (w.show(raw), w.show(annotated), delete(w, raw))
     assert [hints.VOLUMES in change.hints for change in changes] == [created, False, deleted]
 
 
-def test_a_pod_without_its_volume_is_woken_only_by_its_own():
+def test_a_pod_with_a_missing_volume_is_retried_only_for_its_own_claim_and_volume():
     w = world()
     add(w, "pod", "data")
     w.turns()
@@ -208,7 +208,7 @@ def test_a_pod_without_its_volume_is_woken_only_by_its_own():
     assert w.engine.assumed()
 
 
-def test_capacity_gives_the_hint_when_it_grows():
+def test_storage_capacity_gives_a_queueing_hint_only_when_it_grows():
     w = world(v.capacity("a1", 5, "local"))
     assert [hints.VOLUMES in w.show(v.capacity("a1", size, "local")).hints for size in (3, 4)] == [
         False,

@@ -1,4 +1,4 @@
-"""What the engine makes of selectors of rules, and of unknown fields deep in an object."""
+"""How the engine treats the selectors of DeviceTaintRules, and unknown fields deep in an object."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ def rule(**spec):
         ({"nodeSelector": {"a": "b"}}, "Unfenced"),
     ],
 )
-def test_which_selectors_make_a_fence(spec, state):
+def test_a_taint_rule_fences_a_pool_only_if_it_has_a_device_selector(spec, state):
     w = nics(rule(taint=o.FENCE, **spec), devices=[o.device(fence=False)])
     assert [pool.reason for pool in w.engine.lock_table()] == [state]
 
 
-def test_a_rule_without_a_selector_taints_nothing_unless_it_may_select_in_another_way():
+def test_a_rule_without_a_device_selector_taints_devices_only_if_it_has_an_unknown_field():
     repair = {"key": "example.com/repair", "effect": "NoSchedule"}
     assert nics(rule(taint=repair)).place("pod", "A") == ["eth1"]
     assert "untolerated taint" in nics(rule(taint=repair, nodeSelector={"a": "b"})).refuse("pod", "A").message
@@ -39,7 +39,7 @@ def test_a_rule_without_a_selector_taints_nothing_unless_it_may_select_in_anothe
         ({"value": "4"}, {"valueFrom": {"capacityName": "slots"}}, "lanes.valueFrom"),
     ],
 )
-def test_an_unknown_field_of_a_counter_withholds_the_pool_by_name(total, used, named):
+def test_a_pool_with_an_unknown_counter_field_is_not_used_and_the_message_names_the_field(total, used, named):
     device = o.device(consumesCounters=[{"counterSet": "card", "counters": {"lanes": used}}])
     counters = [{"name": "card", "counters": {"lanes": total}}]
     slices = (o.device_slice([device], count=2), o.device_slice(name="c", count=2, sharedCounters=counters))
@@ -47,7 +47,7 @@ def test_an_unknown_field_of_a_counter_withholds_the_pool_by_name(total, used, n
     assert named in w.refuse("pod", "A").message
 
 
-def test_no_claim_joins_a_holder_whose_allocation_has_an_unknown_field():
+def test_a_device_is_not_shared_with_a_claim_whose_allocation_has_an_unknown_field():
     holder = o.allocated(o.claim("holder", "A"))
     holder["status"]["allocation"]["devices"]["results"][0]["consumedCounters"] = [{"counterSet": "card"}]
     w = nics(holder)

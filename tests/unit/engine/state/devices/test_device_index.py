@@ -66,7 +66,7 @@ class Large:
         return decision
 
     def settle(self) -> int:
-        """All steps, each of which has to be small; how many there were."""
+        """Run all queued steps, check that each is small, and return their number."""
         for step in itertools.count():
             self.selectors.asked, evaluations = 0, self.selectors.evaluations
             if not self.engine.extract(1):
@@ -122,7 +122,7 @@ def test_a_few_changed_pools_are_updated_within_a_decision() -> None:
     assert isinstance(large.decide("first"), Placed)
 
 
-def test_an_allocation_updates_the_index_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_assuming_an_allocation_updates_the_device_index_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     large = Large()
     large.pod("first")
     assert large.placed("first")
@@ -208,7 +208,7 @@ def test_a_pod_with_too_many_selectors_is_refused(monkeypatch: pytest.MonkeyPatc
     assert len(w.engine._state.device_index._entries) <= 3
 
 
-def test_unused_selectors_are_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_device_index_drops_unused_selectors_when_it_is_full(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(device_index, "_ENTRIES", 2)
     w = nics()
     for i in range(5):

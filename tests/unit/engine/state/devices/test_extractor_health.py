@@ -31,7 +31,9 @@ def failures(w: World, name: str = "node-z-meta") -> tuple[tuple[str, str], ...]
 @pytest.mark.parametrize(
     ("expression", "kind"), [("object.absent", "runtime"), ("object.mtu", "non-string"), (COSTLY, "cost")]
 )
-def test_a_failing_pool_is_withheld_and_the_others_serve(expression: str, kind: str) -> None:
+def test_a_pool_with_a_failing_extractor_is_skipped_and_other_pools_are_used(
+    expression: str, kind: str
+) -> None:
     configs = [o.config(o.nic("A", mtu=9000, big=[1] * 50_000))]
     w = canary({"name": "subnet", "expression": expression})
     assert w.place("pod", configs=configs) == ["eth1"]
@@ -64,7 +66,7 @@ def test_the_pod_gets_the_extractor_error_if_every_pool_fails() -> None:
     assert w.turns() == {"pod"}
 
 
-def test_the_diagnosis_names_the_failing_pool_if_only_that_has_room() -> None:
+def test_the_refusal_names_the_failing_extractor_if_only_its_pool_has_room() -> None:
     w = canary()
     for index, subnet in enumerate("BC"):
         w.place(f"holder{index}", subnet)
@@ -75,7 +77,7 @@ def test_the_diagnosis_names_the_failing_pool_if_only_that_has_room() -> None:
     )
 
 
-def test_a_pool_with_conflicting_values_is_withheld_as_well() -> None:
+def test_a_pool_whose_extractor_yields_conflicting_values_is_skipped() -> None:
     """Without a guard, it reads two kinds of configs as two values; the other pools' extractors do not."""
     two_kinds = [o.config(o.nic("A")), o.config({"kind": "Other", "subnetID": ""})]
     unguarded = {"name": "subnet", "expression": "object.kind"}
@@ -99,7 +101,7 @@ def test_a_refused_pod_is_tried_again_when_it_can_no_longer_use_the_failing_pool
     assert w.lock("eth1").holders
 
 
-def test_a_changed_slice_status_gives_no_hint() -> None:
+def test_a_change_of_only_the_slice_status_requeues_no_pod() -> None:
     w = canary(withhold_failing=False)
     w.add("pod", "A")
     assert w.turns() == {"pod"}
@@ -107,7 +109,7 @@ def test_a_changed_slice_status_gives_no_hint() -> None:
     assert w.turns() == set()
 
 
-def test_failures_last_until_their_claims_are_deleted_and_an_extraction_works() -> None:
+def test_extractor_failures_are_reported_until_their_claims_are_deleted() -> None:
     w = canary({"name": "subnet", "expression": 'object.flavour == "x" ? "x" : "y"'})
     assert failures(w) is None
     w.place("one", "A")
@@ -131,7 +133,7 @@ def test_a_corrected_device_class_ends_the_failure_of_its_claims() -> None:
     assert failures(w, "node-a-meta") == ()
 
 
-def test_failures_of_holders_are_known_after_a_restart() -> None:
+def test_extractor_failures_on_allocated_claims_are_still_reported_after_a_restart() -> None:
     w = nics()
     w.place("pod", "A")
     w.show(o.metadata_slice([BROKEN]))
@@ -139,7 +141,7 @@ def test_failures_of_holders_are_known_after_a_restart() -> None:
     assert failures(w, "node-a-meta") == failures(w.restarted(), "node-a-meta") == (("subnet", "runtime"),)
 
 
-def test_a_replaced_slice_has_no_failures() -> None:
+def test_a_slice_of_an_outdated_pool_generation_reports_no_extractor_failures() -> None:
     w = canary()
     w.place("pod", "A")
     assert failures(w) == (("subnet", "runtime"),)
@@ -147,7 +149,7 @@ def test_a_replaced_slice_has_no_failures() -> None:
     assert failures(w) == ()
 
 
-def test_each_slice_reports_only_its_own_extractors() -> None:
+def test_each_slice_reports_only_the_failures_of_its_own_extractors() -> None:
     w = World(
         o.node(),
         o.device_class(),

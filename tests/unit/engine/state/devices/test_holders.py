@@ -1,4 +1,4 @@
-"""A record on a claim without an allocation: the write that it announces may still land."""
+"""A claim with a record but no allocation holds devices, because the announced write may still succeed."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ JSON = dict[str, Any]
 
 
 def by_another(w: World, name: str = "lost") -> JSON:
-    """Another leader has added its record to the claim of a pod."""
+    """Return a pod's claim to which another leader has added its record, but not yet the allocation."""
     elsewhere = World(*w.objects.values())
     return announced(o.claim(name, "A"), elsewhere.assume(name, "A").writes[0])
 
 
-def test_a_lost_write_holds_its_devices_with_keys_and_capacity() -> None:
+def test_a_write_with_unknown_outcome_keeps_its_device_locked_and_its_capacity_used() -> None:
     w = nics()
     w.show(by_another(w), o.pod("lost"))
     assert w.locks() == {"eth1": "subnet=A"}
@@ -42,8 +42,8 @@ def test_removing_the_record_frees_the_devices_and_the_pod_is_tried_again() -> N
     assert w.turns() == {"lost"}
 
 
-def test_a_pod_keeps_its_place_when_its_lost_write_is_ruled_out() -> None:
-    """Its extractions are made while it waits for that."""
+def test_a_pod_keeps_its_queue_position_when_its_unanswered_write_turns_out_failed() -> None:
+    """The pod's keys are extracted while it waits for the outcome of the write."""
     w = nics(devices=[o.device("eth1")])
     w.show(by_another(w), o.pod("lost"), o.claim("other", "B"), o.pod("other"))
     w.turns()
@@ -52,7 +52,7 @@ def test_a_pod_keeps_its_place_when_its_lost_write_is_ruled_out() -> None:
     assert [d.pod[1] for d in decided if isinstance(d.decision, Placed)] == ["lost"]
 
 
-def test_a_lost_write_that_succeeds_holds_its_devices() -> None:
+def test_an_unanswered_write_that_succeeds_keeps_its_device_locked() -> None:
     w = nics()
     raw = by_another(w)
     w.show(raw)
@@ -62,7 +62,7 @@ def test_a_lost_write_that_succeeds_holds_its_devices() -> None:
 
 
 def test_the_record_of_a_deallocated_claim_holds_no_devices() -> None:
-    """Its write has landed: that was seen."""
+    """The watch has shown the allocation, so the write is no longer in flight."""
     w = nics()
     w.place("pod", "A")
     raw = w.objects["ResourceClaim", "default", "pod"]
@@ -73,7 +73,7 @@ def test_the_record_of_a_deallocated_claim_holds_no_devices() -> None:
     assert list(w.engine.old_records().values()) == [("default", "pod")]
 
 
-def test_a_change_of_the_claim_rules_out_the_lost_write() -> None:
+def test_a_newer_version_of_the_claim_frees_the_device_of_an_unanswered_write() -> None:
     """The write was made for the version before."""
     w = nics()
     raw = by_another(w)
@@ -112,7 +112,7 @@ def test_a_write_without_an_answer_keeps_its_device() -> None:
     assert "pod" in w.turns()
 
 
-def test_a_late_answer_about_a_lost_write_does_not_end_a_later_one() -> None:
+def test_a_late_failure_of_an_earlier_write_does_not_free_the_device_of_a_later_write() -> None:
     w = nics()
     [first] = w.assume("pod", "A").writes
     w.engine.doubt(first.uid)
@@ -126,7 +126,7 @@ def test_a_late_answer_about_a_lost_write_does_not_end_a_later_one() -> None:
     assert w.locks() == {"eth1": "subnet=A"}
 
 
-def test_audit_and_rebuild_include_lost_writes() -> None:
+def test_audit_and_rebuild_count_the_devices_of_writes_with_unknown_outcome() -> None:
     w = nics()
     w.show(by_another(w))
     claims = [raw for (kind, _, _), raw in w.objects.items() if kind == "ResourceClaim"]

@@ -24,7 +24,7 @@ def test_only_a_clean_device_has_a_last_setting():
     assert w.locks() == {"d0": "subnet=A"}
 
 
-def test_without_the_field_nothing_is_kept_or_shown():
+def test_without_keeps_setting_no_last_setting_is_stored_or_shown():
     w = Warm(2, keeps=False)
     w.use("A", on="n001")
     assert w.use("A") == "n000/d0"
@@ -32,7 +32,7 @@ def test_without_the_field_nothing_is_kept_or_shown():
     assert not any(word in str(w.views()) for word in ("lastSetting", "retention", "extractorsHash"))
 
 
-def test_an_administrator_sets_the_field_for_a_driver_with_its_own_extractors():
+def test_an_administrator_can_set_keeps_setting_for_a_driver_with_its_own_extractors():
     w = Warm(2, keeps=False)
     held = w.start("A", on="n001")
     w.show(o.affinity_driver((), keepsSetting=True))
@@ -42,7 +42,7 @@ def test_an_administrator_sets_the_field_for_a_driver_with_its_own_extractors():
     assert (w.last(), w.use("A")) == ({}, "n000/d0")
 
 
-def test_the_namespace_is_no_part_of_a_setting():
+def test_a_last_setting_also_matches_pods_of_another_namespace():
     w = Warm(2)
     w.show(o.affinity_driver((), shareWithin="Namespace"))
     w.use("A", on="n001")
@@ -60,7 +60,7 @@ def test_an_allocation_that_no_pod_used_changes_no_setting():
 
 
 @pytest.mark.parametrize("order", [("Pod", "ResourceClaim"), ("ResourceClaim", "Pod")])
-def test_a_device_on_which_the_pod_never_started_is_cold_and_comes_last(order):
+def test_a_device_on_which_the_pod_never_started_loses_its_setting_and_is_chosen_last(order):
     w = Warm(3, each=1)
     assert [w.use(subnet) for subnet in "ABBCC"] == ["n000/d0", *["n001/d0"] * 2, *["n002/d0"] * 2]
     name = w.allocate("job", subnet="A").pod[1]
@@ -87,13 +87,13 @@ def test_a_pod_that_is_deleted_before_its_bind_changes_no_setting(order):
     assert (w.last(), w.engine._state.last_settings.uses) == ({"n000/d0": "A"}, {})
 
 
-def test_it_outlasts_a_new_generation_with_the_same_extractors():
+def test_a_last_setting_survives_a_new_pool_generation_with_the_same_extractors():
     w = used()
     w.publish("n001", generation=2)
     assert w.use("B") == "n001/d1"
 
 
-def test_it_ends_with_other_extractors_for_good():
+def test_a_last_setting_stays_forgotten_after_the_extractors_change_and_change_back():
     w = used()
     held = w.start("A")
     w.publish("n001", generation=2, extractors=[OTHER])
@@ -103,7 +103,7 @@ def test_it_ends_with_other_extractors_for_good():
     assert w.last() == {"n001/d0": "A"}
 
 
-def test_it_ends_with_the_device_and_with_the_pool():
+def test_a_last_setting_is_forgotten_when_its_device_or_pool_is_removed():
     w = used()
     w.publish("n001", generation=2, names=["d1"])
     w.publish("n001", generation=3)
@@ -113,7 +113,7 @@ def test_it_ends_with_the_device_and_with_the_pool():
     assert list(w.engine._state.last_settings.by_pool) == [(o.DRIVER, "n000")]
 
 
-def test_it_outlasts_a_driver_that_withdraws_held_devices():
+def test_a_last_setting_survives_while_the_driver_unpublishes_an_allocated_device():
     w = Warm(2)
     held = w.start("A", on="n001")
     w.publish("n001", generation=2, names=["d1"])
@@ -122,7 +122,7 @@ def test_it_outlasts_a_driver_that_withdraws_held_devices():
     assert w.use("A") == held
 
 
-def test_memory_does_not_grow_with_settings():
+def test_memory_does_not_grow_with_the_number_of_different_settings():
     w = Warm(2)
     for number in range(50):
         w.use(f"s{number}-{'x' * 1000}")
@@ -134,7 +134,7 @@ def test_memory_does_not_grow_with_settings():
 
 
 @pytest.mark.parametrize("long", ["", "x" * 1000])
-def test_a_restart_changes_no_decision(long):
+def test_last_settings_lead_to_the_same_decisions_after_a_restart(long):
     worlds = Warm(3), Warm(3)
     for w in worlds:
         for subnet in "ABACDEFAGBB":
@@ -165,7 +165,7 @@ def test_a_stored_setting_never_replaces_a_newer_one():
 
 
 @pytest.mark.parametrize("extractors", [[o.SUBNET], [OTHER]])
-def test_a_restart_beside_an_incomplete_pool_checks_the_extractors_later(extractors):
+def test_settings_restored_for_an_incomplete_pool_are_kept_only_if_its_extractors_match(extractors):
     w = used()
     views = w.views()
     w.show(w.device_slice("n001", generation=2))
@@ -190,7 +190,7 @@ def test_a_restart_beside_an_incomplete_pool_checks_the_extractors_later(extract
         {"name": None},
     ],
 )
-def test_a_damaged_entry_is_a_cold_device(damage):
+def test_a_damaged_device_entry_in_the_pool_status_restores_no_setting_for_that_device(damage):
     w = used()
     views = w.views()
     views[1]["status"]["devices"][0] |= damage
@@ -203,13 +203,13 @@ def test_a_damaged_entry_is_a_cold_device(damage):
 @pytest.mark.parametrize(
     "damage", [{"status": None}, {"status": []}, {"spec": {"driver": o.DRIVER, "pool": "gone"}}, {"spec": 3}]
 )
-def test_a_damaged_view_is_a_cold_pool(damage):
+def test_a_damaged_sharing_affinity_pool_restores_no_settings(damage):
     w = used()
     w.restart([{**view, **damage} for view in w.views()])
     assert (w.last(), w.use("A")) == ({}, "n000/d0")
 
 
-def test_a_view_of_other_extractors_is_not_restored():
+def test_stored_settings_are_not_restored_after_the_extractors_have_changed():
     w = used()
     views = w.views()
     w.publish("n001", generation=2, extractors=[OTHER])
@@ -217,7 +217,7 @@ def test_a_view_of_other_extractors_is_not_restored():
     assert w.last() == {}
 
 
-def test_a_stored_lock_neither_locks_nor_admits():
+def test_a_lock_in_the_stored_pool_status_does_not_decide_which_pods_get_the_device():
     w = Warm(1, each=1)
     held = w.start("A")
     views = w.views()
