@@ -30,7 +30,7 @@ from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.reporting.metrics import Metrics
 
 STEP: Final = 50
-"""Claims to compare in one step. To parse one of real size takes 0.2 ms."""
+"""Number of claims that the audit compares in one step. Parsing a claim of real size takes 0.2 ms."""
 
 log = structlog.get_logger("audit")
 
@@ -40,7 +40,7 @@ class AuditError(Exception):
 
 
 class _PackedClaims:
-    """The pages of a list, compressed while the watch catches up. Decoded, a claim takes about 8 KiB."""
+    """The pages of a claim list, compressed while the watch catches up. A decoded claim takes about 8 KiB."""
 
     def __init__(self) -> None:
         self._pages: list[bytes | list[dict[str, Any]]] = []
@@ -86,7 +86,9 @@ async def run(
 
 
 async def once(client: Client, claims: Reflector, controller: Controller) -> tuple[str, ...] | None:
-    """Audit once. Returns the repaired differences, or None if the watch did not reach the list in time.
+    """Compare the engine's claims with the API server once, and repair any difference.
+
+    Returns the differences, or None if the watch did not reach the list's resourceVersion in time.
 
     Raises `RestoredError`.
     """
@@ -127,7 +129,7 @@ async def _differences(client: Client, claims: Reflector, controller: Controller
 
 
 async def compare(controller: Controller, items: Iterable[dict[str, Any]], version: str) -> tuple[str, ...]:
-    """Compare the engine with a list of claims, one step at a time between the turns of the controller."""
+    """Return the differences between the engine and a list of claims. Runs in steps between decisions."""
     steps: Iterator[tuple[str, ...]] = await controller.ask(
         lambda engine: engine.audit_steps(_typed(items), version, STEP)
     )

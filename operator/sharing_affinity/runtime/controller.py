@@ -17,8 +17,8 @@ The loop never waits for the API server. Loop and engine exchange values only.
 The engine decides only while `Controller.obstacles` is empty: this replica is the leader and has taken over
 (:mod:`take_over`), every watch is up to date, and no problem is known that would stop all writes.
 
-While `BURST` or more writes are in progress, turns and searches for releases are rarer. So a new pod waits up
-to `BURST_GATHER` longer.
+While `BURST` or more writes are in progress, turns and searches for unused allocations are rarer. So a new
+pod waits up to `BURST_GATHER` longer.
 """
 
 from __future__ import annotations
@@ -70,25 +70,31 @@ from sharing_affinity.runtime.writes.writer import Writer
 T = TypeVar("T")
 
 SLICE: Final = 0.010
-"""Maximum seconds of each stage in the engine's thread."""
+"""Maximum seconds for each stage of a turn in the engine's thread, such as applying changes or deciding."""
 GATHER: Final = 0.003
-"""Seconds between two turns when no evaluation waits."""
+"""Seconds between two turns of the control loop when no extractor evaluation is pending."""
 BUSY_GATHER: Final = 0.020
-"""The same while allocations are being written, and no pod is due."""
+"""Seconds between two turns while allocations are being written, and no pod is due for a decision."""
 BURST: Final = 32
 BURST_GATHER: Final = 0.100
-"""With this many writes in progress, pods wait for the API server anyway. Fewer turns then save CPU time."""
+"""The number of writes in progress that counts as a burst, and the seconds between two turns in a burst.
+
+Pods wait for the API server anyway then, and fewer turns save CPU time.
+"""
 ROUTINE_GATHER: Final = 0.100
 """Seconds that routine changes and confirmations may wait for a turn (:mod:`routine`)."""
 BACKLOG: Final = 500
-"""Changes that may wait for the engine. Each holds a decoded object of tens of KiB."""
+"""Maximum number of watch events that wait for the engine. Each holds a decoded object of tens of KiB."""
 DEALLOCATIONS: Final = 0.5
 BURST_DEALLOCATIONS: Final = 5.0
-"""Seconds between two searches for allocations to release. In a burst, hundreds only wait for their bind."""
+"""Seconds between two searches for claims to deallocate: normally, and in a burst of writes.
+
+In a burst, hundreds of allocations are unused only because their pods are not bound yet.
+"""
 SEARCHES_SHARE: Final = 0.1
-"""Maximum share of the time for these searches. Among a thousand idle allocations, one takes long."""
+"""Maximum share of the time for each kind of search. A search among a thousand unused allocations is slow."""
 FOLLOW_UPS: Final = 0.1
-"""Seconds between two searches for follow-ups. They get the same share of the time as releases."""
+"""Seconds between two searches for follow-up requests (:mod:`follow_ups`). `SEARCHES_SHARE` also applies."""
 
 log = structlog.get_logger("controller")
 
@@ -113,7 +119,7 @@ _Item = _Changes | _Question
 
 @dataclass(frozen=True, slots=True)
 class _Orders:
-    """What the engine's thread may do in a turn, in addition to applying changes."""
+    """The work that the engine's thread may do in one turn of the control loop, besides applying changes."""
 
     evaluate: bool
     decide: bool
@@ -125,7 +131,7 @@ class _Orders:
 
 @dataclass(slots=True)
 class _Result:
-    """The result of a turn."""
+    """The output of the engine's thread in one turn of the control loop."""
 
     handled: int = 0
     answers: list[tuple[asyncio.Future[Any], Any, Exception | None]] = field(default_factory=list)
@@ -152,7 +158,10 @@ class _Result:
 
 
 class Controller:
-    """`run` is the loop. Other tasks of the same event loop may call the other methods at any time."""
+    """The control loop: passes watch events to the engine, and carries out the engine's decisions.
+
+    `run` runs the loop. Other tasks of the same event loop may call the other methods at any time.
+    """
 
     def __init__(
         self,
@@ -184,7 +193,10 @@ class Controller:
         self.turned_at = clock()
         """Monotonic time of the last turn."""
         self.now = wall
-        """The engine's clock, for all who pass it a time. It does not jump when the system time is set."""
+        """The engine's clock, for every task that passes it a time.
+
+        Setting the system time does not move it.
+        """
         self._listing: set[str] = set()
         self._rebuilding = False
         self._stopping = asyncio.Event()
@@ -194,7 +206,7 @@ class Controller:
         """The minimum number of extractions that decisions wait for."""
         self._next_at = 0.0
         self._deallocations, self._follow_ups = Budget(clock), Budget(clock)
-        """When to search for each. Only the engine's thread uses them."""
+        """Time budgets of the searches for deallocations and follow-ups, for the engine's thread only."""
         self._plan_turns = PlanTurns(clock)
         self.spare_time = SpareTime(clock)
         self._later: deque[_Question] = deque()
@@ -227,14 +239,14 @@ class Controller:
         self.delayed_pods = DelayedPods(self.writes.by_pod, self._may_decide, self.poke, self._routine.placed)
 
     def add_feed(self, feed: Reflector) -> None:
-        """Add a watch, before `run`."""
+        """Register the watch of one kind. Call this before `run`."""
         self._feeds.append(feed)
         self._listing.add(feed.kind.kind)
 
     # For other tasks.
 
     async def deliver(self, kind: Kind, changes: list[Change]) -> None:
-        """Pass changes of one watch, in order. Waits while the engine is behind, to slow down the watch."""
+        """Queue the events of one watch, in order. Blocks while the engine is behind, to slow the watch."""
         await self._inbox.put(_Changes(kind, changes, len(changes) == 1 and changes[0] in self._routine))
         self._backlog += len(changes)
         while self._backlog > BACKLOG:
@@ -247,11 +259,14 @@ class Controller:
         return await self._ask(question, can_wait=False)
 
     async def ask_later(self, question: Callable[[Engine], T]) -> T:
-        """As `ask`, for reports and planners. Decisions and later changes may come first, but no new list."""
+        """Call ``question`` with the engine in spare time, and return the answer. For reports and planners.
+
+        Decisions and later changes may be handled before the question, but a new list is not.
+        """
         return await self._ask(question, can_wait=True)
 
     async def in_steps(self, steps: Iterator[T]) -> list[T]:
-        """Take the steps of a report in the engine's thread, in spare time. Returns what they yield."""
+        """Run the iterator ``steps`` in the engine's thread, in spare time. Returns all values it yields."""
         found: list[T] = []
         while step := await self.ask_later(lambda _: list(islice(steps, 1))):
             found += step
@@ -263,12 +278,12 @@ class Controller:
         return await answer
 
     def tell(self, notices: Iterable[Notice]) -> None:
-        """Write these Events if this replica leads."""
+        """Write an Event for each notice, if this replica is the leader."""
         if self._lead.leading:
             self.reporting.tell(notices)
 
     async def repair(self) -> None:
-        """Derive all holders again, step by step. No decision is made meanwhile."""
+        """Rebuild the holders of all devices from the claims, in steps. No decision is made meanwhile."""
         self._rebuilding = True
         try:
             steps: Iterator[Changes] = await self.ask(lambda engine: engine.rebuild_steps())
@@ -278,7 +293,7 @@ class Controller:
             self._rebuilding = False
 
     def poke(self) -> None:
-        """Take a turn now, although no object has changed."""
+        """Wake the control loop now, although no object has changed."""
         if not self._inbox.full():
             self._inbox.put_nowait(None)
 
@@ -290,11 +305,11 @@ class Controller:
         self._paused_until, self._paused_why = self._clock() + seconds, why
 
     def _leads(self) -> bool:
-        """Whether this replica is the leader, and has taken over."""
+        """Return whether this replica is the leader, and has finished taking over."""
         return self._lead.leading and self.take_over.done
 
     def obstacles(self) -> list[str]:
-        """The reasons why nothing is allocated now. Empty if the engine may decide."""
+        """Return the reasons why nothing is allocated now. The list is empty if the engine may decide."""
         found = self.blind()
         if self._rebuilding:
             found.append("the claim state is being derived again")
@@ -307,7 +322,7 @@ class Controller:
         return found
 
     def blind(self) -> list[str]:
-        """The watches that are not up to date."""
+        """Return a message for each watch that is not up to date."""
         found = []
         for feed in self._feeds:
             listing = not feed.status.synced or feed.kind.kind in self._listing
@@ -319,7 +334,7 @@ class Controller:
         return found
 
     async def show_all(self) -> None:
-        """Restore views that were deleted, if this replica is the leader."""
+        """Restore deleted SharingAffinityPools and slice conditions, if this replica is the leader."""
         pools = await self.ask_later(Engine.affinity_pools)
         if self._leads():
             self.reporting.show_all(pools)
@@ -327,7 +342,8 @@ class Controller:
     async def stop(self, seconds: float) -> bool:
         """Start no new writes, and wait for those in progress, for at most ``seconds``.
 
-        Returns false if some had not ended. Their outcome is unknown, so the lease has to expire by itself.
+        Returns false if some writes had not ended. Their outcome is unknown, so the Lease has to expire by
+        itself.
         """
         self._stopping.set()
         self.take_over.stop()
@@ -393,7 +409,7 @@ class Controller:
         return not self._stopping.is_set() and not self.obstacles()
 
     async def _collect(self) -> None:
-        """Take all items from the inbox. If there is nothing else to do, wait for one that is not routine."""
+        """Move all items from the inbox to the next turn. If idle, first wait for an urgent item."""
         is_urgent = bool(self._items)
         if self._take_all() or is_urgent or (pause := self._idle_time()) <= 0:
             return
@@ -412,7 +428,7 @@ class Controller:
         self._take_all()
 
     def _idle_time(self) -> float:
-        """Seconds until the next turn, if nothing changes."""
+        """Return the seconds until the next turn of the control loop, if no object changes."""
         if self._remaining and not self._listing:
             return 0.0
         rest = self.spare_time.rest()
@@ -430,7 +446,7 @@ class Controller:
         return is_urgent
 
     def _take(self, item: _Item | None) -> bool:
-        """Keep an item for the next turn. Returns whether that turn has to begin now."""
+        """Queue an inbox item for the next turn. Returns whether that turn has to begin now."""
         if item is not None:
             self._items.append(item)
         return item is None or not item.is_routine
@@ -502,7 +518,7 @@ class Controller:
         return result
 
     def _report(self, result: _Result, shown: Wanted | None, plan_at: float | None) -> None:
-        """Give a slice each to the plans of pods, the questions that can wait, and the views."""
+        """Spend one time slice each on preemption plans, `ask_later` questions, and the data for views."""
         began = self._clock()
         if plan_at is not None:
             result.review = self._plan_turns.take(self._engine, plan_at)
@@ -599,8 +615,7 @@ class Controller:
 
 
 class _Stopwatch:
-    """Tells the engine before each decision whether there is time left. Records how long each decision
-    took."""
+    """A callback that tells the engine before each decision whether time is left, and times the decisions."""
 
     def __init__(self, clock: Callable[[], float], until: float, durations: list[float]) -> None:
         self._clock, self._until, self._durations = clock, until, durations
@@ -615,7 +630,11 @@ class _Stopwatch:
 
 
 def _superseded(items: Sequence[_Item]) -> set[int]:
-    """The indexes of the changes that need not be applied. A question gets all earlier changes."""
+    """Return the indexes of the routine changes that a later change makes obsolete.
+
+    The search stops at the first question that is not routine, because a question must see all earlier
+    changes.
+    """
     changes: dict[int, Change] = {}
     for index, item in enumerate(items):
         if isinstance(item, _Changes) and item.is_routine:
@@ -626,7 +645,7 @@ def _superseded(items: Sequence[_Item]) -> set[int]:
 
 
 def _topics(items: Iterable[_Item], result: _Result) -> set[Hashable]:
-    """What a turn has changed."""
+    """Return the kinds and topics that a turn has changed, to wake the tasks that wait for them."""
     found: set[Hashable] = {item.kind.kind for item in items if isinstance(item, _Changes) and item.changes}
     if found:
         found.add(Topic.OBJECTS)

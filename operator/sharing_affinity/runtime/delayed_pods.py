@@ -1,4 +1,4 @@
-"""How long the pod webhook delays a pod: until it is refused, or its allocations are written.
+"""Delays a pod in the pod webhook until the pod is refused, or its allocations are written.
 
 Each delayed request occupies a worker of kube-controller-manager. So the number of requests and both waits
 are bounded. A pod that is let go early only fails once in kube-scheduler, as it does without the webhook.
@@ -21,18 +21,27 @@ from typing import Any, Final
 from sharing_affinity.engine import PodKey
 
 MAX_DELAYED: Final = 25
-"""Half of kube-controller-manager's 50 workers for claims. The others go on creating claims."""
+"""Maximum number of delayed pods: half of kube-controller-manager's 50 workers.
+
+The rest go on creating claims.
+"""
 DECISION: Final = 0.5
-"""Seconds to wait for the decision. Even behind a backlog, a refused pod is Unschedulable within a second."""
+"""Seconds that the webhook waits for a decision.
+
+So a refused pod is Unschedulable within a second, even under load.
+"""
 TOTAL: Final = 1.8
-"""Seconds to wait in all. The API server gives up after two."""
+"""Maximum total delay of a pod, in seconds. The API server ends a webhook call after two."""
 
 Undecided = Mapping[asyncio.Future[None], tuple[PodKey, str]]
 """Requests that wait for a decision, with the name and the UID of their pod."""
 
 
 class DelayedPods:
-    """The webhook calls `wait`. After each turn, the control loop calls `decided`."""
+    """Holds requests of the pod webhook until their pods are decided and the allocations are written.
+
+    The webhook calls `wait`. The control loop calls `decided` after each turn.
+    """
 
     def __init__(
         self,
@@ -41,14 +50,14 @@ class DelayedPods:
         take_turn: Callable[[], None],
         placed: Container[str] = (),
     ) -> None:
-        """``writing`` has the writes in progress, by the UID of their pod. ``placed`` pods need no turn."""
+        """``writing`` has the writes in progress by pod UID. ``placed`` has the UIDs of placed pods."""
         self._placed = placed
         self._writing, self._allocates, self._take_turn = writing, allocates, take_turn
         self._delayed = 0
         self.undecided: dict[asyncio.Future[None], tuple[PodKey, str]] = {}
 
     async def wait(self, pod: PodKey, uid: str) -> str:
-        """Return when kube-scheduler may see the pod. The result says why, for the metric."""
+        """Wait until kube-scheduler may see the pod. Returns why the wait ended, as a metric label."""
         if not self._allocates():
             return "paused"
         if self._delayed >= MAX_DELAYED:
@@ -73,7 +82,7 @@ class DelayedPods:
         return "decided"
 
     def decided(self, requests: Iterable[asyncio.Future[None]]) -> None:
-        """End the wait for these decisions. Their writes must have been started."""
+        """Wake the webhook requests whose pods are decided. The writes of these pods must have started."""
         for request in requests:
             if not request.done():
                 request.set_result(None)

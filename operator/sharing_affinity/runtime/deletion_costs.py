@@ -1,4 +1,4 @@
-"""Writes the deletion costs of pods that ask for one, with the requests that allocations leave over.
+"""Writes the pod-deletion-cost annotation of pods that opt in, within the spare API rate limit.
 
 Deletion costs are opt-in, by an annotation. They cost a write for each pod, and a scale-down no longer keeps
 the replicas spread.
@@ -22,7 +22,7 @@ from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.controller import Controller
 
 GATHER: Final = 0.5
-"""Seconds between two rounds. Pods that start together are then ordered together."""
+"""Seconds between two rounds of writes. Pods that start together then get their deletion costs together."""
 RETRY: Final = 30.0
 _PATH: Final = "/metadata/annotations/" + DELETION_COST.replace("/", "~1")
 
@@ -30,7 +30,7 @@ log = structlog.get_logger("deletion-costs")
 
 
 async def run(client: Client, controller: Controller, pacer: Pacer) -> None:
-    """Serve the engine until cancelled. A controller whose pods cannot be written delays no other."""
+    """Write missing pod deletion costs until cancelled. A failure for one workload delays no other."""
     resting: dict[str, float] = {}
     while True:
         await controller.wants_costs.wait()
@@ -66,7 +66,10 @@ async def _write_all(client: Client, controller: Controller, pacer: Pacer, owner
 
 
 def _patch(pod: Pod, cost: int) -> list[dict[str, Any]]:
-    """Fails if the pod has a cost by now. Other changes, such as the kubelet's, cause no conflict."""
+    """Return a JSON patch that sets the pod's deletion cost, and fails if the pod already has a cost.
+
+    Other changes of the pod, such as the kubelet's, cause no conflict.
+    """
     return [
         {"op": "test", "path": "/metadata/uid", "value": pod.meta.uid},
         {"op": "test", "path": _PATH, "value": None},
@@ -75,5 +78,5 @@ def _patch(pod: Pod, cost: int) -> list[dict[str, Any]]:
 
 
 def _show(raw: dict[str, Any], now: float, engine: Engine) -> None:
-    """The next round must know the cost, also if the watch is behind."""
+    """Pass a patched pod to the engine, so that the next round knows its cost even if the watch lags."""
     engine.observe(Applied(raw), now)

@@ -1,4 +1,4 @@
-"""Reads how the pods with shared devices have ended (`engine/state/failures.py`).
+"""Reads whether ended pods with shared devices failed or succeeded (`engine/state/failures.py`).
 
 This needs no right to `get` pods, because it lists them by name.
 """
@@ -21,13 +21,13 @@ from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.leader.take_over import Lead
 
 INTERVAL: Final = 0.5
-"""Minimum seconds between two rounds. A Job waits ten seconds before it replaces a pod that has failed."""
+"""Minimum seconds between two rounds of reads. A Job waits ten seconds before it replaces a failed pod."""
 
 log = structlog.get_logger("ended pods")
 
 
 async def run(client: Client, controller: Controller, lead: Lead, pacer: Pacer) -> None:
-    """Serve the engine until cancelled."""
+    """Read the final phase of each ended pod, and pass it to the engine, until cancelled."""
     seen = UNSEEN
     while True:
         await asyncio.sleep(INTERVAL)

@@ -39,19 +39,22 @@ Key = tuple[str, str]
 
 INTERVAL: Final = 0.25
 IDLE_INTERVAL: Final = 2.0
-"""Minimum seconds between two looks at the pods, if a class has the label and if none has."""
+"""Minimum seconds between two checks of the pods: with a converting DeviceClass, and without any."""
 RETRY: Final = 5.0
-"""Seconds until a template is tried again, and until the templates are listed again while a claim lacks."""
+"""Seconds until a failed write is retried, and between lists of templates while a pod lacks its claim."""
 BATCH: Final = 10
 """Maximum number of templates that are written at once."""
 TIMEOUT: Final = 8.0
-"""Maximum seconds of a write. A webhook that hangs in one namespace delays the others this long."""
+"""Timeout of a write, in seconds. A webhook that hangs in one namespace delays other namespaces this long."""
 
 log = structlog.get_logger("extended-resources")
 
 
 class ExtendedTemplates:
-    """See the module. ``sweep`` is the number of seconds between two searches for unused templates."""
+    """Creates, replaces and deletes the ResourceClaimTemplates for converted extended resources.
+
+    ``sweep`` is the number of seconds between two searches for unused templates.
+    """
 
     def __init__(self, client: Client, controller: Controller, lead: Lead, sweep: float) -> None:
         self._client, self._controller, self._lead, self._sweep = client, controller, lead, sweep
@@ -60,16 +63,16 @@ class ExtendedTemplates:
         """The operator's templates, and those of others that a pod has named since the last list."""
         self._listed_at = self._swept_at = -math.inf
         self._unused: set[Key] = set()
-        """What the last sweep has found."""
+        """The templates that the last sweep found unused."""
         self._surplus: set[Key] = set()
-        """What the last two sweeps have found."""
+        """The templates that the last two sweeps both found unused. They will be deleted."""
         self._outdated: set[Key] = set()
         self._tried_at: dict[Key, float] = {}
         self._problems: dict[Key | None, str] = {}
-        """What the log has already: about a template, or about the list."""
+        """The last logged error of each template, and of the list (key None), to avoid repeating it."""
 
     async def run(self) -> None:
-        """Keep the templates until cancelled."""
+        """Reconcile the ResourceClaimTemplates until cancelled."""
         revisions, seen = self._controller.revisions, UNSEEN
         while True:
             await asyncio.sleep(INTERVAL if self._classes else IDLE_INTERVAL)
@@ -90,7 +93,7 @@ class ExtendedTemplates:
         return max(0.0, self._swept_at + self._sweep - self._controller.now()) if is_on else None
 
     async def _turn(self) -> bool:
-        """Returns whether nothing is left to do."""
+        """Reconcile one batch of templates. Returns whether no work is left."""
         sweeps = self._controller.now() - self._swept_at >= self._sweep
         published, pods = await self._controller.ask(_with_all_pods if sweeps else _with_waiting_pods)
         classes, now = extended_resources.converting(published), self._controller.now()
@@ -113,7 +116,10 @@ class ExtendedTemplates:
         return not (lacking or self._tried_at)
 
     def _batch(self, due: Iterable[Key], now: float) -> list[Key]:
-        """Choose the templates of this turn. Those that keep failing come after new ones."""
+        """Return the templates to write in this round.
+
+        Templates that keep failing come after new templates.
+        """
         tried_at = self._tried_at = {key: self._tried_at.get(key, -math.inf) for key in due}
         self._problems = {key: text for key, text in self._problems.items() if key in tried_at}
         batch = sorted((key for key, at in tried_at.items() if now - at >= RETRY), key=tried_at.__getitem__)
@@ -128,7 +134,7 @@ class ExtendedTemplates:
         self._listed_at = now
 
     async def _settle(self, key: Key, pods: Iterable[Pod]) -> None:
-        """Create, replace or delete one template. The ``pods`` hear of a failure."""
+        """Create, replace or delete one template. On failure, ``pods`` that lack their claim get an Event."""
         is_surplus = key in self._surplus
         self._surplus.discard(key)  # after a failure, the next sweep is early enough
         try:
@@ -150,7 +156,10 @@ class ExtendedTemplates:
             )
 
     async def _create(self, key: Key) -> str:
-        """Returns why the template is not wanted, or an empty text. Raises `ApiError`, `NoAnswerError`."""
+        """Create a template unless it exists. Returns why it must not be created, or an empty string.
+
+        Raises `ApiError`, `NoAnswerError`.
+        """
         path = TEMPLATES.item(*key)
         # A create that ends in a conflict would still count against a quota for a while.
         if (stored := await snapshot.get(self._client, path)) is None:

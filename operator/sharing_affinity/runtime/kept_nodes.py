@@ -1,4 +1,7 @@
-"""Writes the annotations that keep nodes with locks (`engine/features/node_groups/kept_nodes.py`)."""
+"""Annotates pods so that an autoscaler does not remove nodes with locked devices.
+
+`engine/features/node_groups/kept_nodes.py` chooses the pods.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ from sharing_affinity.runtime.leader.take_over import Lead
 
 INTERVAL: Final = 1.0
 SECONDS_PER_STEP: Final = 0.2
-"""Two reviews are at least `INTERVAL` apart, and further in a large cluster."""
+"""Seconds between two reviews of the nodes: the minimum, and the time for each step of the last review."""
 RETRY: Final = 30.0
 """Seconds until the writes go on after an error."""
 _TOPICS: Final = (PODS.kind, NODES.kind, NODE_GROUPS.kind, Topic.POOLS)
@@ -28,7 +31,7 @@ log = structlog.get_logger("kept nodes")
 
 
 async def run(client: Client, controller: Controller, lead: Lead, pacer: Pacer) -> None:
-    """Serve the engine until cancelled."""
+    """Write the annotations that block a node's scale-down, as the engine requests, until cancelled."""
     seen, pause = UNSEEN, INTERVAL
     while True:
         await asyncio.sleep(pause)
@@ -47,7 +50,10 @@ async def run(client: Client, controller: Controller, lead: Lead, pacer: Pacer) 
 
 
 async def _write(client: Client, lead: Lead, pacer: Pacer, write: Annotating) -> str:
-    """Returns the problem, if there is one. If the pod has changed, its event begins the next review."""
+    """Patch the scale-down annotation of one pod. Returns an error message, or an empty string.
+
+    A conflict is not an error: the pod's watch event starts the next review.
+    """
     pod = write.pod
     body = scale_down.patch(pod.keeps_node, write.annotation, pod.meta.resource_version)
     await pacer.wait()

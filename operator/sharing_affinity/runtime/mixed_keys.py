@@ -1,7 +1,7 @@
-"""Raises the alarm about devices whose holders have different keys: Events on their pods, and a metric.
+"""Reports devices whose claims have different affinity keys, with Events on their pods and a metric.
 
 The leader asks the engine when it begins to lead, and when claims or pools have changed. So a new leader also
-reports what happened before its time.
+reports devices that were mixed before it led.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from sharing_affinity.runtime.leader.take_over import Lead
 from sharing_affinity.runtime.reporting.metrics import Metrics
 
 INTERVAL: Final = 2.0
-"""Minimum seconds between two searches."""
+"""Minimum seconds between two searches for devices with mixed keys."""
 REPEAT: Final = 600.0
 """Seconds until an Event is written again. The API server deletes Events after an hour."""
 
 
 async def run(controller: Controller, lead: Lead, metrics: Metrics) -> None:
-    """Report mixed devices until cancelled."""
+    """Report devices whose claims have different affinity keys, until cancelled."""
     reported: dict[Notice, float] = {}
     seen = UNSEEN
     while True:

@@ -1,7 +1,7 @@
-"""Tells an operator with ``--lock-preemption=evict`` or ``--repack`` whether it has the rights for that.
+"""Checks regularly that the operator has the permissions for ``--lock-preemption=evict`` and ``--repack``.
 
-Otherwise a missing right would show only when an important pod waits. It stops nothing else, and it can be
-granted or taken away while the operator runs.
+Otherwise a missing permission would show only when an important pod waits. A missing permission stops nothing
+else, and can be granted or revoked while the operator runs.
 """
 
 from __future__ import annotations
@@ -18,7 +18,10 @@ from sharing_affinity.runtime import preflight
 
 
 class Right(NamedTuple):
-    """``name`` stands for the permissions in the leader's report. ``loss`` says what happens without them."""
+    """A set of RBAC permissions that an optional feature needs.
+
+    ``name`` identifies the set in the leader's report. ``loss`` describes the effect if the set is missing.
+    """
 
     name: str
     permissions: tuple[preflight.Permission, ...]
@@ -45,13 +48,16 @@ WORKLOADS: Final = Right(
 )
 _WHILE_MISSING: Final = 5.0
 _WHILE_GRANTED: Final = 60.0
-"""Seconds between two questions."""
+"""Seconds between two permission checks: while a permission is missing, and while it is granted."""
 
 log = structlog.get_logger("preemption")
 
 
 async def follow(client: Client, right: Right, missing: set[str]) -> None:
-    """Keep the name of a right in ``missing`` while it lacks, and log the changes, until cancelled."""
+    """Check the permissions of ``right`` until cancelled, and log each change.
+
+    ``missing`` contains the name of the right while a permission is missing.
+    """
     while True:
         try:
             lacking = await preflight.missing_permissions(client, right.permissions)

@@ -1,7 +1,8 @@
-"""Gives plans their part of the spare time (:mod:`spare_time`), and verdicts on rollouts time of their own.
+"""Limits the engine's time for preemption plans (:mod:`spare_time`), and for verdicts on stalled rollouts.
 
-A verdict is part of the answer to a refused pod. In spare time it could take minutes, because an operator
-that is short of CPU is nearly always behind.
+A verdict says whether a rollout can finish, and is part of the message for a refused pod. Verdicts have their
+own share of the time. In spare time they could take minutes, because an operator that is short of CPU is
+nearly always behind.
 
 Verdicts that are missing or in doubt get a quarter of the time while new pods, evaluations or a burst of
 writes wait. They get half while refused pods are tried again, and otherwise all. Periodic renewals are left
@@ -26,21 +27,21 @@ from sharing_affinity.process.clock import Budget
 T = TypeVar("T")
 SLICE: Final = 0.010
 PLANNING_SHARE: Final = 0.25
-"""Seconds after which no further pod is planned for in a turn, and the maximum share of the time."""
+"""Maximum seconds of preemption planning in one turn, and the maximum share of the time for planning."""
 REVIEWS: Final = 0.1
 REVIEWS_SHARE: Final = 0.1
-"""Seconds between two reviews of the plans, and their maximum share of the time."""
+"""Seconds between two reviews of the preemption plans, and the maximum share of the time for reviews."""
 BEHIND_SHARE: Final = 0.03
-"""The share of each while pods wait for their decision."""
+"""The share of the time for planning, and for reviews, while pods wait for their decision."""
 VERDICTS_SHARE: Final = 0.25
 BESIDE_RETRIES_SHARE: Final = 0.5
-"""The share of the verdicts that are owed: beside new pods, and beside pods that were refused before."""
+"""The share of the time for due rollout verdicts: while new pods wait, and while refused pods are retried."""
 
 log = structlog.get_logger("preemption")
 
 
 class PlanTurns:
-    """Only the engine's thread uses this."""
+    """Runs preemption planning and rollout verdicts within their time budgets, in the engine's thread."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -48,12 +49,15 @@ class PlanTurns:
         self._verdicts = Budget(clock)
         self._errors: list[Exception] = []
         self._is_cut_short = False
-        """Whether the last turn of planning has used up its slice."""
+        """Whether the last round of planning ran out of time."""
         self.next_at = float("inf")
-        """When to take a turn, also if nothing changes."""
+        """When the control loop has to call `take` again, even if no object changes."""
 
     def take(self, engine: Engine, now: float) -> Review | None:
-        """Plan and review, as far as either is due."""
+        """Plan preemptions and review the plans, if their time budgets allow.
+
+        Returns the review, if one ran.
+        """
         behind, review = engine.next_at() <= now, None
         planning_share = BEHIND_SHARE if behind else PLANNING_SHARE
         if now >= self._planning.due(planning_share):
@@ -72,7 +76,7 @@ class PlanTurns:
         return review
 
     def judge(self, engine: Engine, now: float, *, busy: bool) -> float:
-        """Give a slice to the verdicts that are owed, if that is due. Returns when the next one is.
+        """Compute due rollout verdicts for one time slice, if the budget allows. Returns when to call again.
 
         ``busy``: many writes or some evaluations are in progress.
         """
@@ -88,7 +92,10 @@ class PlanTurns:
         return max(engine.judge_rollouts_at(), self._verdicts.due(share))
 
     def _contained(self, work: Callable[[float], T], now: float) -> T | None:
-        """Allocation must not depend on plans. The engine drops the pod or plan that has raised an error."""
+        """Return the result of ``work``. If it raises an error, log and keep the error, and return None.
+
+        Allocation must not depend on plans. The engine drops the pod or plan that has caused the error.
+        """
         try:
             return work(now)
         except Exception as error:

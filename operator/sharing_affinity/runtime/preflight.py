@@ -4,8 +4,8 @@ Reading feature gates needs special rights, but their effect is visible: if a ga
 drops its fields. So a claim is created with ``dryRun=All`` in the operator's namespace and compared with the
 answer. Nothing is stored.
 
-Quotas and policies judge dry runs too. If they refuse the claim, an invalid claim is sent instead. The server
-validates before it asks them, and names only the invalid fields that it has not dropped.
+Quotas and policies apply to dry runs too. If they refuse the claim, an invalid claim is sent instead. The
+server validates before it asks them, and names only the invalid fields that it has not dropped.
 """
 
 from __future__ import annotations
@@ -66,11 +66,12 @@ class UnfitServerError(Exception):
 
 
 async def check(client: Client, namespace: str) -> tuple[str, tuple[Kind, ...]]:
-    """Return the version of the server, and the kinds to watch in the versions that it has. Raise
-    `UnfitServerError` with all problems.
+    """Check the API server. Returns its version, and the kinds to watch in the versions that it serves.
 
-    The questions are repeated a few times, because an API server that has just started does not know all
-    roles yet. A server that cannot be reached at all is reported at once.
+    Raises `UnfitServerError` with all problems.
+
+    The checks are repeated a few times, because an API server that has just started does not know all roles
+    yet. A server that cannot be reached at all is reported at once.
     """
     for pause in _PAUSES:
         try:
@@ -95,7 +96,7 @@ async def _check(client: Client, namespace: str) -> tuple[str, tuple[Kind, ...]]
 
 
 def version_problems(version: Mapping[str, Any]) -> list[str]:
-    """The problems with the answer of ``/version``."""
+    """Return a list with a message if ``/version`` shows an unsupported Kubernetes, else an empty list."""
     numbers = [re.match(r"\d+", str(version.get(part, ""))) for part in ("major", "minor")]
     if None in numbers:
         return []  # the gates are checked instead
@@ -109,7 +110,7 @@ def version_problems(version: Mapping[str, Any]) -> list[str]:
 
 
 def probe(namespace: str) -> dict[str, Any]:
-    """The claim for the dry run."""
+    """Return a ResourceClaim with fields behind the needed feature gates, to be created as a dry run."""
     return {
         "apiVersion": names.RESOURCE_API_VERSION,
         "kind": "ResourceClaim",
@@ -138,7 +139,7 @@ def probe(namespace: str) -> dict[str, Any]:
 
 
 def dropped_gates(answer: Any) -> list[str]:
-    """The gates whose fields are missing in the answer."""
+    """Return the feature gates whose fields the API server has dropped from the dry-run claim."""
     off = []
     for gate, path in _PROBED.items():
         here = answer
@@ -152,7 +153,7 @@ def dropped_gates(answer: Any) -> list[str]:
 
 
 async def gates_off(client: Client, namespace: str) -> list[str]:
-    """The needed feature gates that are off in the API server. Nothing is stored."""
+    """Return the needed feature gates that are off in the API server. Uses dry runs, so nothing is stored."""
     path = f"/apis/resource.k8s.io/v1/namespaces/{namespace}/resourceclaims"
     create = functools.partial(client.request, "POST", path, params={"dryRun": "All"})
     try:
@@ -184,7 +185,7 @@ async def _gates(client: Client, namespace: str) -> list[str]:
 
 
 async def missing_permissions(client: Client, needed: Iterable[Permission]) -> list[str]:
-    """What of this the caller may not do, in words."""
+    """Return a message for each permission in ``needed`` that the client's user lacks."""
 
     async def missing(verb: str, group: str, version: str, resource: str, subresource: str) -> str | None:
         if await is_allowed(

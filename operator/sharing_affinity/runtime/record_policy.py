@@ -1,4 +1,4 @@
-"""Checks at start whether the admission policy lets this process write records.
+"""Checks at start whether the admission policy lets this process write the record annotation of claims.
 
 The policy admits the operator's ServiceAccount alone, whatever RBAC allows. Any other user would take the
 Lease from a working operator, and then allocate nothing.

@@ -1,7 +1,7 @@
-"""One running operator process, from the first list to the released lease.
+"""One running operator process, from the first list to the release of its Lease.
 
 kopf or a test calls `start` and `stop`, and waits for `failed`. Probes start first, so that a slow start is
-visible. Then comes leader election, because a leader does not have to list again what was listed after its
+visible. Then comes leader election, because a leader does not have to repeat a list that was made after its
 election. Watches and controller follow. `stop` goes in reverse order, and releases the lease only after the
 last write has ended.
 
@@ -74,13 +74,15 @@ log = structlog.get_logger("replica")
 
 
 def tune_collector() -> None:
-    """Collect young garbage in small steps and old garbage rarely. With ten thousand claims, a full
-    collection blocks the loop for a quarter of a second."""
+    """Tune Python's garbage collector to collect young objects in small steps, and old objects rarely.
+
+    With ten thousand claims, a full collection blocks the event loop for a quarter of a second.
+    """
     gc.set_threshold(10_000, 10, 1000)
 
 
 def unique_identity() -> str:
-    """A lease identity that no other process has, nor this one after a restart."""
+    """Return a holder identity for the Lease that is unique to this process, also across restarts."""
     return f"{socket.gethostname()[:60]}_{os.getpid()}_{uuid.uuid4().hex[:12]}"
 
 
@@ -93,23 +95,26 @@ class Alone:
     renewed = float("inf")
 
     def budget(self) -> float:
-        """No lease limits a write."""
+        """Return a long time limit for writes, because no Lease limits them."""
         return 3600.0
 
     def outlived(self, server_time: float) -> bool:
-        """Without a lease, there is nothing to outlive."""
+        """Return False: without leader election, no Lease can expire."""
         return False
 
     def start(self) -> None: ...
 
     def looked(self, within: float) -> None:
-        """Without a lease, there is nothing to wait for."""
+        """Return at once: without leader election, there is no Lease to read."""
 
     def stop(self, *, release: bool) -> None: ...
 
 
 class Replica:
-    """One replica. Create it inside the event loop that runs it."""
+    """One operator process: its watches, control loop, leader election and background tasks.
+
+    Create this object inside the event loop that runs it.
+    """
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
@@ -141,7 +146,7 @@ class Replica:
             self.elector = Alone()
         self.feeds: list[Reflector] = []
         self.held_back: dict[str, str] = {}
-        """Why adoptions do not begin, by the UID of their object. kopf's thread writes this."""
+        """The reason for each held-back adoption, by SharingAffinityDriver UID. kopf's thread writes this."""
         self._missing_rights: set[str] = set()
         self.claims = ClaimsClient(self.login, lease=self.elector, feeds=self.feeds, failed=self.failed)
         self._pacer = pacer = Pacer(settings.qps, settings.burst)
@@ -212,14 +217,14 @@ class Replica:
         )
 
     def _spare_pacer(self) -> Pacer:
-        """Make a small rate limit for requests that let the writes of claims go first."""
+        """Return a small rate limiter for low-priority requests. Writes to claims go first."""
         return Pacer(max(1.0, self.settings.qps / 10), max(5, self.settings.burst // 10), first=self._pacer)
 
     def _lead_changed(self) -> None:
         self.controller.poke()
 
     def _obstacles(self) -> list[str]:
-        """What keeps the holder of the Lease from allocating. The elector's thread calls this."""
+        """Return the reasons why the Lease holder does not allocate. The elector's thread calls this."""
         return self.controller.obstacles() if self.elector.leading else ["it is just taking over"]
 
     def _forbidden(self) -> list[str]:
@@ -227,19 +232,19 @@ class Replica:
         return [*reads, *sorted(self._missing_rights)]
 
     def feed(self, kind: Kind) -> Reflector:
-        """The watch of a kind, in whatever version."""
+        """Return the watch of a kind, regardless of its API version."""
         return next(feed for feed in self.feeds if feed.kind.kind == kind.kind)
 
     def has_node_groups(self) -> bool:
         return len(self.feed(NODE_GROUPS).known) > 0
 
     def rules_fence(self) -> bool:
-        """Whether a DeviceTaintRule keeps kube-scheduler off devices."""
+        """Return whether DeviceTaintRules can keep kube-scheduler from allocating devices in this cluster."""
         rules = self.feed(TAINT_RULES)
         return rules.status.served and (rules.kind == TAINT_RULES or self.settings.engine.rule_fences)
 
     def unhealthy(self) -> list[str]:
-        """Why this process should be restarted, or an empty text."""
+        """Return the reasons why this process should be restarted. The list is empty if it is healthy."""
         problems = []
         turned = time.monotonic() - self.controller.turned_at
         if turned > self.settings.hung_after:
@@ -261,8 +266,10 @@ class Replica:
         return problems
 
     async def start(self) -> None:
-        """Check the server and start everything. Raises the errors of `preflight.check`, and OSError if the
-        port is in use."""
+        """Check the API server, then start probes, leader election, watches and all background tasks.
+
+        Raises the errors of `preflight.check`, and OSError if the port is in use.
+        """
         # The client is closed here, because nobody calls `stop` after a failed start. It reopens by itself.
         async with self.client:
             version, kinds = await preflight.check(self.client, self.settings.namespace)
@@ -416,10 +423,9 @@ class Replica:
             self.failed.set_exception(error)
 
     async def _settle_memory(self) -> None:
-        """Pause garbage collection while the caches fill up, and exclude their content afterwards.
+        """Pause garbage collection while the caches fill, then exclude their objects from later collections.
 
-        Everything is excluded without a collection before, which would block the loop for a quarter of a
-        second.
+        No collection runs before that, because it would block the event loop for a quarter of a second.
         """
         gc.disable()
         try:

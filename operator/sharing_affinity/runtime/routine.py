@@ -26,7 +26,7 @@ class Routine:
         """The UIDs of the pods and claims of recent placements, with their times. The oldest is first."""
 
     def follow(self, decided: Iterable[Decided], now: float) -> None:
-        """Note the decisions of a turn."""
+        """Remember the pods and claims that were just placed, so that their next updates count as routine."""
         while self.placed and next(iter(self.placed.values())) <= now - EXPECTED:
             self.placed.popitem(last=False)
         for decision in (one.decision for one in decided):
@@ -43,7 +43,7 @@ class Routine:
 
 
 def superseded(changes: Mapping[int, Change]) -> set[int]:
-    """Find the unbound pods and unallocated claims that a later routine change shows bound or allocated."""
+    """Return the indexes of pod and claim updates that a later update, bound or allocated, makes obsolete."""
     found, done = set(), set()
     for index in sorted(changes, reverse=True):
         change = changes[index]

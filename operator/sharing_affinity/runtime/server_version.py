@@ -1,4 +1,4 @@
-"""Keeps the engine at the version of the API server, which is upgraded under a running operator.
+"""Keeps the engine informed of the API server's version, which can change while the operator runs.
 
 API servers are upgraded before kube-scheduler, one at a time. So the version can change back and forth, and
 kube-scheduler can be one version behind. Both are safe: only the operator allocates shared devices, consumed
@@ -21,13 +21,13 @@ from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.runtime.controller import Controller
 
 INTERVAL: Final = 15.0
-"""Seconds between two questions for the version."""
+"""Seconds between two requests for the API server's version."""
 
 log = structlog.get_logger("version")
 
 
 async def follow(client: Client, controller: Controller, known: KubernetesVersion) -> None:
-    """Tell the engine each change of the version, until cancelled."""
+    """Poll the API server's Kubernetes version, and pass each change to the engine, until cancelled."""
     while True:
         await asyncio.sleep(INTERVAL)
         try:

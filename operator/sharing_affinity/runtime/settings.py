@@ -15,7 +15,7 @@ from sharing_affinity.runtime.leader.lease import Timing
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """Times are in seconds."""
+    """The settings of one operator process, with their defaults. Times are in seconds."""
 
     engine: Options = field(default_factory=Options)
     kubeconfig: str | None = None

@@ -1,4 +1,4 @@
-"""Writes a Warning Event for each open move that nobody finishes.
+"""Writes a Warning Event for each move of a pod that was begun and is not being finished.
 
 The leader asks the engine when pods have changed, and regularly while a move is open.
 """
@@ -15,11 +15,11 @@ from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.leader.take_over import Lead
 
 INTERVAL: Final = 5.0
-"""Minimum seconds between two reviews."""
+"""Minimum seconds between two searches for unfinished moves of pods."""
 
 
 async def run(controller: Controller, lead: Lead) -> None:
-    """Report unfinished moves until cancelled."""
+    """Write Warning Events for moves of pods that were begun and not finished, until cancelled."""
 
     def review(engine: Engine) -> tuple[list[Notice], bool]:
         return engine.unfinished_moves.review(controller.now()), engine.unfinished_moves.has_open_moves

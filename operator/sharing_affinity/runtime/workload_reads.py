@@ -20,14 +20,14 @@ from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 
 BATCH: Final = 24
-"""Objects to read before the engine is asked again. Those for an eviction may have come meanwhile."""
+"""Number of objects to read before asking the engine again. It may need others first, for an eviction."""
 RETRY: Final = 5.0
 
 log = structlog.get_logger("preemption")
 
 
 async def run(client: Client, controller: Controller, pacer: Pacer, metrics: Metrics) -> None:
-    """Serve the engine until cancelled."""
+    """Read the workload controllers and claim templates that the engine requests, until cancelled."""
     while True:
         await controller.wants_workloads.wait()
         try:

@@ -1,1 +1,1 @@
-"""What kopf runs: the start and end of the operator, its handlers, and the webhooks."""
+"""The kopf application: the operator's start and shutdown, its handlers, and the webhooks."""

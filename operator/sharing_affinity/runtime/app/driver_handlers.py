@@ -2,10 +2,10 @@
 devices.
 
 The rule is owned by the object. So deleting the object gives the devices back to kube-scheduler, also while
-no operator runs, and no finalizer is needed. The handlers write no annotations either: they compare what is
-there with what there has to be, for every event but a heartbeat.
+no operator runs, and no finalizer is needed. The handlers write no annotations either: they compare the
+stored rule with the desired rule, for every event but a heartbeat.
 
-They run only while this replica leads; a new leader sees all objects again.
+The handlers run only while this replica leads; a new leader sees all objects again.
 
 A new fence waits up to 30 seconds for the report of :mod:`others_affected`. An adoption is *held back* if it
 would strand running workloads, or if that is not known: kube-scheduler goes on serving the driver. That is
@@ -39,16 +39,16 @@ from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.others_affected import Ask, OthersAffected, condition
 
 HELD_BACK_POLL: Final = 2.0
-"""Seconds between two reads of an object that is held back. Its handler gets no further event meanwhile."""
+"""Seconds between two reads of a held-back SharingAffinityDriver. Its handler gets no event meanwhile."""
 HELD_BACK_SHARE: Final = 0.05
 MAX_HELD_BACK_PAUSE: Final = 300.0
-"""The share of its time in which the operator checks such an object again, and the longest pause."""
+"""The share of the operator's time for checking a held-back adoption again, and the longest pause."""
 
 log = structlog.get_logger("fence")
 
 
 def is_fence_of(rule: Mapping[str, Any], driver: Mapping[str, Any]) -> bool:
-    """Whether a stored rule is the one that the object needs, and goes with it."""
+    """Return whether a DeviceTaintRule taints all devices of a SharingAffinityDriver, and is owned by it."""
     owners = {owner["uid"] for owner in rule["metadata"].get("ownerReferences") or ()}
     return _taints_all(rule, driver["metadata"]["name"]) and driver["metadata"]["uid"] in owners
 
@@ -65,7 +65,7 @@ def _adopts_anyway(driver: Mapping[str, Any]) -> bool:
 
 
 def _intent(driver: Mapping[str, Any]) -> tuple[object, ...]:
-    """Return what the administrator has said with an object."""
+    """Return the UID, generation and adopt-anyway flag, which change when an administrator edits a driver."""
     metadata = driver["metadata"]
     return metadata["uid"], metadata["generation"], _adopts_anyway(driver)
 
@@ -81,14 +81,17 @@ def _reason_to_wait(outlook: Outlook) -> str:
 class _Outcome(Enum):
     DONE = auto()
     NOT_SEEN = auto()
-    """The engine has not seen the object as it is now."""
+    """The engine has not yet seen the current generation of the SharingAffinityDriver."""
     HELD_BACK = auto()
 
 
 class Fences:
-    """What the handlers do. ``ask``, ``now``, ``blind`` and ``revisions`` are the controller's, ``leading``
-    is asked before each write. ``rules`` are DeviceTaintRules in the version that the server has.
-    ``held_back`` gets the reason for each adoption that is held back, by the UID of its object."""
+    """Creates and repairs the DeviceTaintRule (the fence) of each SharingAffinityDriver.
+
+    ``ask``, ``now``, ``blind`` and ``revisions`` come from the `Controller`. ``leading`` is called before
+    each write. ``rules`` is the kind DeviceTaintRule, in the API version that the server has. ``held_back``
+    receives the reason for each held-back adoption, by the UID of its SharingAffinityDriver.
+    """
 
     def __init__(
         self,
@@ -112,7 +115,11 @@ class Fences:
         )
 
     async def keep(self, name: str) -> None:
-        """Return when the fence stands, or the object of this name is not there or cannot be used."""
+        """Create or repair the DeviceTaintRule of the SharingAffinityDriver ``name``, retrying after errors.
+
+        Returns when the rule is correct, the driver object is missing or unusable, or this replica no longer
+        leads.
+        """
         problem = ""
         for pause in backoff(Random(), limit=60.0):
             if not self._leading():
@@ -167,12 +174,15 @@ class Fences:
         return _Outcome.DONE
 
     async def _was_fenced(self, name: str) -> bool:
-        """Check whether the admission policy refuses other allocators. It outlasts the loss of a rule."""
+        """Return whether the admission policy already refuses other allocators for this driver.
+
+        The policy still does so after the driver's DeviceTaintRule was deleted.
+        """
         parameter = await snapshot.get(self._client, CLASSES.item("", policy_parameter.NAME))
         return parameter is not None and name in policy_parameter.fenced_drivers(parameter)
 
     async def _hold_back(self, driver: Mapping[str, Any], reason: str, seconds: float) -> None:
-        """Report the reason, and wait so many seconds, or until the administrator changes the object."""
+        """Report why an adoption is held back. Wait ``seconds``, or until the driver object is edited."""
         name, uid = driver["metadata"]["name"], driver["metadata"]["uid"]
         if self._held_back.get(uid) != reason:
             log.warning("adoption held back", driver=name, reason=reason)
@@ -197,7 +207,10 @@ class Fences:
 
 
 def make_registry(fences: Fences) -> kopf.OperatorRegistry:
-    """The handlers. ``on.event`` is the only kind that neither adds finalizers nor annotates objects."""
+    """Return a kopf registry with the handlers for SharingAffinityDrivers and DeviceTaintRules.
+
+    They use ``on.event``, the only type of handler that neither adds finalizers nor annotates objects.
+    """
     registry = kopf.OperatorRegistry()
     group, version = fences.rules.group_version.split("/")
     contents = heartbeats.Contents()
@@ -212,7 +225,10 @@ def make_registry(fences: Fences) -> kopf.OperatorRegistry:
 
     @kopf.on.event(group, version, fences.rules.plural, registry=registry)
     async def rule_changed(name: str, **_: Any) -> None:
-        """Somebody has edited or deleted a rule. The edit may have removed its owner."""
+        """Repair a fence after its DeviceTaintRule was edited or deleted.
+
+        The rule may have lost its owner.
+        """
         driver = name.removeprefix(names.fence_rule(""))
         if driver != name:
             await fences.keep(driver)

@@ -39,7 +39,7 @@ from sharing_affinity.runtime.replica import Replica
 from sharing_affinity.runtime.settings import Settings
 
 LOOK: Final = 0.5
-"""Seconds between two looks at whether the handlers have to run."""
+"""Seconds between two checks of whether the kopf handlers have to run."""
 
 log = structlog.get_logger("kopf")
 
@@ -52,7 +52,7 @@ class _EndlessBackoff:
 
 
 class _Run:
-    """The state that the handlers share."""
+    """The state that kopf's startup, login and cleanup handlers share."""
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
@@ -65,7 +65,7 @@ class _Run:
 
 
 def make_registry(run: _Run) -> kopf.OperatorRegistry:
-    """The kopf handlers of the operator."""
+    """Return a kopf registry with the operator's startup, cleanup and login handlers."""
     registry = kopf.OperatorRegistry()
 
     @kopf.on.startup(registry=registry)
@@ -125,10 +125,10 @@ async def _serve_pod_webhook(replica: Replica) -> None:
 
 
 class Handlers(ABC):
-    """kopf's handlers of one kind of objects, while this replica leads and there are such objects.
+    """Runs kopf's handlers for one kind, while this replica leads and objects of that kind exist.
 
-    What kopf exits on is no reason to stop allocating, and on its exit it cancels all younger tasks of its
-    event loop. So it has a thread with a loop of its own, and is started again.
+    An error that makes kopf exit must not stop allocation. On exit, kopf cancels all younger tasks of its
+    event loop. So this kopf has its own thread and event loop, and is restarted after an exit.
     """
 
     def __init__(self, replica: Replica, kind: Kind) -> None:
@@ -141,7 +141,7 @@ class Handlers(ABC):
         self._thread.start()
 
     def stop(self) -> None:
-        """Begin nothing new."""
+        """Ask the handlers' thread to start no new work. Does not wait for the thread."""
         self._stopping.set()
 
     def _wanted(self) -> bool:
@@ -150,7 +150,7 @@ class Handlers(ABC):
 
     @abstractmethod
     async def _handle(self, login: Login) -> None:
-        """Call `_operate` with the handlers."""
+        """Build the kopf registry for this kind, and run it with `_operate`."""
 
     async def _run(self) -> None:
         while not self._stopping.is_set():
@@ -193,7 +193,7 @@ class Handlers(ABC):
 
 
 class DriverHandlers(Handlers):
-    """They run only if there are DeviceTaintRules to write."""
+    """Runs the handlers of SharingAffinityDrivers, if the operator can fence with DeviceTaintRules."""
 
     def __init__(self, replica: Replica) -> None:
         super().__init__(replica, DRIVERS)
@@ -240,14 +240,14 @@ class NodeGroupHandlers(Handlers):
 
 
 class Sessions:
-    """kopf's own connections, with the operator's credentials."""
+    """Opens kopf's HTTP sessions to the API server, with the operator's credentials."""
 
     def __init__(self, login: Login) -> None:
         self._login = login
         self._credentials: Credentials | None = None
 
     async def open(self) -> kopf.AiohttpSession:
-        """kopf calls this first, when the session has expired, and after each 401."""
+        """Return a new session. kopf calls this at its start, when a session expires, and after each 401."""
         if self._credentials is not None:
             # After a 401, the new credentials may be refused as well.
             await asyncio.sleep(1.0)
@@ -283,7 +283,7 @@ def configure(settings: kopf.OperatorSettings) -> None:
 
 
 async def serve(settings: Settings, *, stop: asyncio.Event | None = None) -> None:
-    """Run until stopped. Raises the error that ended the operator."""
+    """Run the operator until it is stopped. Raises the error that ended the operator, if any."""
     run = _Run(settings)
     if stop is not None:
         run.stop = stop
@@ -311,7 +311,9 @@ def main(settings: Settings) -> None:
 
 
 def _node_group_registry(follow: Callable[[str, str], None]) -> kopf.OperatorRegistry:
-    """``follow`` takes name and UID of a group, while this replica leads.
+    """Return a kopf registry that calls ``follow`` with the name and UID of each node group.
+
+    The handler runs only while this replica leads.
 
     A group owns its placeholders, so it needs no finalizer. kopf's daemons and timers would add one.
     """

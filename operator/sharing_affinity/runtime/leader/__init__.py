@@ -1,1 +1,1 @@
-"""One replica leads: the Lease, and what a new leader does first."""
+"""Leader election with a Lease, and the first steps of a new leader."""

@@ -1,13 +1,13 @@
 """Gives a new leader's engine the last settings that the SharingAffinityPools have stored.
 
 `Views` lists these objects anyway, and passes each page here. A last setting is only a hint, so the leader
-waits for it only briefly. What arrives later still counts for later decisions.
+waits for it only briefly. Settings that arrive later still count for later decisions.
 
-* What the replica has seen as a standby counts before what is stored.
-* If the last leader did not write a release, the stored lock counts as the last setting.
+* Settings that the replica has seen as a standby take priority over stored settings.
+* If the last leader did not record a deallocation in the pool, the stored lock counts as the last setting.
 * An incomplete pool keeps its last settings, and lists these devices as ``Unknown``.
 * A deleted or edited SharingAffinityPool is written again within ``--audit-interval``. Before that, a new
-  leader takes what it finds, except for damaged entries.
+  leader uses the stored content, except for damaged entries.
 * A CRD that is too old drops the last settings, and the log has a warning.
 * A change of ``retention`` alone causes no write, so the stored number can be outdated.
 """
@@ -26,15 +26,15 @@ from sharing_affinity.runtime.reporting.reporter import Reporting
 from sharing_affinity.runtime.writes.lost_writes import Ask
 
 PATIENCE: Final = 3.0
-"""Maximum seconds for which the first decision waits."""
+"""Maximum seconds for which a new leader's first decision waits for the stored last settings."""
 STEP: Final = 100
-"""Views that the engine gets at once."""
+"""Number of SharingAffinityPools that are passed to the engine in one call."""
 
 log = structlog.get_logger("take-over")
 
 
 class LastSettings:
-    """The last settings of one term."""
+    """Restores the last settings of devices from the SharingAffinityPools, once for each leadership term."""
 
     def __init__(self, ask: Ask, reporting: Reporting) -> None:
         self._ask, self._reporting = ask, reporting
@@ -42,7 +42,10 @@ class LastSettings:
         self._problem = ""
 
     async def restore(self, views: Sequence[Mapping[str, Any]]) -> frozenset[PoolId]:
-        """Pass views to the engine. Returns the pools that have changed, and will be shown again."""
+        """Pass stored SharingAffinityPools to the engine.
+
+        Returns the changed pools, which are written again.
+        """
         pools: frozenset[PoolId] = frozenset()
         for start in range(0, len(views), STEP):
             pools |= await self._ask(partial(_observe, views[start : start + STEP]))
@@ -50,12 +53,12 @@ class LastSettings:
         return pools
 
     def end(self, problem: str = "") -> None:
-        """End the wait, because all views are read, or the list has failed."""
+        """Wake `wait`, because all SharingAffinityPools are read, or the list has failed with ``problem``."""
         self._problem = problem
         self._ended.set()
 
     async def wait(self) -> None:
-        """Wait until the views are read, but not for long."""
+        """Wait until the SharingAffinityPools are read, for at most `PATIENCE` seconds."""
         try:
             async with asyncio.timeout(PATIENCE):
                 await self._ended.wait()

@@ -1,7 +1,7 @@
-"""What the leader says about itself in its Lease, and how commands read that.
+"""Encodes and decodes the report that the leader stores in its Lease for commands to read.
 
-Each renewal carries an annotation with the leader's version, the settings that affect decisions, and what
-keeps it from allocating. So commands need no access to the operator's pods.
+Each renewal carries an annotation with the leader's version, the settings that affect decisions, and the
+reasons why it does not allocate. So commands need no access to the operator's pods.
 
 This costs no request, and a renewal proves that the report is current.
 """
@@ -52,7 +52,7 @@ def encode(
     missing_permissions: Sequence[str] = (),
     repacked: tuple[int, int] = (0, 0),
 ) -> dict[str, str]:
-    """Encode the report of this process."""
+    """Return the Lease annotation with this process's version, settings and obstacles."""
     report = {
         "identity": identity,
         "version": __version__,
@@ -84,7 +84,7 @@ def encode(
 
 
 def decode(raw: Mapping[str, Any]) -> Leader:
-    """Read the report in a Lease. This does not show whether its holder still leads."""
+    """Return the leader's report from a Lease. The result does not show whether the holder still leads."""
     holder = raw["spec"].get("holderIdentity") or ""
     try:
         report = Reader.document_of(json.loads(raw["metadata"]["annotations"][ANNOTATION]), "Lease")
@@ -139,7 +139,9 @@ def _scoring_strategy(report: Reader) -> ScoringStrategy:
 
 
 async def find(client: Client, namespace: str, name: str, *, quick: bool) -> Leader:
-    """Wait until the Lease is renewed or has expired, because a killed leader stays its holder.
+    """Return the leader's report, and whether that leader is alive.
+
+    Waits until the Lease is renewed or has expired, because a killed leader remains its holder.
 
     With ``quick``, a renewal of a moment ago is enough. Raises `ApiError`, `NoAnswerError`.
     """
@@ -158,7 +160,10 @@ async def find(client: Client, namespace: str, name: str, *, quick: bool) -> Lea
 
 
 def _age(raw: Mapping[str, Any], server_time: float) -> float | None:
-    """Seconds since the last write, by the API server's clock alone. ``renewTime`` is by the leader's."""
+    """Return the seconds since the Lease was last written, by the API server's clock, or None if unknown.
+
+    ``renewTime`` is not used, because it comes from the leader's clock.
+    """
     times = [parse_time(entry.get("time", "")) for entry in raw["metadata"].get("managedFields") or ()]
     last = max(filter(None, times), default=None)
     return server_time - last if last and server_time else None

@@ -44,8 +44,10 @@ log = structlog.get_logger("lease")
 
 @dataclass(frozen=True, slots=True)
 class Timing:
-    """Times in seconds; the defaults are those of client-go. ``renew`` must be shorter than ``duration``, and
-    ``retry`` shorter than ``renew``."""
+    """The times of leader election, in seconds. The defaults are those of client-go.
+
+    ``renew`` must be shorter than ``duration``, and ``retry`` shorter than ``renew``.
+    """
 
     duration: float = 15.0
     renew: float = 10.0
@@ -68,7 +70,7 @@ class Seen:
 
 
 class Act(Enum):
-    """What to do with the Lease."""
+    """The next action of a candidate on the Lease."""
 
     CREATE = "create"
     TAKE = "take"
@@ -77,7 +79,7 @@ class Act(Enum):
 
 
 def decide(identity: str, seen: Seen | None, now: float) -> Act:
-    """Decide what `identity` should do with the Lease. None: the Lease does not exist."""
+    """Return the next action of the candidate ``identity``. ``seen`` is None if the Lease does not exist."""
     if seen is None:
         return Act.CREATE
     if seen.holder == identity:
@@ -88,7 +90,7 @@ def decide(identity: str, seen: Seen | None, now: float) -> Act:
 
 
 def observe(before: Seen | None, lease: dict[str, Any], now: float) -> Seen:
-    """Update with the Lease as read at ``now``. If it has not changed, the time stays."""
+    """Return the state of the Lease as read at ``now``, or ``before`` if the Lease has not changed."""
     version = lease["metadata"]["resourceVersion"]
     if before is not None and before.resource_version == version:
         return before
@@ -103,7 +105,7 @@ def observe(before: Seen | None, lease: dict[str, Any], now: float) -> Seen:
 
 
 def missing(identity: str, before: Seen | None, now: float) -> Seen | None:
-    """Update because the Lease does not exist.
+    """Return the state to assume for a Lease that does not exist, or None if it may be created at once.
 
     The Lease may have been deleted while its holder does not know it yet. So the lease of another holder has
     to expire first. Otherwise a new Lease can be created at once.
@@ -116,7 +118,7 @@ def missing(identity: str, before: Seen | None, now: float) -> Seen | None:
 def spec(
     act: Act, identity: str, seen: Seen | None, timing: Timing, wall: datetime.datetime, acquired: str
 ) -> dict[str, Any]:
-    """The spec of the Lease to write for ``act``. ``wall`` is only for people."""
+    """Return the Lease spec to write for ``act``. ``wall`` only fills the informational timestamps."""
     stamp = micro_time(wall)
     transitions = seen.transitions if seen is not None else 0
     return {
@@ -130,7 +132,7 @@ def spec(
 
 
 class Elector:
-    """Holds the Lease, from a thread of its own.
+    """Acquires and renews the Lease, in a thread of its own.
 
     The thread calls ``changed`` when leadership begins or ends. It calls ``restored`` once, if the Lease
     shows that the API server went back to an earlier state, and then stops. `leading`, `budget`, `renewed`
@@ -179,7 +181,7 @@ class Elector:
         return self._reported_leading and self.budget() > 0
 
     def budget(self) -> float:
-        """The maximum seconds for a write that is sent now. 0 or less: nothing may be written."""
+        """Return the seconds left until the renew deadline. At 0 or less, nothing may be written."""
         renewed = self._renewed
         return 0.0 if renewed is None else renewed + self.timing.renew - self._clock()
 
@@ -190,12 +192,12 @@ class Elector:
         return float("-inf") if renewed is None else renewed
 
     def outlived(self, server_time: float) -> bool:
-        """Whether the last renewal is too old at ``server_time``, whatever the local clock says."""
+        """Return whether the renew deadline has passed at ``server_time``, regardless of the local clock."""
         # The server's time has whole seconds.
         return server_time - self._renewed_at_server >= self.timing.renew + 1.0
 
     def start(self) -> None:
-        """Start the campaign."""
+        """Start the thread that acquires and renews the Lease."""
         self._thread.start()
 
     def looked(self, within: float) -> None:
@@ -203,8 +205,9 @@ class Elector:
         self._looked.wait(within)
 
     def stop(self, *, release: bool) -> None:
-        """Stop the campaign and release the lease, so that a standby can take over at once. Blocks for a few
-        seconds.
+        """Stop leader election. With ``release``, release the Lease so that a standby can take over at once.
+
+        Blocks for a few seconds.
 
         Call this only when no write is in progress.
         """

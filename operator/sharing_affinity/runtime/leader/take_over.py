@@ -42,7 +42,7 @@ class Lead(Protocol):
 
 
 class TakeOver:
-    """`done`: this replica may allocate in the current term."""
+    """Runs the first steps of a new leader. `done` is true once this replica may allocate in its term."""
 
     def __init__(
         self,
@@ -64,12 +64,12 @@ class TakeOver:
         return self._term == self._lead.term
 
     def follow(self) -> None:
-        """Start to take over, unless that is done."""
+        """Start the take-over for the current term, unless it is finished, running or stopped."""
         if not self.done and not self._stopped and (self._task is None or self._task.done()):
             self._task = asyncio.ensure_future(self._take_over(self._lead.term))
 
     def stop(self) -> None:
-        """Stop taking over."""
+        """Cancel a running take-over, and start no other."""
         self._stopped = True
         if self._task is not None:
             self._task.cancel()
@@ -92,7 +92,7 @@ class TakeOver:
             log.info("allocating", term=term, unsettled=unsettled)
 
     async def _read_views(self, term: int) -> None:
-        """Start to read the stored views. Wait for them only if a pool keeps its setting."""
+        """Start reading the SharingAffinityPools. Wait for them only if devices keep their setting."""
         pools, keeps_setting = await self._ask(_pools)
         if self._leads(term):
             last_settings = LastSettings(self._ask, self._reporting)

@@ -1,1 +1,1 @@
-"""The writes for people: Events, conditions, views and metrics. No decision depends on them."""
+"""Reports to users with Events, conditions, SharingAffinityPools and metrics. No decision depends on them."""

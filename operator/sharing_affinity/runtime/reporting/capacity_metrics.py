@@ -33,17 +33,23 @@ from sharing_affinity.runtime.reporting.series import OTHER, BoundedLabel, Serie
 DRIVERS: Final = 32
 """Maximum number of drivers with series of their own."""
 CAPACITIES: Final = 8
-"""Maximum number of capacities of a driver, the first by name. Others are left out: their units differ."""
+"""Maximum number of capacities with metrics for each driver, chosen by name.
+
+Their units differ, so the rest are omitted.
+"""
 
 Labels = tuple[str, ...]
 WaitingPods = Counter[tuple[str, Category, Cause]]
 """The number of pods by driver, category and cause."""
 _Loads = tuple[tuple[str, int, int], ...]
-"""The name, the total and the used billionths of each capacity."""
+"""For each capacity of a device: its name, its total and its used amount, in billionths."""
 
 
 class _Locks:
-    """The sums of each lock of a driver, and the ``surplus`` of all."""
+    """Sums the devices and capacity of one driver by lock.
+
+    ``surplus`` counts devices that packing would free.
+    """
 
     def __init__(self) -> None:
         self._sums: dict[KeyMap, Counter[tuple[str, Use | None]]] = {}
@@ -63,13 +69,17 @@ class _Locks:
 
 
 def _surplus(sums: Counter[tuple[str, Use | None]]) -> int:
-    """The entry without a name is the number of devices, and those without a use are totals."""
+    """Return how many devices of one lock would be clean if their claims were packed.
+
+    In ``sums``, the entry without a name is the number of devices, and entries without a use are total
+    capacities.
+    """
     capacities = ((sums[name, None], used) for (name, use), used in sums.items() if use is Use.USED)
     return surplus(sums["", None], capacities) if sums["", None] else 0
 
 
 class _Share(NamedTuple):
-    """What a pool adds to the sums, by the name of the gauge and its labels after the driver."""
+    """One pool's contribution to the gauges, keyed by gauge name and the labels after the driver."""
 
     nodes: tuple[str, ...]
     amounts: tuple[tuple[Labels, int], ...]
@@ -110,14 +120,17 @@ class CapacityMetrics:
         self._sums: dict[str, Counter[Labels]] = {}
         self._locks: dict[str, _Locks] = {}
         self._awaited: set[str] = set()
-        """Drivers with a counted wait and no noted pool. Pools are noted late while pods are being placed."""
+        """Drivers that have a wait-time sample but no pool yet.
+
+        `note_pool` is late while pods are being placed.
+        """
         self._waiting: WaitingPods = Counter()
         self._missing: Counter[str] = Counter()
         self._served: Counter[str] = Counter()
         self._changed = False
 
     def note_pool(self, pool: PoolId, devices: Sequence[DeviceUse] | None) -> None:
-        """Replace the share of a pool. None: the pool is gone."""
+        """Replace a pool's contribution to the driver's sums. ``devices`` is None if the pool was deleted."""
         self._awaited.discard(pool[0])
         sums = self._sums.setdefault(pool[0], Counter())
         locks = self._locks.setdefault(pool[0], _Locks())
@@ -155,7 +168,7 @@ class CapacityMetrics:
         self.show()
 
     def show(self) -> None:
-        """Update the gauges with all that was noted."""
+        """Update the gauges from the values that the ``note_*`` methods have stored."""
         if not self._changed:
             return
         self._changed = False

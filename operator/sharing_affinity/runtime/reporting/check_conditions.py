@@ -1,6 +1,6 @@
 """Shows the findings of :mod:`checks` in the conditions KeysEffective and ChecksPassed.
 
-Only those who may read claims may see values. So ChecksPassed has just codes and names.
+Only users who may read claims may see their values. So ChecksPassed has just codes and names.
 """
 
 from __future__ import annotations
@@ -22,14 +22,17 @@ _DOCTOR: Final = "run `sharing-affinity doctor`"
 
 
 class Checked(NamedTuple):
-    """The findings on one driver. ``gaps`` has a sentence for each required key that misses its setting."""
+    """The check results for one driver.
+
+    ``gaps`` describes each required key that does not read its setting.
+    """
 
     findings: Sequence[CheckResult]
     gaps: Sequence[str]
 
 
 def check(name: str, snapshot: Snapshot, more: Callable[[], bool]) -> Checked | None:
-    """Check one driver. None: ``more()`` was false before the end."""
+    """Run the configuration checks for one driver. Returns None if ``more()`` turns false before the end."""
 
     def pause() -> None:
         if not more():
@@ -46,7 +49,7 @@ def check(name: str, snapshot: Snapshot, more: Callable[[], bool]) -> Checked | 
 
 
 def conditions(checked: Checked | None) -> list[dict[str, Any]]:
-    """Return both conditions, without times."""
+    """Return the conditions KeysEffective and ChecksPassed, without timestamps."""
     if checked is None:
         message = f"the check did not finish; {_DOCTOR}"
         return [

@@ -44,7 +44,7 @@ State = tuple[str, str]
 
 @dataclass(slots=True)
 class _Pod:
-    """The condition that a pod has, the one that it should have, and when to write it."""
+    """The stored and the desired ClaimsAllocated condition of a pod, and when the next write is due."""
 
     uid: str
     stored: State | None = None
@@ -55,13 +55,13 @@ class _Pod:
 
 
 def find(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
-    """Find the operator's condition of a pod (raw JSON)."""
+    """Return the ClaimsAllocated condition of a pod (raw JSON), or None."""
     conditions = (pod.get("status") or {}).get("conditions") or ()
     return next((c for c in conditions if c.get("type") == CLAIMS_ALLOCATED), None)
 
 
 class PodConditions:
-    """Writes conditions while this replica leads.
+    """Writes the ClaimsAllocated condition of pending pods while this replica leads.
 
     A pod gets the condition after failing for ``settle`` seconds. There are at least ``repeat`` seconds
     between two writes for one pod. If ``enabled`` is false, existing conditions are removed.
@@ -88,7 +88,10 @@ class PodConditions:
         self._forbidden = False
 
     def observed(self, pod: PodKey, raw: Mapping[str, Any]) -> None:
-        """Note a pod from the watch. The condition of a pod with a node is outdated."""
+        """Record the condition that the watch shows on a pod.
+
+        A bound pod's condition is queued for removal.
+        """
         condition = find(raw)
         known = self._pods.get(pod)
         uid = raw["metadata"]["uid"]
@@ -110,12 +113,15 @@ class PodConditions:
             self.clear(pod)
 
     def gone(self, pod: PodKey) -> None:
-        """The pod was deleted."""
+        """Forget a pod, and drop any queued write of its condition."""
         self._pods.pop(pod, None)
         self._open.pop(pod, None)
 
     def failed(self, pod: PodKey, uid: str, reason: str, message: str, verdict: str = "") -> None:
-        """The pod's claims cannot be allocated now. ``verdict`` is what the message says about a rollout."""
+        """Queue the condition for a pod whose claims cannot be allocated now.
+
+        ``verdict`` is the part of the message about a stalled rollout.
+        """
         if not self._enabled:
             return
         known = self._pods.get(pod)
@@ -134,7 +140,7 @@ class PodConditions:
         known.verdict = verdict
 
     def clear(self, pod: PodKey) -> None:
-        """The pod's claims are allocated."""
+        """Queue the removal of a pod's condition, because its claims are allocated."""
         known = self._pods.get(pod)
         if known is None:
             return
@@ -147,7 +153,7 @@ class PodConditions:
             self._work.set()
 
     async def run(self) -> None:
-        """Write conditions until cancelled."""
+        """Write the queued pod conditions until cancelled."""
         while True:
             await self._work.wait()
             self._work.clear()

@@ -1,11 +1,11 @@
-"""Shows in each SharingAffinityDriver how far it is: conditions, and the number of its pools and devices.
+"""Writes the status of each SharingAffinityDriver: its conditions, and the number of pools and devices.
 
-The engine knows all of it. The leader asks after a change, at most every two seconds, and writes what differs
-by server-side apply. Without a change, it looks once a minute, and renews the heartbeat.
+The leader reads the status from the engine after a change, at most every two seconds. It writes a changed
+status by server-side apply. Without a change, it checks once a minute, and renews the heartbeat.
 
 An adoption is `Ready` without pools, and with a broken pool. Helm and Flux wait for this condition by
-default. Nodes that are scaled to 0, or one broken node, must not stop each release. Neither must a claim on
-which an extractor fails: the release that corrects the claim waits for `Ready` too.
+default. Nodes that are scaled to 0, or one broken node, must not block every Helm release. Neither must a
+claim on which an extractor fails: the Helm release that corrects the claim waits for `Ready` too.
 """
 
 from __future__ import annotations
@@ -31,7 +31,10 @@ from sharing_affinity.runtime.reporting.statuses import extractors_healthy, make
 
 INTERVAL: Final = 2.0
 CHECK: Final = 60.0
-"""Minimum and maximum seconds between two looks at a driver. No event says whether rules are served."""
+"""Minimum and maximum seconds between two status checks.
+
+No event shows whether DeviceTaintRules are served.
+"""
 _TOPICS: Final = (
     *(kind.kind for kind in (DRIVERS, TAINT_RULES, SLICES, METADATA, CLAIMS)),
     Topic.POOLS,
@@ -43,7 +46,10 @@ log = structlog.get_logger("driver conditions")
 
 
 def driver_view(status: DriverStatus, *, rules_served: bool, held_back: str = "") -> dict[str, Any]:
-    """``status`` of a SharingAffinityDriver, without times. ``held_back`` says why it has no fence."""
+    """Return the ``status`` of a SharingAffinityDriver, without timestamps.
+
+    ``held_back`` is the reason why the driver's adoption is held back, if it is.
+    """
     fenced, ready = _fenced(status, rules_served), _ready(status, rules_served)
     if held_back and status.accepted and not status.fenced:
         fenced = (
@@ -121,7 +127,10 @@ def _separated(status: DriverStatus) -> tuple[bool, str, str]:
 
 
 def _ready(status: DriverStatus, rules_served: bool) -> tuple[bool, str, str]:
-    """Helm and Flux wait for this condition. So it is also true without nodes, or with a broken pool."""
+    """Return status, reason and message of a driver's Ready condition.
+
+    Helm and Flux wait for this condition. So it is also true without nodes, or with a broken pool.
+    """
     if not status.accepted:
         return False, status.accepted_reason, status.accepted_message
     if not status.fenced:
@@ -147,9 +156,12 @@ def _withheld(status: DriverStatus, pool: str, reason: str, message: str) -> tup
 
 
 class DriverConditions:
-    """See the module. ``ask``, ``blind``, ``now`` and ``revisions`` are the controller's. ``failing`` takes
-    the number of drivers with failing extractors, and ``mixed`` the number of mixed devices by driver.
-    ``held_back`` is filled by `Fences`."""
+    """Keeps the status of each SharingAffinityDriver up to date while this replica leads.
+
+    ``ask``, ``blind``, ``now`` and ``revisions`` come from the `Controller`. ``failing`` receives the number
+    of drivers with failing extractors, and ``mixed`` the number of mixed devices by driver. `Fences` fills
+    ``held_back``.
+    """
 
     def __init__(
         self,
@@ -173,10 +185,10 @@ class DriverConditions:
         self._failing, self._now, self._wall = failing, now, wall
         self._revisions, self._mixed = revisions, mixed
         self._written: dict[str, LiveStatus] = {}
-        """What is stored, by UID."""
+        """The last written status of each SharingAffinityDriver, by UID."""
 
     async def run(self) -> None:
-        """Keep the conditions up to date until cancelled."""
+        """Keep the conditions of all SharingAffinityDrivers up to date until cancelled."""
         revisions, seen = self._revisions or Revisions(), UNSEEN
         found: tuple[DriverStatus, ...] = ()
         while True:

@@ -57,7 +57,7 @@ class _Event:
 
 
 class Recorder:
-    """Accepts Events at any rate and writes them within the budget."""
+    """Queues Events at any rate, and writes them within a rate limit."""
 
     def __init__(
         self,
@@ -88,7 +88,7 @@ class Recorder:
         self._remembered, self._fold, self._repeat = remembered, fold, repeat
 
     def emit(self, about: About, reason: str, note: str, *, warning: bool = True, decision: str = "") -> bool:
-        """Report ``note`` about an object. Never waits and never fails.
+        """Queue an Event with the message ``note`` about an object. Never waits and never fails.
 
         ``decision`` is the id of the decision in the log. Returns false if the Event is a repetition, or was
         dropped.
@@ -125,14 +125,17 @@ class Recorder:
         return True
 
     def withdraw(self, uid: str) -> None:
-        """Do not write the waiting Events about an object, because its problem is solved."""
+        """Drop the queued Events about an object, because its problem is solved."""
         if uid == self._writing:
             self._writing = ""
         for key in [key for key in self._queue if key[0].uid == uid]:
             self._forget(self._queue.pop(key))
 
     def _forget(self, event: _Event) -> None:
-        """The next Event with this text is not a repetition, unless one was written."""
+        """Forget the series of a dropped Event, so that the same text does not count as a repetition later.
+
+        A series that was already written is kept.
+        """
         key = (event.about, event.reason, event.note)
         if (series := self._known.get(key)) is not None and not series.name:
             del self._known[key]
@@ -161,7 +164,7 @@ class Recorder:
                 log.debug("event not written", about=about, problem=str(error))
 
     def _keep(self, event: _Event) -> None:
-        """Queue a refused Event behind the others, because the limit may be that of its namespace alone."""
+        """Queue a throttled Event behind the others, because the limit may apply only to its namespace."""
         key = (event.about, event.reason)
         if self._writing == event.about.uid:
             self._queue.setdefault(key, event)
@@ -169,7 +172,7 @@ class Recorder:
             self._forget(event)
 
     async def flush(self, seconds: float) -> None:
-        """Wait for waiting Events to be written."""
+        """Wait until all queued Events are written, for at most ``seconds``."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await self._rest.wait()

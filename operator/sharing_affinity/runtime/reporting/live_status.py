@@ -21,11 +21,14 @@ from sharing_affinity.runtime.reporting.statuses import keep_times
 from sharing_affinity.runtime.reporting.views import apply_status
 
 HEARTBEAT: Final = 50.0
-"""Seconds until a heartbeat is due. Writers look once a minute anyway, so it needs no timer of its own."""
+"""Seconds until the status heartbeat is due again. Callers check once a minute, so no timer is needed."""
 
 
 class LiveStatus:
-    """The status of one object during one term. ``now`` times the heartbeats, and ``wall`` stamps them."""
+    """Writes the status of one object with a heartbeat, during one leadership term.
+
+    ``now`` is the clock that schedules heartbeats, and ``wall`` provides their timestamps.
+    """
 
     def __init__(
         self, client: Client, kind: Kind, now: Callable[[], float], wall: Callable[[], float]
@@ -35,11 +38,14 @@ class LiveStatus:
         self._due = -math.inf
 
     def is_shown(self, status: Mapping[str, Any]) -> bool:
-        """Whether this status, which has no times, is stored with a recent heartbeat."""
+        """Return whether ``status`` (without timestamps) is already stored, with a recent heartbeat."""
         return status == self._written and self._now() < self._due
 
     async def write(self, name: str, uid: str, status: Mapping[str, Any]) -> None:
-        """Add the times, and write the status. Raises `ApiError`, `NoAnswerError`."""
+        """Add transition times and the heartbeat, and write the status.
+
+        Raises `ApiError`, `NoAnswerError`.
+        """
         stored: Mapping[str, Any] = await self._client.request("GET", self._kind.item("", name))
         known, stamp = (stored.get("status") or {}).get("conditions") or (), format_time(self._wall())
         conditions = keep_times(status["conditions"], known, stamp)

@@ -104,7 +104,7 @@ class Metrics:
             "repacked_devices", "Devices that waiting pods got by repacking."
         )
         self.repacked = 0, 0
-        """The values of these two counters, devices first."""
+        """The number of devices that repacking has freed, and the number of pods that it has moved."""
         waits = self._histogram(
             "pod_wait_seconds",
             "Time from a pod's creationTimestamp until the allocations of its claims are written.",
@@ -231,12 +231,12 @@ class Metrics:
         self.unreconstructable_devices.inc(now[1] - before[1])
 
     def count_excluded(self, excluded: Excluded) -> None:
-        """Count the devices that a decision excluded, by the two reasons of the KEP."""
+        """Count the devices that a decision excluded, for a lock conflict or for missing affinity keys."""
         self.lock_conflicts.inc(excluded.conflicts)
         self.no_keys.inc(excluded.no_keys)
 
     def count_starts(self, *, warm: int, cold: int) -> None:
-        """Count the warm and cold starts of a stored allocation."""
+        """Count allocated clean devices that already had the claim's setting (warm), or did not (cold)."""
         self._device_starts.labels("warm").inc(warm)
         self._device_starts.labels("cold").inc(cold)
 
@@ -246,7 +246,7 @@ class Metrics:
             self.parked_pods.labels(reason.value).set(numbers[reason])
 
     def show_review(self, review: Review) -> None:
-        """Count what has happened to the plans of waiting pods."""
+        """Update the preemption and repacking metrics from a review of the plans."""
         self.closed_devices.set(review.closed)
         self.closings.inc(review.closings)
         self._moved_pods.inc(review.moved)
@@ -284,7 +284,7 @@ class Metrics:
             gauge.labels(name).set(value)
 
     def forget_node_group(self, name: str) -> None:
-        """Remove the series of a group. Idempotent."""
+        """Remove the metric series of a node group. Idempotent."""
         if name in self._shown_groups:
             self._shown_groups.remove(name)
             for gauge in self._groups.values():

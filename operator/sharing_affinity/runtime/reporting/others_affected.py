@@ -1,6 +1,8 @@
-"""Keeps the conditions of each SharingAffinityDriver that need a look at all workloads.
+"""Updates the conditions of each SharingAffinityDriver that need a scan of all workloads.
 
-OthersAffected says which workloads wait because of it. Two more are in :mod:`check_conditions`.
+OthersAffected lists the workloads whose pods wait because the driver is adopted. Two more conditions are in
+:mod:`check_conditions`. All are first written before the devices are fenced. They come from a *replay*, which
+checks the existing workloads against the adopted driver, and which may hold the fence back.
 
 They are first written before the devices are fenced, which the same replay may hold back.
 
@@ -46,12 +48,12 @@ Ask = Callable[[Callable[[Engine], Any]], Awaitable[Any]]
 
 FIELD_MANAGER: Final = "sharing-affinity-fence"
 LIMIT: Final = 30.0
-"""Maximum seconds of a replay, without its rests. Expensive claims must not delay a fence for ever."""
+"""Maximum seconds for a scan of the workloads, without its pauses. Costly claims must not block a fence."""
 PAUSE: Final = 20.0
 SHARE: Final = 0.01
-"""Minimum seconds between two replays for an unchanged object, and their maximum share of the time."""
+"""Minimum seconds between two workload scans for an unchanged driver, and their maximum share of the time."""
 RESTART_GAP: Final = 5.0
-"""Seconds for which a stranded workload still counts. A controller may be about to create its next pod."""
+"""Seconds for which a workload still counts as stranded. Its controller may be about to create a new pod."""
 NOTES: Final = 5
 """Maximum number of DeviceClasses in the message of a condition that is False."""
 _TOPICS: Final = (Topic.OBJECTS, Topic.POOLS)
@@ -60,7 +62,7 @@ log = structlog.get_logger("others affected")
 
 
 def condition(outlook: Outlook) -> dict[str, Any]:
-    """The condition, without times."""
+    """Return the OthersAffected condition for the result of a workload scan, without timestamps."""
     unfinished = "" if outlook.complete else "The check did not finish; run `sharing-affinity preflight -f`. "
     if outlook.effects:
         message = unfinished + summary(outlook.effects)
@@ -74,7 +76,10 @@ def condition(outlook: Outlook) -> dict[str, Any]:
 
 
 class _Replayed(NamedTuple):
-    """``versions`` stands for the templates and controllers, which are not watched."""
+    """The cached result of the last workload scan for a driver.
+
+    ``versions`` is a hash of the versions of the templates and controllers, which are not watched.
+    """
 
     seen: int
     versions: int
@@ -95,8 +100,11 @@ def _versions(raws: Iterable[Mapping[str, Any]]) -> int:
 
 
 class OthersAffected:
-    """``ask``, ``now``, ``blind``, ``revisions`` and ``spare_time`` are the controller's. ``leading`` is
-    asked before each write and in a replay."""
+    """Scans the workloads for each SharingAffinityDriver, and writes the resulting conditions.
+
+    ``ask``, ``now``, ``blind``, ``revisions`` and ``spare_time`` come from the `Controller`. ``leading`` is
+    called before each write and during a scan.
+    """
 
     def __init__(
         self,
@@ -114,7 +122,7 @@ class OthersAffected:
         self._metrics, self._blind, self._revisions = metrics, blind, revisions
         self._spare_time = spare_time
         self._due: dict[tuple[str, int], float] = {}
-        """When to replay again, by UID and generation."""
+        """When to scan the workloads again, by the UID and generation of the SharingAffinityDriver."""
         self._last: dict[tuple[str, int], _Replayed] = {}
         self._stranded: dict[tuple[str, int], _Stranded] = {}
         self._gaps: dict[str, int] = {}
@@ -168,7 +176,7 @@ class OthersAffected:
         spare_time: SpareTime | None,
         is_first: bool,
     ) -> tuple[Outlook, Checked | None, float]:
-        """Returns the outlook, the findings, and the seconds that they cost.
+        """Scan the workloads for one driver. Returns the effects, the check results, and the cost in seconds.
 
         Raises `ApiError`, `NoAnswerError`.
         """
@@ -228,10 +236,10 @@ class OthersAffected:
         *,
         is_first: bool = False,
     ) -> Outlook:
-        """Replay and write the condition. Raises `ApiError`, `NoAnswerError`.
+        """Scan the workloads for one driver, write its conditions, and return the effects of its adoption.
 
-        If the fence ``is_first``, so that kube-scheduler still serves the driver, this also finds the
-        workloads that it would strand.
+        With ``is_first``, kube-scheduler still serves the driver. Then the scan also finds the workloads that
+        could not replace a pod after the fence. Raises `ApiError`, `NoAnswerError`.
         """
         until = self._now() + LIMIT
         while self._blind() and self._leading() and self._now() < until:  # noqa: ASYNC110 - another thread's
@@ -248,7 +256,7 @@ class OthersAffected:
         return self._with_recent(outlook, (uid, generation)) if is_first else outlook
 
     def _with_recent(self, outlook: Outlook, key: tuple[str, int]) -> Outlook:
-        """Remember the stranded workloads of an adoption, and keep them for `RESTART_GAP`."""
+        """Return ``outlook`` with the stranded workloads last found within `RESTART_GAP` seconds."""
         last = self._stranded.get(key, _Stranded())
         if outlook.stranded:
             last = _Stranded(outlook.stranded, self._now())

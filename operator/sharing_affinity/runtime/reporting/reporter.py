@@ -44,14 +44,17 @@ from sharing_affinity.runtime.reporting.views import Restorer
 from sharing_affinity.runtime.reporting.waits import WaitingCount, Waits
 
 VIEWS: Final = 0.5
-"""Seconds from the last update of the views, and from the last placement, to the next update."""
+"""Seconds from the last update of pool and slice status, and from the last placement, to the next update."""
 BUSY_VIEWS: Final = 60.0
-"""Seconds between two updates while pods are being placed, or allocations are being written. With `Spread`,
-each pod changes another view, which costs the API server a third as much as the pod itself."""
+"""Seconds between two updates of pool and slice status while pods are being placed or allocations written.
+
+With `Spread`, each pod changes another SharingAffinityPool, which costs the API server a third as much as the
+pod itself.
+"""
 FIGURES: Final = 0.5
 """Seconds between two updates of the metrics that are read from the engine."""
 STANDBY_RETENTION: Final = 30.0
-"""Seconds for which a standby keeps notices. During this time there may be no leader."""
+"""Seconds for which a standby keeps unreported Events. During this time there may be no leader."""
 
 LISTED_CLAIMS: Final = 16
 """Maximum number of claims in one line of the log."""
@@ -60,7 +63,7 @@ log = structlog.get_logger("allocation")
 
 
 class Views(Protocol):
-    """Writes views; see :class:`sharing_affinity.runtime.reporting.views.Views`."""
+    """The writer of pool and slice status; see :class:`sharing_affinity.runtime.reporting.views.Views`."""
 
     def show_pools(self, wanted: Iterable[PoolId], table: Iterable[PoolLocks]) -> None: ...
 
@@ -87,7 +90,7 @@ class Shown:
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """The pools and slices to show next."""
+    """The pools and slices whose status has to be read from the engine and written next."""
 
     pools: tuple[PoolId, ...]
     slices: tuple[str, ...]
@@ -95,7 +98,10 @@ class Wanted:
     clock: Callable[[], float]
 
     def look_up(self, engine: Engine, until: float) -> Shown:
-        """Ask the engine until the time is over. The next turn continues."""
+        """Return the state of as many pools and slices as can be read by ``until``.
+
+        The next turn continues.
+        """
         shown = Shown(waiting=engine.waiting(), pending=engine.pending())
         for pool in self.pools:
             if self.clock() >= until:
@@ -112,7 +118,7 @@ class Wanted:
 
 
 class Reporting:
-    """The control loop calls these methods with changes and decisions."""
+    """Turns the changes and decisions of the control loop into Events, conditions, metrics and log lines."""
 
     def __init__(
         self,
@@ -132,7 +138,7 @@ class Reporting:
         """By SharingAffinitySlice: the stored uid, generation and status."""
         self._failing: set[str] = set()
         self._blocked: dict[PoolId, frozenset[str]] = {}
-        """Unreconstructable devices that are in the log."""
+        """By pool, the Unreconstructable devices that were already logged."""
         self._cordoned: set[str] = set()
         self._waits, self._count = Waits(), WaitingCount(clock)
         self._looked_at = self._counted_at = 0.0
@@ -178,7 +184,7 @@ class Reporting:
             self._pools.update(dict.fromkeys(self._metrics.capacity.pools_on(name)))
 
     def _note_failing(self, name: str, status: Mapping[str, Any]) -> None:
-        """Count the slices with a stored condition that extractors fail."""
+        """Update the metric of SharingAffinitySlices whose stored ExtractorsHealthy condition is False."""
         if failing_extractors(status.get("conditions") or ()) is not None:
             self._failing.add(name)
         else:
@@ -186,7 +192,7 @@ class Reporting:
         self._metrics.failing_slices.set(len(self._failing))
 
     def changed(self, changes: Changes) -> None:
-        """Update pools and slices, and report refused objects."""
+        """Queue status updates for changed pools and slices. Log and count objects that cannot be read."""
         self._pools.update(dict.fromkeys(changes.pools))
         self._slices.update(dict.fromkeys(changes.slices))
         for problem in changes.problems:
@@ -196,7 +202,10 @@ class Reporting:
     # --- decisions ------------------------------------------------------------------------------------------
 
     def placed(self, decided: Decided) -> str:
-        """Count a placement. Returns the id of the decision for log and Events."""
+        """Count a pod's placement, and drop its queued Events.
+
+        Returns a decision id for the log and Events.
+        """
         placed = decided.decision
         assert isinstance(placed, Placed)
         self._recorder.withdraw(placed.pod_uid)
@@ -230,7 +239,7 @@ class Reporting:
                 self._conditions.clear(pod)
 
     def allocated(self, placed: Placed, decision: str) -> None:
-        """All claims of the decision are written."""
+        """Log that a pod's claims are all written, record its wait time, and clear its condition."""
         self._conditions.clear(placed.pod)
         results = [result for write in placed.writes for result in write.record.results]
         if (seconds := self._waits.allocated(placed.pod, time.time())) is not None:
@@ -250,8 +259,11 @@ class Reporting:
         *,
         verdict: str = "",
     ) -> None:
-        """Report why a pod is pending: in its condition, in the log, and in an Event on the pod and on the
-        claim to change. Log and Event have the id of the decision. Repetitions are only counted."""
+        """Report why a pod is pending: in its condition, in the log, and in Events on the pod and the claim.
+
+        ``claim`` is the claim that the user has to change. Log and Events have the id of the decision.
+        Repetitions are only counted.
+        """
         decision = decision or self._new_id()
         self._conditions.failed(pod, uid, reason, message, verdict)
         is_new = self._recorder.emit(About("Pod", *pod, uid), reason, message, decision=decision)
@@ -267,7 +279,10 @@ class Reporting:
     # --- notices --------------------------------------------------------------------------------------------
 
     def noticed(self, notices: Iterable[Notice], *, leading: bool) -> None:
-        """Write Events about notices. If another replica may do this, keep them for a while."""
+        """Write an Event for each notice.
+
+        A replica that is not ``leading`` keeps them for a while instead.
+        """
         if leading:
             self.tell(notices)
             return
@@ -284,11 +299,11 @@ class Reporting:
     # --- leadership -----------------------------------------------------------------------------------------
 
     def read_views(self, pools: Iterable[PoolId], restorer: Restorer) -> None:
-        """Start to read the stored views, for a replica that is taking over. Call this before `lead`."""
+        """Start reading the stored SharingAffinityPools during a take-over. Call this before `lead`."""
         self._views.lead(pools, restorer)
 
     def lead(self, pools: Iterable[PoolId]) -> None:
-        """This replica is the leader now: show everything, and report the kept notices."""
+        """Start reporting as the leader: update all pools and slices, and write the retained Events."""
         self._leads = True
         self._metrics.leader.set(1)
         self.noticed((), leading=False)
@@ -297,7 +312,7 @@ class Reporting:
         self._mark_all(pools)
 
     def show_all(self, pools: Iterable[PoolId]) -> None:
-        """Show everything again. Only views that were deleted or have changed are written."""
+        """Queue all pools and slices for a status update. Only deleted or changed objects are written."""
         pools = tuple(pools)
         self._views.lead(pools)
         self._mark_all(pools)
@@ -307,7 +322,7 @@ class Reporting:
         self._slices.update(dict.fromkeys(self._stored))
 
     def stand_by(self) -> None:
-        """Another replica is the leader, and shows everything."""
+        """Drop the queued status updates and reset the leader's metrics, because another replica leads."""
         if self._leads:
             self._leads = False
             self._count = WaitingCount(self._clock)
@@ -318,7 +333,7 @@ class Reporting:
     # --- views and figures ----------------------------------------------------------------------------------
 
     def due(self, *, busy: bool) -> Wanted | None:
-        """The pools and slices to look up now, if any."""
+        """Return the pools and slices to read from the engine now, or None if no update is due."""
         now = self._clock()
         views = now >= self._views_at(busy=busy)
         if not views and now - self._counted_at < FIGURES:
@@ -328,7 +343,7 @@ class Reporting:
         return Wanted(pools, slices, self._count, self._clock)
 
     def rests(self) -> float:
-        """Seconds until the next update."""
+        """Return the seconds until the next update of pool and slice status; infinity if none is queued."""
         if not self._pools and not self._slices:
             return float("inf")
         return max(0.01, self._views_at(busy=False) - self._clock())
@@ -350,7 +365,7 @@ class Reporting:
             self._metrics.feed_lists.labels(feed.kind.kind).set(feed.status.lists)
 
     def _warn_of_unknown_locks(self, pool: PoolId, table: Iterable[PoolLocks]) -> None:
-        """Log each device once that takes no new claims because the keys of its claims are unknown."""
+        """Log one warning for each device that takes no new claims because its lock is unknown."""
         found = {
             device.device: device
             for locks in table
@@ -372,7 +387,7 @@ class Reporting:
             self._blocked.pop(pool, None)
 
     def show(self, shown: Shown) -> None:
-        """Pass the state of pools and slices to the writers."""
+        """Queue the status writes for these pools and slices, and update their metrics."""
         for pool, table in shown.pools.items():
             self._pools.pop(pool, None)
             self._views.show_pools([pool], table)

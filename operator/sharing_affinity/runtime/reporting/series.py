@@ -12,7 +12,10 @@ UNKNOWN: Final = "(unknown)"
 
 
 class BoundedLabel:
-    """Gives the first ``most`` names a label value of their own. A name keeps it while it is in use."""
+    """Limits a metric label to ``most`` distinct values. Further names share the value ``(other)``.
+
+    A name keeps its own value while it is in use.
+    """
 
     def __init__(self, most: int) -> None:
         self._most = most
@@ -24,14 +27,14 @@ class BoundedLabel:
         return name if name in self._own else OTHER if name else UNKNOWN
 
     def keep(self, names: Collection[str]) -> set[str]:
-        """Free the values of all other names, and return them."""
+        """Free the label values of all names that are not in ``names``. Returns the freed names."""
         freed = self._own.difference(names)
         self._own -= freed
         return freed
 
 
 class Series:
-    """All series of one gauge."""
+    """Sets the labelled series of one gauge, and removes the series that no longer apply."""
 
     def __init__(self, gauge: Gauge) -> None:
         self._gauge = gauge

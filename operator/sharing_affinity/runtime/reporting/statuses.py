@@ -1,4 +1,4 @@
-"""What the status of a SharingAffinityPool or a SharingAffinitySlice says. All functions are pure."""
+"""Builds the status of SharingAffinityPools and SharingAffinitySlices. All functions are pure."""
 
 from __future__ import annotations
 
@@ -19,12 +19,14 @@ from sharing_affinity.engine.types import NODE_DOWN, WITHDRAWN
 HOLDERS: Final = 16
 DEVICES: Final = 1024
 ROOM: Final = 600 * 1024
-"""Maximum size of the devices in a view, in bytes. etcd accepts 1.5 MiB, and the API server adds managed
-fields."""
+"""Maximum bytes of ``status.devices`` in a pool.
+
+etcd accepts 1.5 MiB, and the API server adds managed fields.
+"""
 
 
 def pool_status(locks: PoolLocks) -> dict[str, Any]:
-    """The ``status`` of a pool's view, without times."""
+    """Return the ``status`` of a SharingAffinityPool, without timestamps."""
     # Held devices come first, because people look for these.
     devices = sorted(locks.devices, key=lambda device: (not device.holders, natural_order(device.device)))
     # A device without holders on a down node is not clean for any pod.
@@ -55,7 +57,7 @@ def pool_status(locks: PoolLocks) -> dict[str, Any]:
 def slice_conditions(
     status: SliceStatus, generation: int, stored: Iterable[Mapping[str, Any]] = ()
 ) -> list[dict[str, Any]]:
-    """The conditions of a SharingAffinitySlice with this ``metadata.generation``, without times."""
+    """Return the conditions of a SharingAffinitySlice at this ``metadata.generation``, without timestamps."""
     healthy = extractors_healthy(status.failures or ())
     before = failing_extractors(stored)
     if status.failures is None and before is not None and before.get("observedGeneration") == generation:
@@ -75,7 +77,7 @@ def slice_conditions(
 
 
 def extractors_healthy(failures: Sequence[Failure]) -> dict[str, Any]:
-    """The condition ExtractorsHealthy."""
+    """Return the condition ExtractorsHealthy, which is False if extractors fail on claims."""
     if not failures:
         message = "no extractor fails on a claim"
         return make_condition(reasons.EXTRACTORS_HEALTHY, True, ExtractorReason.HEALTHY, message)
@@ -94,7 +96,7 @@ def extractors_healthy(failures: Sequence[Failure]) -> dict[str, Any]:
 
 
 def failing_extractors(conditions: Iterable[Mapping[str, Any]]) -> Mapping[str, Any] | None:
-    """The condition of a SharingAffinitySlice that extractors fail, or None."""
+    """Return the ExtractorsHealthy condition if its status is False, else None."""
     failing = (reasons.EXTRACTORS_HEALTHY, "False")
     return next((c for c in conditions if (c.get("type"), c.get("status")) == failing), None)
 
@@ -102,7 +104,7 @@ def failing_extractors(conditions: Iterable[Mapping[str, Any]]) -> Mapping[str, 
 def keep_times(
     wanted: list[dict[str, Any]], stored: Iterable[Mapping[str, Any]], now: str
 ) -> list[dict[str, Any]]:
-    """Add a lastTransitionTime to ``wanted``: the stored one if the status is the same."""
+    """Return the ``wanted`` conditions with a lastTransitionTime, which stays while the status stays."""
     known = {condition.get("type"): condition for condition in stored}
     result = []
     for condition in wanted:
@@ -143,7 +145,7 @@ def _setting(keys: KeyMap) -> str:
 
 
 def _listed(devices: Iterable[DeviceLock]) -> Iterator[dict[str, Any]]:
-    """As many devices as fit into a view."""
+    """Yield the status entries of as many devices as fit into a SharingAffinityPool."""
     room = ROOM
     for device in devices:
         view = _device(device)

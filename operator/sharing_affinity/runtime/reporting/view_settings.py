@@ -10,20 +10,25 @@ from sharing_affinity.engine import DeviceState
 from sharing_affinity.runtime.reporting.statuses import DEVICES, ROOM
 
 HASH: Final = "extractorsHash"
-"""The field that a status has if its pool keeps its setting."""
+"""The status field that a SharingAffinityPool has only if its devices keep their setting."""
 _OF_DEVICE: Final = ("lastSetting", "retention")
 
 
 def is_same(stored: Mapping[str, Any], status: Mapping[str, Any]) -> bool:
-    """Whether a status needs no write. A retention alone causes none: it changes with each pod that ends, and
-    differs between replicas."""
+    """Return whether a pool's new status equals the stored status, so that no write is needed.
+
+    ``retention`` is ignored: it changes with each pod that ends, and differs between replicas.
+    """
     if HASH not in status or HASH not in stored:
         return stored == status
     return _without_of_devices(stored, "retention") == _without_of_devices(status, "retention")
 
 
 def with_unpublished(status: dict[str, Any], stored: Mapping[str, Any]) -> dict[str, Any]:
-    """Keep the stored last settings of the devices that an incomplete pool lacks, for the next leader."""
+    """Return ``status`` plus the stored last settings of devices that an incomplete pool does not list now.
+
+    The next leader needs these settings.
+    """
     if HASH not in status or stored.get(HASH) != status[HASH]:
         return status
     listed = {device["name"] for device in status["devices"]}

@@ -1,8 +1,8 @@
 """Writes the SharingAffinityPool of each pool, and the conditions of each SharingAffinitySlice.
 
-These views are for people. A new leader takes only the last settings of devices from them, and writes no view
-before it has done so. Claim writes come first: each view is written at most once a second, and only its last
-state.
+These *views* are for users to read. A new leader takes only the last settings of devices from them, and
+writes no view before it has done so. Claim writes come first: each view is written at most once a second, and
+only its last state.
 
 `Views` writes by server-side apply, so a view that was edited or deleted is restored.
 """
@@ -35,7 +35,7 @@ log = structlog.get_logger("views")
 
 
 def view_name(driver: str, pool: str) -> str:
-    """The name of a pool's view: a readable prefix and a hash of driver and pool."""
+    """Return the name of a SharingAffinityPool: a readable prefix and a hash of driver and pool."""
     digest = hashlib.sha256(f"{driver}\0{pool}".encode()).hexdigest()[:10]
     readable = re.sub(r"[^a-z0-9.-]+", "-", f"{pool}-{driver}".lower())
     readable = re.sub(r"\.[.-]+|-+\.", ".", readable).strip("-.")[:200].strip("-.") or "pool"
@@ -67,7 +67,7 @@ async def apply_status(
 
 
 class Restorer(Protocol):
-    """Takes the views that have last settings; see :mod:`last_settings`."""
+    """Receives the stored SharingAffinityPools that have last settings; see :mod:`last_settings`."""
 
     async def restore(self, views: Sequence[Mapping[str, Any]]) -> Collection[PoolId]: ...
 
@@ -75,7 +75,10 @@ class Restorer(Protocol):
 
 
 class Views:
-    """Writes views while this replica leads. `show_pools` and `show_slice` take the states."""
+    """Writes SharingAffinityPools and the conditions of SharingAffinitySlices while this replica leads.
+
+    `show_pools` and `show_slice` queue the writes.
+    """
 
     def __init__(
         self,
@@ -99,7 +102,10 @@ class Views:
         self._work = asyncio.Event()
 
     def show_pools(self, wanted: Iterable[PoolId], table: Iterable[PoolLocks]) -> None:
-        """Show the pools ``wanted``. A pool that is not in the table was deleted."""
+        """Queue a write of the SharingAffinityPools ``wanted``.
+
+        A pool that is not in ``table`` is deleted.
+        """
         present = {(locks.driver, locks.pool): locks for locks in table}
         for pool in wanted:
             self._pools[pool] = present.get(pool)
@@ -108,17 +114,19 @@ class Views:
     def show_slice(
         self, name: str, uid: str, generation: int, stored: Mapping[str, Any], status: SliceStatus
     ) -> None:
-        """Show a SharingAffinitySlice. ``stored`` is its current status."""
+        """Queue a write of the conditions of a SharingAffinitySlice. ``stored`` is its current status."""
         self._slices[name] = (uid, generation, stored, status)
         self._work.set()
 
     def forget_slice(self, uid: str) -> None:
-        """A SharingAffinitySlice was deleted."""
+        """Forget the written conditions of a deleted SharingAffinitySlice."""
         self._conditions.pop(uid, None)
 
     def lead(self, present: Iterable[PoolId], restorer: Restorer | None = None) -> None:
-        """This replica is the leader now, and gets all states again. ``present`` are the pools that exist.
-        ``restorer`` gets the stored views until all have been read once."""
+        """Empty the write queue, and read the stored SharingAffinityPools before the next write.
+
+        A new leader calls this, and then queues all states again. ``present`` are the pools that exist.
+        """
         # A write of the last term may still be in progress. If it fails, its state goes to the old queue.
         self._pools, self._slices = {}, {}
         self._unread = frozenset(present)
@@ -126,8 +134,10 @@ class Views:
         self._work.set()
 
     async def run(self) -> None:
-        """Write views until cancelled. Without leadership the queue is dropped, because a new leader shows
-        everything again."""
+        """Write the queued pools and slice conditions until cancelled.
+
+        A replica that does not lead drops the queue, because a new leader queues everything again.
+        """
         while True:
             await self._work.wait()
             self._work.clear()
@@ -165,7 +175,12 @@ class Views:
                 self._work.set()
 
     async def _read(self, present: frozenset[PoolId]) -> bool:
-        """Read the stored views, so that only changed ones are written. Views of deleted pools go."""
+        """List the stored SharingAffinityPools, so that only changes are written.
+
+        Returns whether it succeeded.
+
+        Objects whose pool is not ``present`` are queued for deletion.
+        """
         stored: dict[PoolId, Any] = {}
         restorer = self._restorer
         try:
@@ -265,7 +280,7 @@ class Views:
 
 
 def _has_last_settings(view: Mapping[str, Any]) -> bool:
-    """Whether a view is of a pool that keeps its setting. A copy under another name does not count."""
+    """Return whether a SharingAffinityPool stores last settings. A copy under another name does not count."""
     spec, status = view["spec"], view.get("status") or {}
     return view_settings.HASH in status and view["metadata"]["name"] == view_name(
         spec["driver"], spec["pool"]

@@ -14,15 +14,18 @@ from sharing_affinity.engine.reports.waiting import Waiting
 from sharing_affinity.runtime.reporting.capacity_metrics import WaitingPods
 
 SLICE: Final = 0.005
-"""Seconds of counting for each update of the metrics."""
+"""Maximum seconds spent on counting waiting pods, for each update of the metrics."""
 LOOK: Final = 1.0
-"""Seconds between two looks at the undecided pods."""
+"""Seconds between two reads of the pods that wait for a decision."""
 WINDOW: Final = 60.0
-"""Minimum seconds for which a long turn is shown, so that a scrape sees it."""
+"""Minimum seconds for which the metric shows a long turn of the control loop, so that a scrape sees it."""
 
 
 class WaitingCount:
-    """Counts in slices, because thousands of different pods may wait. Runs in the engine's thread."""
+    """Counts the waiting pods by cause, in short steps because there may be thousands.
+
+    For the engine's thread.
+    """
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -30,7 +33,10 @@ class WaitingCount:
         self._pods: WaitingPods = Counter()
 
     def advance(self, engine: Engine) -> WaitingPods | None:
-        """Count for a moment. Returns the result if the count has ended; the next call begins a new one."""
+        """Count waiting pods for one time slice. Returns the totals if the count is complete, else None.
+
+        The call after a complete count begins a new count.
+        """
         until = self._clock() + SLICE
         if self._steps is None:
             self._steps, self._pods = engine.waiting_pods(), Counter()
@@ -43,18 +49,21 @@ class WaitingCount:
 
 
 class Delays:
-    """Measures whether the engine keeps up. Any thread may read the figures, which grow during a stall."""
+    """Measures the age of the oldest undecided pod, and the longest turn of the control loop.
+
+    Any thread may read the values. They keep growing while the engine is stalled.
+    """
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._undecided: dict[PodKey, float] = {}
-        """Since when each pod is known to wait. Its creationTimestamp would count gates and refusals too."""
+        """When each pod was first seen undecided. Its creationTimestamp would include gates and refusals."""
         self._looked_at = self._oldest = self._began = inf
         self._turns: dict[float, float] = {}
-        """The longest turn by window."""
+        """The duration of the longest turn in each time window of `WINDOW` seconds."""
 
     def follow(self, engine: Engine, decided: Iterable[Decided], *, deciding: bool) -> None:
-        """Note the result of a turn, in the engine's thread."""
+        """Update the set of undecided pods after a turn of the control loop. Runs in the engine's thread."""
         if self._undecided:
             for one in decided:
                 if isinstance(one.decision, Placed) or one.decision.reason is not Reason.EXTRACTION_PENDING:
@@ -82,12 +91,15 @@ class Delays:
 
 
 class Waits:
-    """The time from the creationTimestamp of a pod until its allocations are written."""
+    """Measures the time from the creationTimestamp of a pod until its allocations are written."""
 
     def __init__(self) -> None:
         self._unbound: dict[PodKey, str] = {}
         self._placed: dict[PodKey, str] = {}
-        """Kept apart, because the watch may show the bind before the write has ended."""
+        """Creation times of placed pods.
+
+        Kept separately, because the watch may show the bind before the write ends.
+        """
 
     def observed(self, pod: PodKey, raw: Mapping[str, Any]) -> None:
         spec = raw.get("spec") or {}

@@ -1,1 +1,1 @@
-"""Runs the plans for missing nodes, and writes the placeholders and status of node groups."""
+"""Runs scale-up planning, and writes the placeholder pods and the status of node groups."""

@@ -19,7 +19,7 @@ from sharing_affinity.runtime.scaling.placeholder_writes import Problem
 def group_status(
     fleet: Fleet, orders: Orders, waiting: int, problem: Problem | None, now: float
 ) -> dict[str, Any]:
-    """``status`` without the times of conditions."""
+    """Return the ``status`` of a SharingAffinityNodeGroup, without the timestamps of its conditions."""
     group, paused = fleet.group, now < orders.pause.until
     if problem is None and paused:
         until = format_time(orders.pause.until)

@@ -1,7 +1,7 @@
-"""Creates and deletes the placeholders of a node group. Each write may be repeated.
+"""Creates and deletes the placeholder pods of a node group. Each write may be repeated.
 
-Ask pods are listed again before new ones are created, so an outdated watch cannot exceed `maxNodes`. Their
-names are numbered, so a repeated request creates no second pod.
+Ask pods, which make an autoscaler add a node, are listed again before more are created, so an outdated watch
+cannot exceed `maxNodes`. Their names are numbered, so a repeated request creates no second pod.
 """
 
 from __future__ import annotations
@@ -37,17 +37,23 @@ REMEDY: Final = "set the Helm value autoscaling.enabled=true, or apply manifests
 GATES_REMEDY: Final = "exempt the namespace from the webhook (Kueue: managedJobsNamespaceSelector)"
 _PROBED_NODE: Final = "probe.sharingaffinity.invalid"
 _PER_ROUND: Final = 50
-"""Maximum number of pods of one kind to create in a round. So many keep pods do not delay an ask pod."""
+"""Maximum number of placeholder pods of one role to create in a round, so that no role delays a scale-up."""
 _AT_ONCE: Final = 8
 _AFTER_REFUSAL: Final = 5.0
 _AFTER_END: Final = 30.0
-"""Seconds until a node's placeholder is created again. A kubelet at its limit of pods ends each at once."""
+"""Seconds until a node's placeholder pod is created again: after a refusal, and after the pod has ended.
+
+A kubelet at its limit of pods ends each new pod at once.
+"""
 
 Problem = tuple[GroupReason, str]
 
 
 class PlaceholderWrites:
-    """Methods raise `ApiError` and `NoAnswerError`. ``leading`` is asked before each write."""
+    """Creates and deletes the placeholder pods that make an autoscaler add or keep nodes.
+
+    Methods raise `ApiError` and `NoAnswerError`. ``leading`` is called before each write.
+    """
 
     def __init__(
         self,
@@ -62,7 +68,7 @@ class PlaceholderWrites:
         self._resting: dict[str, float] = {}
 
     async def problem(self, group: NodeGroup) -> Problem | None:
-        """Find out whether placeholders would be refused. Nothing is stored."""
+        """Return why the API server would refuse the group's placeholder pods, or None. Nothing is stored."""
         namespace = self.placeholders.namespace
         for verb in ("create", "delete", "get", "list"):
             if not await is_allowed(self._client, verb=verb, resource="pods", namespace=namespace):
@@ -95,7 +101,10 @@ class PlaceholderWrites:
         return None
 
     async def carry_out(self, fleet: Fleet, orders: Orders) -> int:
-        """Return the number of new ask pods."""
+        """Create and delete placeholder pods as ``orders`` says.
+
+        Returns the number of newly requested nodes.
+        """
         await _all(self._delete(pod.meta.name, pod.meta.uid) for pod in orders.delete)
         self._resting = {node: until for node, until in self._resting.items() if until > self._now()}
         keep, block = ([n for n in nodes if n not in self._resting] for nodes in (orders.keep, orders.block))
@@ -110,7 +119,7 @@ class PlaceholderWrites:
         return asked
 
     async def delete_orphans(self, pods: Sequence[Pod]) -> None:
-        """Delete those of these placeholders whose group the API server does not have either."""
+        """Delete the placeholder pods in ``pods`` whose node group does not exist in the API server."""
         for group in {pod.labels[GROUP_LABEL] for pod in pods}:
             if await snapshot.get(self._client, NODE_GROUPS.item("", group)) is None:
                 await _all(
@@ -133,7 +142,10 @@ class PlaceholderWrites:
             self._resting[node] = self._now() + _AFTER_END
 
     async def _ask(self, fleet: Fleet, orders: Orders) -> int:
-        """Create ask pods, if the API server has none that the orders did not count."""
+        """Create the placeholder pods that request new nodes, and return their number.
+
+        Creates none if the API server has such a pod that ``orders`` did not count.
+        """
         group = fleet.group
         selector = f"{GROUP_LABEL}={group.name},{ROLE_LABEL}={ASK}"
         listed = await self._client.request("GET", self._pods.path, params={"labelSelector": selector})
@@ -160,7 +172,10 @@ class PlaceholderWrites:
         return await self._write("DELETE", self._item(name), {"preconditions": {"uid": uid}})
 
     async def _write(self, method: str, path: str, body: Mapping[str, Any]) -> bool:
-        """Return false if there was nothing to do."""
+        """Send one write for a placeholder pod.
+
+        Returns false if it was not needed, or this replica does not lead.
+        """
         async with self._slots:
             if not self._leading():
                 return False
@@ -177,7 +192,7 @@ class PlaceholderWrites:
 
 
 def is_refusal(error: ApiError) -> bool:
-    """Whether repeating a request at once would not help."""
+    """Return whether the API server has refused a request, so that an immediate retry would not help."""
     return error.status in (400, 403, 404, 422)
 
 
@@ -186,7 +201,10 @@ def _has_ended(pod: Mapping[str, Any]) -> bool:
 
 
 async def _all(writes: Iterable[Awaitable[Any]]) -> list[Any]:
-    """Finish all writes, and then raise the first error. So one refused pod stops no other."""
+    """Await all writes and return their results, or raise the first error.
+
+    One refusal stops no other write.
+    """
     results = await asyncio.gather(*writes, return_exceptions=True)
     for result in results:
         if isinstance(result, BaseException):

@@ -1,7 +1,7 @@
-"""Plans the missing nodes again and again, in slices between the decisions.
+"""Computes the scale-up plan (the missing nodes) repeatedly, in time slices between decisions.
 
-Planning rests while no pod waits. With node groups, one further plan takes the last changes into the
-samples.
+Planning pauses while no pod waits. With node groups, one further plan applies the last changes to the sample
+nodes, which are the models for new nodes.
 """
 
 from __future__ import annotations
@@ -23,16 +23,18 @@ from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 
 SLICE: Final = 0.010
-"""Seconds of planning in one turn of the engine."""
+"""Seconds of scale-up planning in one turn of the control loop."""
 EAGERLY: Final = (0.5, 1)
 CALMLY: Final = (0.5, 20)
-"""The pause after a plan, in seconds and as a multiple of its cost: when the waiting pods have changed, and
-when they have not."""
+"""The pause after a scale-up plan, in seconds and as a multiple of its CPU time.
+
+`EAGERLY` applies when the waiting pods have changed, and `CALMLY` when they have not.
+"""
 RARELY: Final = 100
-"""The multiple if no node group depends on the plan, or nothing at all has changed."""
+"""The pause as a multiple of a plan's CPU time, if no node group uses the plan, or nothing has changed."""
 LOOK: Final = 0.25
 QUIET: Final = 10.0
-"""Seconds without a change after which waiting pods are planned rarely."""
+"""Seconds without a change in the cluster after which scale-up planning slows down."""
 LONGEST_REST: Final = 60.0
 _TOPICS: Final = (Topic.OBJECTS, Topic.POOLS)
 _ALL: Final = (*_TOPICS, Topic.DECISIONS)
@@ -41,7 +43,10 @@ log = structlog.get_logger("scale-up")
 
 
 class Planning:
-    """``latest`` is None until the first plan of this leader, and while its state is not reliable."""
+    """Keeps ``latest``, the current scale-up plan, up to date.
+
+    ``latest`` is None until this leader's first plan, and while the engine's state is not reliable.
+    """
 
     def __init__(
         self,
@@ -54,11 +59,11 @@ class Planning:
         self._controller, self._metrics, self._has_groups = controller, metrics, has_groups
         self.latest: ScaleUp | None = None
         self.resting: dict[str, frozenset[str]] = {}
-        """By node group, the UIDs of the pods that plans leave out."""
+        """By node group, the UIDs of the pods that are in back-off, and so are left out of scale-up plans."""
         self._seen, self._changed_at, self._left_out = UNSEEN, 0.0, dict(self.resting)
 
     async def run(self) -> None:
-        """Plan until cancelled."""
+        """Recompute the scale-up plan until cancelled."""
         controller = self._controller
         ended, spent, planned = float("-inf"), 0.0, None
         may_rest, has_pending_pods, seen = False, False, UNSEEN
@@ -97,7 +102,10 @@ class Planning:
             ended, planned = controller.now(), revision
 
     def _is_quiet(self) -> bool:
-        """Whether nothing has changed for a while. Repeated refusals do not count."""
+        """Return whether no object has changed for `QUIET` seconds.
+
+        Repeated refusals of pods do not count.
+        """
         revisions, now = self._controller.revisions, self._controller.now()
         if revisions.changed(self._seen, _TOPICS) or self.resting != self._left_out:
             self._seen, self._changed_at, self._left_out = revisions.latest, now, dict(self.resting)
@@ -110,7 +118,10 @@ class Planning:
             await self._controller.revisions.wait(seen, (NODE_GROUPS.kind, Topic.DECISIONS))
 
     async def _plan(self) -> tuple[ScaleUp | None, float]:
-        """Return a plan and the seconds that the engine needed for it."""
+        """Compute a scale-up plan.
+
+        Returns the plan (None unless this replica may allocate) and its CPU seconds.
+        """
         leads = not self._controller.obstacles()
         resting = frozenset[str]().union(*self.resting.values()) if leads else frozenset[str]()
         steps = await self._controller.ask_later(
@@ -128,8 +139,10 @@ class Planning:
 def _slice(
     steps: Generator[None, None, ScaleUp], now: Callable[[], float], _engine: Engine
 ) -> tuple[ScaleUp | None, float]:
-    """Return the plan if it is finished, and the CPU time. On a busy machine, elapsed time would lengthen the
-    pauses as well."""
+    """Continue scale-up planning for one time slice. Returns the plan if finished, and the CPU time used.
+
+    CPU time is used because, on a busy machine, elapsed time would lengthen the pauses as well.
+    """
     until, began = now() + SLICE, time.thread_time()
     try:
         while now() < until:

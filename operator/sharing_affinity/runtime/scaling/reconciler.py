@@ -1,4 +1,4 @@
-"""Keeps the placeholders and the status of each node group as :mod:`steering` orders.
+"""Reconciles the placeholder pods and the status of each node group, as :mod:`steering` decides.
 
 kopf's handler starts a task for a group, because nodes, holders and plans change without an event of the
 group. The task ends when the group is gone. The garbage collector then deletes the placeholders. While no
@@ -37,14 +37,14 @@ from sharing_affinity.runtime.scaling.planning import Planning
 ROUND: Final = 0.25
 SLOWEST_ROUND: Final = 2.0
 SHARE: Final = 0.02
-"""Seconds between two rounds of a group. Within these limits, they get this share of the engine's time."""
+"""Minimum and maximum seconds between two reconciliations of a group, and their share of engine time."""
 STATUS: Final = 1.0
-"""Minimum seconds between two writes of a status, unless it starts a pause."""
+"""Minimum seconds between two writes of a node group's status, unless the write starts a pause."""
 RETRY: Final = 5.0
 RECHECK: Final = 60.0
-"""Seconds until placeholders are tried again after a refusal, and until the rights are checked again."""
+"""Seconds until refused placeholder pods are tried again, and until permissions are checked again."""
 ORPHANS: Final = 15.0
-"""Seconds between two searches for placeholders without a group. A pod is deleted by the second."""
+"""Seconds between two searches for placeholder pods without a node group. A pod found twice is deleted."""
 UNKNOWN: Final = 90.0
 """Seconds for which a task waits until the engine knows its group."""
 _TOPICS: Final = (Topic.OBJECTS, Topic.POOLS, Topic.SCALE_UP)
@@ -54,7 +54,7 @@ log = structlog.get_logger("node group")
 
 @dataclass(frozen=True, slots=True)
 class Surroundings:
-    """What the tasks of all groups use."""
+    """The dependencies that the reconciliation tasks of all node groups share."""
 
     client: Client
     controller: Controller
@@ -66,20 +66,20 @@ class Surroundings:
 
 
 class NodeGroups:
-    """Lives in the operator's event loop."""
+    """Runs one reconciliation task for each SharingAffinityNodeGroup, in the operator's event loop."""
 
     def __init__(self, around: Surroundings) -> None:
         self._around = around
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     def follow(self, name: str, uid: str) -> None:
-        """Reconcile this group from now on."""
+        """Start the reconciliation task of a node group, unless it is running."""
         if uid not in self._tasks:
             self._tasks[uid] = asyncio.create_task(self._follow(name, uid), name=f"node group {name}")
             self._tasks[uid].add_done_callback(lambda _: self._tasks.pop(uid))
 
     async def run(self) -> None:
-        """Plan and sweep until cancelled, and then end all tasks."""
+        """Plan scale-ups and delete orphaned placeholder pods until cancelled, then end the group tasks."""
         try:
             await asyncio.gather(self._around.planning.run(), self._sweep())
         finally:
@@ -87,8 +87,10 @@ class NodeGroups:
                 task.cancel()
 
     async def _sweep(self) -> None:
-        """Delete placeholders that have lost their owner, as with `--cascade=orphan`. They would keep their
-        nodes for ever. A group that is created again in time adopts them."""
+        """Regularly delete placeholder pods that have lost their node group, as with `--cascade=orphan`.
+
+        Such pods would keep their nodes for ever. A group that is created again in time adopts them.
+        """
         around, seen = self._around, set[str]()
         revisions, swept = around.controller.revisions, UNSEEN
         while True:
@@ -154,7 +156,7 @@ class NodeGroups:
 
 
 class _Group:
-    """One group during one term of the leader."""
+    """Reconciles one SharingAffinityNodeGroup during one leadership term."""
 
     def __init__(self, around: Surroundings, term: int) -> None:
         self._around, self.term = around, term
@@ -164,7 +166,7 @@ class _Group:
         self._status = LiveStatus(around.client, NODE_GROUPS, around.controller.now, time.time)
 
     async def reconcile(self, fleet: Fleet) -> bool:
-        """Returns whether only a change can bring more work."""
+        """Update the group's placeholder pods and status. Returns whether it needs no work until a change."""
         around, group, now = self._around, fleet.group, self._around.controller.now()
         if now >= self.check_at:
             self._note(group, await around.writes.problem(group))
@@ -217,7 +219,7 @@ class _Group:
         self._around.recorder.emit(about, reason, message, warning=warning)
 
     async def _show(self, fleet: Fleet, orders: Orders, waiting: int) -> bool:
-        """Returns whether the stored status is up to date."""
+        """Update the node group's metrics and status. Returns whether the stored status is up to date."""
         around, group, now = self._around, fleet.group, self._around.controller.now()
         problem = self._problem
         if group.unsupported:
@@ -246,7 +248,7 @@ class _Group:
 
 
 def _needs_another_round(fleet: Fleet, orders: Orders, now: float) -> bool:
-    """Whether a write is under way, or time alone can change the orders."""
+    """Return whether a node group has writes in progress, or can need new writes just because time passes."""
     writes = orders.delete or orders.keep or orders.block or orders.ask
     awaits_pods = fleet.keeps.keys() & fleet.unused.keys()
     return bool(writes or fleet.asks or awaits_pods or fleet.has_ending or now < orders.pause.until)

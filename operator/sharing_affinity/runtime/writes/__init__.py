@@ -1,4 +1,4 @@
-"""The writes that allocation depends on, and how each of them ended.
+"""Sends the writes that allocation depends on, and reports how each write ended.
 
 A decision counts at once (:mod:`assumptions`), until the claim is seen allocated, or the write has certainly
 failed. Only the leader writes, because a resourceVersion does not protect two claims on one device. The bytes

@@ -1,4 +1,4 @@
-"""The writes that are in progress: allocations, follow-ups, releases and the requests of plans.
+"""Runs the writes in progress: allocations, follow-ups, deallocations and the requests of preemption plans.
 
 Each placement has its own task. The task waits for the allocations that the placement relies on, lets the
 writer write the claims, and reports to the engine how each write ended. The engine counts a device as held
@@ -31,13 +31,16 @@ from sharing_affinity.runtime.writes.writer import Result, Writer
 FORBIDDEN_PAUSE: Final = 15.0
 """Seconds without allocations after a permission was missing."""
 DROPPED_PAUSE: Final = 60.0
-"""The same after the API server dropped fields, which takes an administrator to change."""
+"""Seconds without allocations after the API server dropped fields. Only an administrator can fix that."""
 
 log = structlog.get_logger("writes")
 
 
 class ClaimWrites:
-    """Start writes with `place` and `release`; `drain` waits for their end."""
+    """Runs each write in a task, and reports its outcome to the engine.
+
+    Start writes with `place` and `deallocate`. `drain` waits for their end.
+    """
 
     def __init__(
         self,
@@ -53,16 +56,19 @@ class ClaimWrites:
         leads: Callable[[], bool],
         confirm: Ask,
     ) -> None:
-        """``confirm`` replaces ``ask`` after a success, which the engine need not hear at once."""
+        """``confirm`` is used instead of ``ask`` to report a successful write, because that is not urgent."""
         self._confirm = confirm
         self._writer, self._ask, self._pause, self._lost = writer, ask, pause, lost
         self._reporting, self._metrics = reporting, metrics
         self._clock, self._stopping, self._leads = clock, stopping, leads
         self._tasks: set[asyncio.Task[None]] = set()
         self._written: dict[str, asyncio.Future[bool]] = {}
-        """By claim, whether its write has succeeded; kept until the engine knows."""
+        """By claim UID, a future that says whether the write succeeded.
+
+        Kept until the engine has the outcome.
+        """
         self.by_pod: WeakValueDictionary[str, asyncio.Future[Any]] = WeakValueDictionary()
-        """By the UID of a pod, the end of the writes that kube-scheduler needs to bind it."""
+        """By pod UID, a future that ends with the writes that kube-scheduler needs to bind the pod."""
         self._withdrawn: WeakSet[asyncio.Future[bool]] = WeakSet()
         self._deallocating: set[str] = set()
         self._following: set[str] = set()
@@ -73,11 +79,11 @@ class ClaimWrites:
 
     @property
     def in_progress(self) -> int:
-        """The number of allocations that are being written, or wait for it."""
+        """The number of allocations that are being written, or are queued."""
         return len(self._written)
 
     def place(self, placed: Placed, decision: str, priority: int = 0) -> None:
-        """Write the allocations of a placement that the engine has assumed."""
+        """Start writing the allocations of a placed pod. The engine already counts its devices as held."""
         loop = asyncio.get_running_loop()
         needed = [self._written[uid] for uid in placed.after if uid in self._written]
         written = {write.uid: loop.create_future() for write in placed.writes}
@@ -86,7 +92,7 @@ class ClaimWrites:
         self._start(self._place(placed, decision, priority, needed, written))
 
     def join(self, members: Collection[str]) -> None:
-        """Let these placed pods count as written only together, because kube-scheduler tries them as one."""
+        """Make the pod webhook wait for the writes of a whole gang, which kube-scheduler tries together."""
         together = asyncio.gather(*(self.by_pod[uid] for uid in members))
         self.by_pod.update(dict.fromkeys(members, together))
 
@@ -97,22 +103,22 @@ class ClaimWrites:
             self._writer.hurry(uid)
 
     def deallocate(self, order: Deallocation) -> None:
-        """Free an allocation that nobody uses."""
+        """Start deallocating an unused claim, unless that is in progress."""
         if order.uid not in self._deallocating:
             self._deallocating.add(order.uid)
             self._start(self._deallocate(order))
 
     def follow_up(self, order: FollowUp) -> None:
-        """Take a step, unless one for the same object is in progress."""
+        """Start a follow-up request, such as waking a pod, unless the object has another in progress."""
         self._start_once(order.uid, lambda: follow_up(order, self._writer, self._ask))
 
     def plan_order(self, order: PlanOrder) -> None:
-        """Store a plan or evict its victims, unless this is in progress for the same pod."""
+        """Start storing a preemption plan or evicting its victims, unless that is in progress for the pod."""
         key = f"{type(order).__name__}/{order.pod}"
         self._start_once(key, lambda: plan_orders.send(order, self._writer, self._metrics, self._leads))
 
     async def drain(self, seconds: float = float("inf")) -> bool:
-        """Wait for the writes in flight; False when some had to be cut short after ``seconds``."""
+        """Wait for the writes in progress. Returns false if some had to be cancelled after ``seconds``."""
         pending: set[asyncio.Task[None]] = set(self._tasks)
         if pending:
             _, pending = await asyncio.wait(pending, timeout=None if seconds == float("inf") else seconds)
@@ -121,7 +127,10 @@ class ClaimWrites:
         return not pending
 
     async def abandon(self) -> None:
-        """Cancel the writes of an earlier term, which were decided on outdated claims. They count as lost."""
+        """Cancel the writes of an earlier leadership term, and treat their outcome as unknown.
+
+        They were decided on outdated claims.
+        """
         for task in self._tasks:
             task.cancel()
         if self._tasks:
@@ -238,7 +247,7 @@ class ClaimWrites:
             self._deallocating.discard(order.uid)
 
     async def _rest(self, seconds: float) -> None:
-        """Sleep, but not through the end of the process."""
+        """Sleep for ``seconds``, or until the operator begins to stop."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await self._stopping.wait()

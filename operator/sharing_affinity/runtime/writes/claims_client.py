@@ -41,8 +41,11 @@ class Lease(Protocol):
 
 
 class ClaimsClient(Client):
-    """Reads like any client. ``failed`` ends this process. It is set when a write shows that the API server
-    went back to an earlier state. Once it is set, nothing is written."""
+    """An API client that refuses to write if the Lease may be lost, or the watches may be outdated.
+
+    Reads are not restricted. ``failed`` ends this process. It is set when a write shows that the API server
+    went back to an earlier state. Once it is set, nothing is written.
+    """
 
     def __init__(
         self,
@@ -57,7 +60,7 @@ class ClaimsClient(Client):
         self._lease, self._feeds, self._failed, self._clock = lease, feeds, failed, clock
 
     async def request(self, method: str, path: str, **options: Any) -> Any:
-        """See `Client.request`."""
+        """Send a request as `Client.request` does. Set ``failed`` if the response shows an etcd restore."""
         delivered = next((feed.delivered for feed in self._feeds if feed.kind is CLAIMS), 0)
         answer = await super().request(method, path, **options)
         if method != "GET" and "/resourceclaims/" in path:
@@ -69,7 +72,7 @@ class ClaimsClient(Client):
         return answer
 
     async def exchange(self, method: str, path: str, data: bytes | None = None, **options: Any) -> bytes:
-        """See `Client.exchange`. Raises `NoAnswerError` with the reason if the write is not allowed."""
+        """Send a request as `Client.exchange` does. Raises `NoAnswerError` if writing is not safe now."""
         if method != "GET":
             await self._leading()
             if self._failed.done():

@@ -1,7 +1,7 @@
 """Sends the requests that :mod:`sharing_affinity.engine.follow_ups` asks for.
 
 Every write to a pod is valid for one resourceVersion. So a nomination by kube-scheduler is never overwritten
-or removed, and releases can rely on it. A failed step is not repeated here: the engine asks again.
+or removed, and deallocations can rely on it. A failed step is not repeated here: the engine asks again.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ log = structlog.get_logger("follow-ups")
 
 
 async def follow_up(order: FollowUp, writer: Writer, ask: Ask) -> None:
-    """Take one step, and log how it ended."""
+    """Send the requests of one follow-up step, such as waking a pod or removing a guard. Logs the outcome."""
     about = {"step": order.step.value, "object": f"{order.namespace}/{order.name}"}
     try:
         match order.step:
@@ -53,7 +53,7 @@ async def _unmark(order: FollowUp, writer: Writer, pod: Any) -> None:
 
 
 async def _is_unbound(order: FollowUp, writer: Writer) -> bool:
-    """Whether the API server shows the pod without node and nomination."""
+    """Return whether the API server shows the pod with neither a node nor a nominated node."""
     pods = (await _list(writer, PODS, order.namespace, order.name))["items"]
     if not pods or pods[0]["metadata"]["uid"] != order.uid or may_be_bound(pods[0]):
         return False

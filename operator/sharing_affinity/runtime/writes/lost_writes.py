@@ -1,4 +1,4 @@
-"""Where a lost write is settled: a write without an answer, or one that an earlier leader announced.
+"""Resolves lost writes: allocations that got no response, or that an earlier leader began to write.
 
 The allocation may have been stored, and it may still be stored at any moment. Reading the claim rules out
 only the first. Any other change of the claim rules out the second, because the lost write was made for the
@@ -28,9 +28,9 @@ from sharing_affinity.process.pacing import backoff
 from sharing_affinity.runtime.writes.writer import Writer
 
 OLD: Final = 5.0
-"""Seconds until the record of a deallocated claim is removed. Often the claim is wanted again before."""
+"""Seconds until the record of a deallocated claim is removed. The claim is often allocated again sooner."""
 OLD_AT_ONCE: Final = 4
-"""Maximum number of these in progress in a namespace, where new allocations wait for them."""
+"""Maximum number of concurrent removals of old records in a namespace. New allocations wait for them."""
 
 log = structlog.get_logger("writes")
 
@@ -42,8 +42,10 @@ class Ask(Protocol):
 
 
 class LostWrites:
-    """`run` starts a task for each claim with a lost write. The task repeats its request until it
-    succeeds."""
+    """Resolves allocation writes whose outcome is unknown.
+
+    `run` starts a task for each claim with such a write. The task repeats its request until it succeeds.
+    """
 
     def __init__(
         self, writer: Writer, ask: Ask, may_write: Callable[[], bool], clock: Callable[[], float]
@@ -51,15 +53,15 @@ class LostWrites:
         self._writer, self._ask, self._may_write, self._clock = writer, ask, may_write, clock
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._old: dict[str, str] = {}
-        """The claims among them that have an old record, with their namespaces."""
+        """The claims whose outdated record is being removed: their namespace, by claim UID."""
         self._lost = asyncio.Event()
 
     def add(self) -> None:
-        """Look at once: the engine has counted another write as lost."""
+        """Wake `run` now, because the outcome of another write is unknown."""
         self._lost.set()
 
     async def run(self) -> None:
-        """Settle lost writes until cancelled."""
+        """Resolve the writes whose outcome is unknown, until cancelled."""
         try:
             await self._run()
         finally:

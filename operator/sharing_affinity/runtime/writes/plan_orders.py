@@ -46,7 +46,7 @@ async def _store(order: StorePlan, writer: Writer) -> None:
 
 
 async def _evict(order: Evict, writer: Writer, metrics: Metrics, leads: Callable[[], bool]) -> None:
-    """Evict one victim after the other. A refusal ends the round, so that no more pods end in vain.
+    """Evict the victims of a preemption in order. Stop at a refusal, so that no more pods end needlessly.
 
     The dry runs come first, because the engine cannot know what admission refuses.
     """

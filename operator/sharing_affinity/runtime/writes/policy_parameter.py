@@ -26,9 +26,9 @@ from sharing_affinity.kube.kinds import CLASSES, DRIVERS, METADATA, SLICES, TAIN
 from sharing_affinity.process.revisions import UNSEEN, Revisions
 
 INTERVAL: Final = 1.0
-"""Minimum seconds between two searches."""
+"""Minimum seconds between two searches for fenced DeviceClasses and drivers."""
 CHECK: Final = 60.0
-"""Seconds after which the stored object is read again."""
+"""Seconds after which the stored policy parameter is read again, even without a change."""
 _PARAMETER: Final = CLASSES.item("", policy_parameter.NAME)
 _DEFINITION: Final = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{METADATA.resource}"
 _TOPICS: Final = tuple(kind.kind for kind in (CLASSES, SLICES, METADATA, DRIVERS, TAINT_RULES))
@@ -37,7 +37,10 @@ log = structlog.get_logger("policy-parameter")
 
 
 class _Wanted(NamedTuple):
-    """``version`` is that of the parameter in the watch, so that an edit counts as a change."""
+    """The desired content of the admission policies' parameter.
+
+    ``version`` is the parameter's resourceVersion in the watch, so that an edit counts as a change.
+    """
 
     classes: frozenset[str]
     drivers: list[policy_parameter.FencedDriver]
@@ -45,7 +48,10 @@ class _Wanted(NamedTuple):
 
 
 class PolicyParameter:
-    """See the module. ``ask``, ``blind``, ``now`` and ``revisions`` are the controller's."""
+    """Keeps the DeviceClass up to date that is the parameter of the admission policies.
+
+    ``ask``, ``blind``, ``now`` and ``revisions`` come from the `Controller`.
+    """
 
     def __init__(
         self,
@@ -64,7 +70,7 @@ class PolicyParameter:
         self._revisions = revisions
 
     async def run(self) -> None:
-        """Keep the parameter up to date until cancelled."""
+        """Keep the parameter of the admission policies up to date until cancelled."""
         stored: _Wanted | None = None
         read_at, problem = 0.0, ""
         revisions, seen = self._revisions or Revisions(), UNSEEN
@@ -127,7 +133,10 @@ class PolicyParameter:
 
 
 def _look(engine: Engine) -> tuple[bool, tuple[DeviceClass, ...], tuple[Pool, ...], Declarations]:
-    """The first value says whether work is left. A rule for many pools reaches them step by step."""
+    """Return whether the engine has work left, and its DeviceClasses, pools and driver declarations.
+
+    Work can be left because a DeviceTaintRule for many pools is applied to them step by step.
+    """
     return engine.extract(0) > 0, *engine.published(), Declarations.of(engine.inventory())
 
 
@@ -137,7 +146,7 @@ def _ours(stored: Mapping[str, Any]) -> dict[str, str]:
 
 
 def _has(stored: Mapping[str, Any], wanted: Mapping[str, Any]) -> bool:
-    """Whether the stored class is the wanted one. Its last owner is the definition."""
+    """Return whether the stored parameter equals the desired DeviceClass, with the CRD as its last owner."""
     metadata, owners = stored["metadata"], stored["metadata"].get("ownerReferences") or [{}]
     return bool(
         _ours(stored) == wanted["metadata"]["annotations"]

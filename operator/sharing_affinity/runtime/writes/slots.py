@@ -23,19 +23,25 @@ class Slots:
         self._allocations: _Lane = []
         self._others: _Lane = []
         self._lanes = [self._allocations, self._others]
-        """The heaps of waiting requests. The first one has the next turn."""
+        """The two heaps of waiting requests: allocations and others.
+
+        The first heap gets the next free slot.
+        """
         self._named: dict[str, asyncio.Future[None]] = {}
         self.at_rate_limit = asyncio.Lock()
         """Held by the one allocation of the namespace that waits for the rate limit."""
 
     def hurry(self, name: str) -> None:
-        """Move a waiting request to the front of the other requests."""
+        """Move the waiting allocation of claim ``name`` to the front of the queue of other requests."""
         if (turn := self._named.get(name)) is not None:
             heapq.heappush(self._others, (-1, next(self._serial), turn))
 
     @asynccontextmanager
     async def take(self, priority: int | None = None, name: str = "") -> AsyncIterator[None]:
-        """Hold a slot. Only an allocation has a ``priority``, and the ``name`` of its claim."""
+        """Wait for one of the namespace's request slots, and hold it during the ``async with`` block.
+
+        Only an allocation has a ``priority``, and the ``name`` of its claim.
+        """
         if self._free:
             self._free -= 1
         else:

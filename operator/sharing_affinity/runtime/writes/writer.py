@@ -5,7 +5,7 @@ An allocation takes two requests:
 1. A change of the metadata adds the record with a new attempt id, and the finalizer that makes
    kube-controller-manager deallocate the claim later.
 2. A change of the status adds the allocation and the reservation for the pod, provided that the claim has not
-   changed since the first request. Without a consumer, kube-scheduler could release the claim when another
+   changed since the first request. Without a consumer, kube-scheduler could deallocate the claim when another
    pod fails.
 
 Before each request the lease is checked. The deadline of a request is never after the end of the lease. A
@@ -48,7 +48,7 @@ from sharing_affinity.runtime.writes.slots import Slots
 
 BINDING_HINT: Final = "resourceclaims/binding"
 _BYTES: Final = 4096
-"""So many bytes of an allocation cost the API server as much as a further request."""
+"""The size of an allocation, in bytes, that costs the API server as much as one more request."""
 
 log = structlog.get_logger("writer")
 
@@ -66,8 +66,11 @@ class Result:
 
 
 class Writer:
-    """``budget`` returns the maximum seconds for a write within the lease (0 or less: no write).
-    ``concurrency`` is the limit of writes in progress for each namespace."""
+    """Writes allocations and deallocations to claims, within the Lease and the rate limits.
+
+    ``budget`` returns the maximum seconds for a write within the Lease (0 or less: no write). ``concurrency``
+    is the limit of writes in progress for each namespace.
+    """
 
     def __init__(
         self,
@@ -93,14 +96,17 @@ class Writer:
         return slots.take(priority, uid)
 
     def hurry(self, uid: str) -> None:
-        """Let a write that is no longer wanted end soon. Until then, its devices count as held."""
+        """Move a withdrawn write to the front of its queue. Its devices count as held until it ends."""
         for slots in self._slots.values():
             slots.hurry(uid)
 
     async def write(
         self, order: ClaimWrite, wanted: Callable[[], bool] = lambda: True, priority: int = 0
     ) -> Result:
-        """Write an allocation, as long as it is ``wanted``. ``priority`` is that of its pod."""
+        """Write an allocation while ``wanted()`` is true, and return the outcome.
+
+        ``priority`` is the pod's.
+        """
         attempt = self._new_id()
         async with self._slot(order.namespace, priority, order.uid):
             return replace(await self._write(order, attempt, wanted), attempt=attempt)
@@ -142,7 +148,7 @@ class Writer:
         return await self._judge(order, written)
 
     async def refute(self, namespace: str, name: str, uid: str) -> bool:
-        """Make sure that no lost write on this claim can still succeed.
+        """Change a claim so that no earlier write with an unknown outcome can still succeed.
 
         Returns true if the claim has no allocation, or was deleted. Returns false if the claim has an
         allocation. Raises `ApiError` or `NoAnswerError` if the outcome is still unknown.
@@ -165,15 +171,20 @@ class Writer:
             raise NoAnswerError(f"claim {namespace}/{name} changes too often")
 
     async def disown(self, claim: Mapping[str, Any]) -> None:
-        """Remove the record from a claim and keep its allocation. Raises `ApiError` (409 if the claim has
-        changed) or `NoAnswerError`."""
+        """Remove the operator's record annotation from a claim, and keep the allocation.
+
+        Raises `ApiError` (409 if the claim has changed) or `NoAnswerError`.
+        """
         await self._drop_record(claim, list(claim["metadata"].get("finalizers") or ()))
 
     async def unguard(
         self, namespace: str, name: str, *, version: str = "", for_pod: bool = True, urgent: bool = False
     ) -> Any:
-        """Remove the guard from a claim. Returns the claim, or None if it had no guard. Raises as `send`
-        does, with 409 if the claim is no longer at a given ``version``.
+        """Remove the guard entry from a claim's ``reservedFor``.
+
+        Returns the claim, or None if it had no guard.
+
+        Raises as `send` does, with 409 if the claim is no longer at a given ``version``.
 
         With ``for_pod``, the pod that the guard stands for takes its place.
         """
@@ -208,8 +219,12 @@ class Writer:
             return await self._client.request(method, path, within=within, **options)
 
     async def release(self, order: Deallocation) -> Result:
-        """Take the next step to free an allocation: remove the reservation, or else the allocation, the
-        record and the finalizer. An allocation that gives way is cleared at once, and keeps its record."""
+        """Take the next step to deallocate a claim, and return the outcome.
+
+        The first step removes the reservation. The second removes the allocation, the record and the
+        finalizer. An allocation whose device goes to another pod is cleared in one step, and keeps its
+        record.
+        """
         async with self._slot(order.namespace):
             try:
                 return await self._deallocate(order)
@@ -263,7 +278,10 @@ class Writer:
         return await self._put_status({**claim, "status": status}, within)
 
     async def _reset_refusal(self, namespace: str, name: str, pod: Mapping[str, Any]) -> None:
-        """Make sure that the next refusal of a pod shows. The cool-down of its claim ends with that."""
+        """Replace a pod's PodScheduled message, so that kube-scheduler's next refusal is visible.
+
+        That refusal ends the cool-down of the pod's claim.
+        """
         if (patch := marks.resetting(pod)) is not None:
             path = PODS.item(namespace, name, "status")
             send = partial(self._client.request, "PATCH", path, content_type=STRATEGIC_PATCH, body=patch)
@@ -273,7 +291,7 @@ class Writer:
                 raise _Ended(Outcome.CONFLICT, ended.message) from ended
 
     async def _record_deallocation(self, claim: Mapping[str, Any], order: Deallocation, within: float) -> Any:
-        """Add the node to the record first, so that no later leader misses the cool-down."""
+        """Add the node to a claim's record before deallocating, so that a new leader keeps the cool-down."""
         meta = claim["metadata"]
         stored = records.decode((meta.get("annotations") or {}).get(names.RECORD_ANNOTATION, ""))
         noted = replace(stored or records.Record("", "", ()), released_from=order.node)
@@ -282,7 +300,10 @@ class Writer:
         return await self._change_metadata(*identity, annotations, list(meta.get("finalizers") or ()), within)
 
     async def _judge(self, order: ClaimWrite, stored: Mapping[str, Any]) -> Result:
-        """Compare the stored allocation with the one that was sent."""
+        """Return the outcome of a write, by comparing the stored and the sent allocation.
+
+        If the API server has dropped fields, the allocation is cleared again.
+        """
         version = stored["metadata"]["resourceVersion"]
         allocation = (stored.get("status") or {}).get("allocation")
         if not same_devices(order.allocation, allocation):
@@ -393,7 +414,10 @@ class Writer:
             raise
 
     async def _pods_named(self, namespace: str, name: str, within: float) -> Any:
-        """Find a pod by name, with a list: the operator has no permission to get pods."""
+        """Return a list with the pod of this name, if any.
+
+        Uses `list`, because the operator may not `get` pods.
+        """
         path, only = replace(PODS, within=namespace).path, {"fieldSelector": f"metadata.name={name}"}
         return (await self._client.request("GET", path, params=only, within=within))["items"]
 
@@ -458,13 +482,16 @@ class _Ended(Exception):  # noqa: N818 - an early end, not an error
 
 
 def _require_version(claim: bytes, version: str) -> None:
-    """A new claim of the same name has another resourceVersion too."""
+    """Raise a 409 `ApiError` unless the claim has this resourceVersion.
+
+    This also detects a recreated claim.
+    """
     if wire.read_metadata(claim).resource_version != version:
         raise ApiError(409, "Conflict", "the claim has changed")
 
 
 def classify(error: ApiError) -> tuple[Outcome, str]:
-    """The outcome for an error of the API server."""
+    """Return the outcome of a write, and a message, for an error from the API server."""
     text = "; ".join((error.message, *(cause for cause in error.causes if cause not in error.message)))
     if error.status == 404:
         # This is also the answer while the namespace is being deleted.
@@ -485,19 +512,19 @@ def classify(error: ApiError) -> tuple[Outcome, str]:
 
 
 def may_be_bound(pod: Mapping[str, Any]) -> bool:
-    """Whether a pod has a node or is nominated for one, so that kube-scheduler may bind it."""
+    """Return whether a pod has a node or a nominated node, so that kube-scheduler may bind it."""
     return bool(pod["spec"].get("nodeName") or marks.nomination(pod))
 
 
 def _has_other_claims(pod: Mapping[str, Any], claim: str) -> bool:
-    """Whether the pod's status names its generated claims, and the pod cannot be bound with this one."""
+    """Return whether the pod's status names its generated claims, and the pod does not use ``claim``."""
     generated = (pod.get("status") or {}).get("resourceClaimStatuses") or ()
     entries = (*generated, *(pod["spec"].get("resourceClaims") or ()))
     return bool(generated) and all(entry.get("resourceClaimName") != claim for entry in entries)
 
 
 def same_devices(sent: Mapping[str, Any], stored: Mapping[str, Any] | None) -> bool:
-    """Whether the stored allocation is the one that was sent: the same requests, devices and shares."""
+    """Return whether the stored and the sent allocation have the same requests, devices and shares."""
     return stored is not None and _identity(sent) == _identity(stored)
 
 
@@ -510,7 +537,7 @@ def _identity(allocation: Mapping[str, Any]) -> tuple[tuple[str | None, ...], ..
 
 
 def missing_fields(sent: Any, stored: Any, path: str = "allocation") -> list[str]:
-    """The paths of fields that were sent and are not stored. Quantities are compared by value.
+    """Return the paths of the fields that were sent but not stored. Quantities are compared by value.
 
     A missing allocationTimestamp is accepted: then its feature gates are off, and no component uses it.
     """

@@ -45,7 +45,7 @@ PREFIX = "sharing_affinity_webhook_"
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The settings, with their defaults. Times are in seconds."""
+    """The settings of the admission webhook, with their defaults. Times are in seconds."""
 
     kubeconfig: str | None = None
     context: str | None = None
@@ -72,7 +72,10 @@ class Settings:
 
 
 class Admission:
-    """The parts of one process. Create it inside the event loop that runs it."""
+    """One webhook process: its HTTPS server, watch, certificate rotation and probes.
+
+    Create this object inside the event loop that runs it.
+    """
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
@@ -106,7 +109,7 @@ class Admission:
         )
 
     def unready(self) -> list[str]:
-        """Why this process is not ready, or an empty text."""
+        """Return the reasons why this process is not ready. The list is empty if it is ready."""
         problems = []
         if not self.feed.fresh:
             problems.append(f"{METADATA.kind}: {self.feed.status.problem or 'silent'}")
@@ -117,7 +120,10 @@ class Admission:
         return problems
 
     async def start(self) -> None:
-        """Return when requests can be served. Raises `AccessError`, and OSError if the port is in use."""
+        """Start the probes, the watch and certificate rotation, and wait until requests can be served.
+
+        Raises `AccessError`, and OSError if the port is in use.
+        """
         await self.login.credentials()
         if self._probes is not None:
             await self._probes.start()
@@ -146,7 +152,10 @@ class Admission:
         log.info("stopped")
 
     async def judge(self, raw: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[judging.FieldError]:
-        """Call `judging.judge` in a thread, because compiling an expression of 10 KiB takes time."""
+        """Validate a SharingAffinitySlice or SharingAffinityDriver, and return its invalid fields.
+
+        Validation runs in a thread, because compiling an expression of 10 KiB takes time.
+        """
         started = time.perf_counter()
         if raw.get("kind") == names.DRIVER_KIND:
             findings = await asyncio.to_thread(judging.judge_driver, raw, old, self.environment)
@@ -180,7 +189,7 @@ class Admission:
 def make_registry(
     settings: Settings, stop: asyncio.Event, errors: list[BaseException]
 ) -> kopf.OperatorRegistry:
-    """The kopf handlers. An error that ends the process is added to ``errors``."""
+    """Return a kopf registry with the webhook's handlers. A fatal error is appended to ``errors``."""
     registry = kopf.OperatorRegistry()
     admission = Admission(settings)
 
@@ -234,7 +243,7 @@ def make_registry(
 
 
 async def serve(settings: Settings) -> None:
-    """Run until stopped. Raises the error that ended the process."""
+    """Run the webhook until it is stopped. Raises the error that ended the process, if any."""
     stop = asyncio.Event()
     errors: list[BaseException] = []
     try:
@@ -263,7 +272,7 @@ def _now() -> datetime.datetime:
 
 
 class Metrics:
-    """What the webhook counts."""
+    """The Prometheus metrics of the admission webhook."""
 
     def __init__(self, registry: CollectorRegistry) -> None:
         self.reviews = Counter(

@@ -34,7 +34,10 @@ log = structlog.get_logger("certificates")
 
 
 class CertificateRotator:
-    """`once` updates Secret and configuration, and `run` repeats that. ``show`` gets each new certificate."""
+    """Renews the webhook's certificate in its Secret, and the caBundle in the webhook configuration.
+
+    `once` does this one time, and `run` repeats it. ``show`` is called with each new certificate.
+    """
 
     def __init__(
         self,
@@ -58,7 +61,7 @@ class CertificateRotator:
         self._warn_if_missing = True
 
     async def run(self, period: float) -> None:
-        """Update every ``period`` seconds, until cancelled."""
+        """Check the certificate and the caBundle every ``period`` seconds, until cancelled."""
         while True:
             await asyncio.sleep(period)
             try:
@@ -67,8 +70,10 @@ class CertificateRotator:
                 log.warning("not looked after", problem=str(error))
 
     async def once(self) -> None:
-        """Renew the certificate if necessary, show it, and make the API server trust it. Raises `ApiError`,
-        `NoAnswerError`."""
+        """Renew the certificate if necessary, pass it to ``show``, and update the caBundle.
+
+        Raises `ApiError`, `NoAnswerError`.
+        """
         material = await self._current()
         if material != self._shown:
             self._show(material)
@@ -112,7 +117,7 @@ class CertificateRotator:
 
 
 async def trust(client: Client, configuration: Mapping[str, Any], authorities: bytes) -> None:
-    """Write the authorities into every webhook of a configuration."""
+    """Set the caBundle of every webhook in a ValidatingWebhookConfiguration to ``authorities``."""
     bundle = base64.b64encode(authorities).decode()
     stale = [
         {"name": webhook["name"], "clientConfig": {"caBundle": bundle}}
@@ -130,7 +135,7 @@ async def trust(client: Client, configuration: Mapping[str, Any], authorities: b
 
 
 def read(secret: Mapping[str, Any]) -> Material | None:
-    """Read the Secret. Returns None if something is missing."""
+    """Return the certificate, key and authorities in a Secret, or None if any is missing or not base64."""
     content = secret.get("data") or {}
     try:
         values = [
@@ -143,6 +148,6 @@ def read(secret: Mapping[str, Any]) -> Material | None:
 
 
 def data(material: Material) -> dict[str, str]:
-    """The ``data`` of the Secret."""
+    """Return the ``data`` field of a Secret that stores the certificate, its key and the authorities."""
     parts = {"tls.crt": material.certificate, "tls.key": material.key, "ca.crt": material.authorities}
     return {name: base64.b64encode(value).decode() for name, value in parts.items()}

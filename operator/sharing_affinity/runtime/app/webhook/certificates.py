@@ -1,4 +1,4 @@
-"""The certificate of the webhook, and the authority that signed it. Pure: times are passed in.
+"""Creates the webhook's certificate and its certificate authority. The caller passes in the time.
 
 Each renewal creates a new authority, signs one certificate, and forgets the authority's key, so that nothing
 else can be signed. The bundle also has the previous authority, because some replicas still use the old
@@ -80,7 +80,7 @@ def make(
 def due(
     material: Material | None, hosts: Sequence[str], now: datetime.datetime, lifetime: datetime.timedelta
 ) -> str:
-    """Why a new certificate is needed, or an empty text.
+    """Return the reason why a new certificate is needed, or an empty string if none is needed.
 
     A certificate is renewed in the last third of its lifetime.
     """

@@ -48,7 +48,9 @@ def judge(
     peers: Iterable[MetadataSlice],
     environment: Environment,
 ) -> list[FieldError]:
-    """All problems of the slice ``raw``. ``old`` is the stored slice, ``peers`` are the slices of the pool.
+    """Return all invalid fields of the SharingAffinitySlice ``raw``.
+
+    ``old`` is the stored slice, and ``peers`` are the slices of the same pool.
 
     Peers of other generations, and the stored version of the slice itself, do not count.
     """
@@ -69,7 +71,7 @@ def judge(
 def judge_driver(
     raw: Mapping[str, Any], old: Mapping[str, Any] | None, environment: Environment
 ) -> list[FieldError]:
-    """All problems of the SharingAffinityDriver ``raw``. ``old`` is the stored object."""
+    """Return all invalid fields of the SharingAffinityDriver ``raw``. ``old`` is the stored object."""
     if old is not None and old.get("spec") == raw.get("spec"):
         return []
     try:
@@ -84,7 +86,7 @@ def judge_driver(
 
 
 def message(name: str, findings: Sequence[FieldError], kind: str = names.SLICE_KIND) -> str:
-    """All problems in one line, as the API server writes them."""
+    """Return one message with all field errors, in the format of the API server."""
     texts = list(map(str, findings))
     said = texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"
     return f'{kind}.{names.GROUP} "{name}" is invalid: {said}'

@@ -18,14 +18,17 @@ log = structlog.get_logger("peers")
 
 
 class Peers:
-    """`deliver` takes the changes of the watch."""
+    """An index of the stored SharingAffinitySlices by driver and pool.
+
+    A watch updates it through `deliver`.
+    """
 
     def __init__(self) -> None:
         self._pools: dict[tuple[str, str], dict[str, MetadataSlice]] = defaultdict(dict)
         self._pool_of: dict[str, tuple[str, str]] = {}
 
     def of(self, driver: str, pool: str) -> tuple[MetadataSlice, ...]:
-        """The stored slices of a pool, of all generations."""
+        """Return the stored SharingAffinitySlices of a pool, of all generations."""
         return tuple(self._pools.get((driver, pool), {}).values())
 
     async def deliver(self, kind: Kind, changes: list[Change]) -> None:

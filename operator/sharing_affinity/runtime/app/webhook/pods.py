@@ -38,9 +38,9 @@ from sharing_affinity.runtime.replica import Replica
 LEADER_LABEL: Final = f"{names.GROUP}/leader"
 LIFETIME: Final = datetime.timedelta(days=3650)
 LOOK: Final = 0.5
-"""Seconds between two looks at whether this replica still has to serve."""
+"""Seconds between two checks of whether this replica still has to serve the pod webhook."""
 RETRY, REPAIR = 2.0, 10.0
-"""Seconds until label and caBundle are checked again: after a failure, and otherwise."""
+"""Seconds until the leader label and the caBundle are checked again: after a failure, and after a success."""
 
 log = structlog.get_logger("pod-webhook")
 
@@ -61,13 +61,13 @@ class _Request(msgspec.Struct):
 
 
 class _Review(msgspec.Struct):
-    """The few fields that are read. An AdmissionReview has the whole pod twice."""
+    """The few fields of an AdmissionReview that the webhook reads. A full review has the whole pod twice."""
 
     request: _Request
 
 
 class PodWebhook:
-    """Create it inside the replica's event loop."""
+    """The leader's HTTPS server for the pod webhook. Create it inside the replica's event loop."""
 
     def __init__(self, replica: Replica) -> None:
         self._replica, self._client, self._namespace = replica, replica.client, replica.settings.namespace
@@ -75,7 +75,7 @@ class PodWebhook:
         self._material = certificates.make([host], datetime.datetime.now(datetime.UTC), LIFETIME)
 
     async def serve(self, is_wanted: Callable[[], bool]) -> None:
-        """Answer the API server while ``is_wanted()``. Problems are logged, and tried again."""
+        """Serve admission requests while ``is_wanted()``. A failed set-up is logged and retried."""
         app = web.Application(client_max_size=LARGEST)
         app.router.add_post("/pods", self._delay)
         app.router.add_post("/doctor", _refuse_probe)
@@ -111,7 +111,10 @@ class PodWebhook:
         await self._take_label()
 
     async def _take_label(self) -> None:
-        """Move the label to this pod. The previous leader may have died with it."""
+        """Move the leader label to this replica's pod.
+
+        A previous leader that died may still have the label.
+        """
         own, pods = self._replica.identity.partition("_")[0], replace(PODS, within=self._namespace)
         found = await self._client.request("GET", pods.path, params={"labelSelector": LEADER_LABEL})
         for name in sorted({pod["metadata"]["name"] for pod in found["items"]} ^ {own}):
@@ -128,7 +131,7 @@ class PodWebhook:
 
 
 async def _refuse_probe(request: web.Request) -> web.Response:
-    """Only a refusal shows ``doctor`` that the API server reaches the leader. Its probe is a dry run."""
+    """Deny the dry-run probe of ``doctor``. Only a denial proves that the API server reaches the leader."""
     return _answer(await _read(request), allowed=False)
 
 

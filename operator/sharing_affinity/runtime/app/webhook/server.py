@@ -28,7 +28,10 @@ log = structlog.get_logger("server")
 
 
 class Server:
-    """For ``settings.admission.server``. Call `show` with the first certificate before the start."""
+    """The HTTPS server to set as kopf's ``settings.admission.server``.
+
+    Call `show` with the first certificate before the server starts.
+    """
 
     def __init__(self, address: str, listening: Callable[[int], None]) -> None:
         host, _, port = address.rpartition(":")
@@ -41,7 +44,7 @@ class Server:
         load(self._context, material)
 
     async def __call__(self, fn: kopf.WebhookFn) -> AsyncIterator[kopf.WebhookClientConfig]:
-        """kopf calls this with its function for one review."""
+        """Serve HTTPS until cancelled. kopf passes ``fn``, which answers one AdmissionReview."""
 
         async def review(request: web.Request) -> web.Response:
             return await _answer(fn, request)
@@ -62,7 +65,7 @@ class Server:
 
 
 def load(context: ssl.SSLContext, material: Material) -> None:
-    """Give a TLS context a certificate. The standard library reads keys only from files."""
+    """Load a certificate into a TLS context, through temporary files: `ssl` reads keys only from files."""
     with tempfile.TemporaryDirectory(prefix="webhook-") as folder:
         certificate, key = Path(folder) / "tls.crt", Path(folder) / "tls.key"
         for path, content in ((certificate, material.certificate), (key, material.key)):
