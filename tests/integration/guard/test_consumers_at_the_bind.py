@@ -95,7 +95,7 @@ def preempt(site, node, ending="victim", **spec):
 
 
 @pytest.mark.parametrize("run", RUNS)
-def test_a_preemptor(site, node, run):
+def test_claim_of_a_preemptor_is_reserved_only_for_its_pod_at_the_bind(site, node, run):
     with bound_alone(site, "high"):
         preempt(site, node)
 
@@ -106,7 +106,7 @@ def test_a_preemptor_that_is_deleted_frees_its_device(site, node):
 
 
 @pytest.mark.parametrize("run", RUNS)
-def test_a_gang(site, run):
+def test_claims_of_a_gang_are_reserved_only_for_their_pods_at_the_bind(site, run):
     names = [f"m{number}" for number in range(16)]
     path = f"/apis/scheduling.k8s.io/v1beta1/namespaces/{site.namespace}/podgroups"
     spec = {"schedulingPolicy": {"gang": {"minCount": len(names)}}}
@@ -117,7 +117,9 @@ def test_a_gang(site, run):
             site.pod(name, schedulingGroup={"podGroupName": "g"})
 
 
-def test_without_the_policy_the_operator_does_not_wait_for_the_bind(site, node, scheduler, request):
+def test_operator_removes_the_guard_before_the_bind_when_the_admission_policy_is_missing(
+    site, node, scheduler, request
+):
     request.addfinalizer(lambda: install(site.cluster))
     site.cluster.request("DELETE", f"{ADMISSION}/mutatingadmissionpolicybindings/sharing-affinity-guard")
     eventually("the policy to end", lambda: after_a_reservation(site) == [GUARD, "pod"])

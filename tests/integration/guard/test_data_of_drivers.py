@@ -52,7 +52,7 @@ def run_and_report(site, name, condition, data):
     Verbatim(site.cluster).report(site.path("claim", name), {**entry, "conditions": [state]}, data)
 
 
-def test_binding_conditions_that_end_before_the_reservation(site, kubeconfig):
+def test_binding_conditions_set_on_a_guarded_claim_bind_the_pod_or_deallocate_the_claim(site, kubeconfig):
     site.publish(site.node("n1"), **BINDING)
     with running(kubeconfig, *FLAGS):
         with without_scheduler(site):
@@ -65,7 +65,7 @@ def test_binding_conditions_that_end_before_the_reservation(site, kubeconfig):
     assert Verbatim(site.cluster).stores(site.path("claim", "attached"), SPACED)
 
 
-def test_a_new_leader_removes_the_guards_that_were_left(site, kubeconfig):
+def test_new_leader_removes_leftover_guard_reservations_from_claims_with_driver_data(site, kubeconfig):
     site.publish(site.node("n1"))
     with without_scheduler(site):
         with running(kubeconfig, *FLAGS):
@@ -88,7 +88,7 @@ def test_a_new_leader_removes_the_guards_that_were_left(site, kubeconfig):
         eventually("the release", lambda: not site.allocation("deleted"))
 
 
-def test_a_guard_that_cannot_be_removed_is_reported(site, kubeconfig, tmp_path):
+def test_events_and_doctor_report_a_guard_reservation_that_cannot_be_removed(site, kubeconfig, tmp_path):
     def findings():
         output = command(site.cluster.kubeconfig, "doctor").stdout
         assert "leader" in output

@@ -76,7 +76,9 @@ def try_patches(site, name, entry):
 
 
 @pytest.mark.parametrize("seeds", [range(12), pytest.param(range(12, 300), marks=pytest.mark.long)], ids=str)
-async def test_from_the_allocation_to_the_release(site, verbatim, writer, pod, seeds):
+async def test_unusual_json_in_a_claim_is_preserved_from_allocation_to_deallocation(
+    site, verbatim, writer, pod, seeds
+):
     async def deallocate(name, **more):
         order = Deallocation(*identity(site.get_claim(name)), "unused", {pod["uid"]: pod["name"]}, **more)
         result = await writer.release(order)
@@ -102,11 +104,13 @@ async def test_from_the_allocation_to_the_release(site, verbatim, writer, pod, s
         assert verbatim.stores(path, config), name
 
 
-async def test_small_numbers_stop_no_patch(site, verbatim, writer, pod):
+async def test_claim_status_can_be_patched_when_parameters_have_very_small_numbers(
+    site, verbatim, writer, pod
+):
     try_patches(site, "c", await allocate(site, verbatim, writer, pod, "c", '{"rates":[0.00001,1e-7]}'))
 
 
-async def test_an_integer_beyond_int64_keeps_its_digits(site, verbatim, writer, pod):
+async def test_parameter_larger_than_int64_keeps_its_digits_in_the_allocation(site, verbatim, writer, pod):
     await allocate(site, verbatim, writer, pod, "c", '{"guid":18446744073709551615}')
 
     claim = await writer.unguard(site.namespace, "c")
@@ -114,7 +118,7 @@ async def test_an_integer_beyond_int64_keeps_its_digits(site, verbatim, writer, 
     assert parameters(claim["status"]["allocation"]) == {"guid": 2**64 - 1}
 
 
-async def test_the_guard_goes_from_an_allocation_with_the_numbers_of_an_earlier_release(site, writer):
+async def test_guard_removal_preserves_numbers_that_an_older_operator_version_wrote(site, writer):
     claim, path = site.claim("c", config={"rates": [0.00001, 1.0]}), site.path("claim", "c", "status")
     status = o.allocated(claim, "eth1", driver=site.driver)["status"] | {"reservedFor": [GUARD_ENTRY]}
     site.cluster.request("PUT", path, claim | {"status": status})

@@ -198,7 +198,7 @@ def write(path: Path, content: Any) -> None:
     path.write_text(yaml.safe_dump(content, sort_keys=False))
 
 
-def test_rules_parse(promtool: str, tmp_path: Path) -> None:
+def test_promtool_accepts_the_prometheus_rules(promtool: str, tmp_path: Path) -> None:
     write(tmp_path / "rules.yaml", {"groups": monitoring.groups()})
     assert "SUCCESS" in run(promtool, tmp_path, "check", "rules", "--lint=all", "--lint-fatal", "rules.yaml")
 
@@ -211,14 +211,16 @@ def test_queries_of_the_dashboard_parse(promtool: str, tmp_path: Path) -> None:
     run(promtool, tmp_path, "check", "rules", "rules.yaml")
 
 
-def test_every_alert_has_a_case() -> None:
+def test_every_alert_has_a_test_case_in_which_it_fires() -> None:
     assert {rule["alert"] for rule in monitoring.rules() if "alert" in rule} == {
         case["alert"] for case in cases() if case["verb"] == "fires"
     }
 
 
 @pytest.mark.parametrize("step", ["1m", "10m"])
-def test_alerts_fire_when_they_should(promtool: str, tmp_path: Path, step: str) -> None:
+def test_alerts_fire_or_stay_silent_as_expected_for_sample_series(
+    promtool: str, tmp_path: Path, step: str
+) -> None:
     write(tmp_path / "rules.yaml", {"groups": monitoring.groups()})
     tests = [
         {

@@ -26,7 +26,7 @@ from sharing_affinity.runtime.reporting.events import Recorder
         pytest.param("pod", "waits", "ü" * 100, id="identity of many bytes"),
     ],
 )
-async def test_an_event_is_stored(
+async def test_api_server_accepts_events_with_long_names_and_multibyte_text(
     control_plane: Cluster, namespace: str, name: str, note: str, identity: str
 ) -> None:
     async with Client(Login(str(control_plane.kubeconfig))) as client:

@@ -70,7 +70,9 @@ def life(cluster: Cluster, namespace: str) -> str:
         site.close()
 
 
-def test_every_query_uses_existing_metrics(control_plane: Cluster, namespace: str) -> None:
+def test_dashboard_and_alert_queries_use_only_exposed_metrics_and_labels(
+    control_plane: Cluster, namespace: str
+) -> None:
     exposed = monitoring.exposed(life(control_plane, namespace))
     assert exposed.keys() >= KEP
     account = webhook.install(control_plane)
@@ -125,7 +127,7 @@ def test_every_alert_has_a_summary_and_a_runbook() -> None:
             assert f"\n### {rule['alert']}\n" in guide, rule["alert"]
 
 
-def test_the_chart_makes_full_addresses_of_the_runbooks() -> None:
+def test_helm_chart_prefixes_runbook_links_with_the_docs_url() -> None:
     command = [str(helm.program()), "template", str(chart.ROOT / chart.CHART), "--kube-version=1.37.0"]
     command.append("--set=monitoring.enabled=true,monitoring.docsUrl=https://example.com/v1/")
     rendered = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout
@@ -135,7 +137,7 @@ def test_the_chart_makes_full_addresses_of_the_runbooks() -> None:
     assert set(re.findall(r'runbook_url: "(.*)"', rendered)) == links
 
 
-def test_every_panel_has_a_description() -> None:
+def test_every_dashboard_panel_has_a_description_and_distinct_legends() -> None:
     titles = [panel["title"] for panel in monitoring.panels()]
     assert len(set(titles)) == len(titles)
     for panel in monitoring.panels():
@@ -146,7 +148,7 @@ def test_every_panel_has_a_description() -> None:
         assert "instance" not in "".join(legends), panel["title"]
 
 
-def test_every_series_has_the_unit_of_its_query() -> None:
+def test_every_dashboard_series_is_shown_in_the_unit_of_its_query() -> None:
     """So no axis has two, and what happens rarely is no small fraction."""
     wrong = [
         f"{panel['title']} {target['refId']}: {shown}"
@@ -172,7 +174,7 @@ def units(query: str) -> set[str]:
     return {"short"}
 
 
-def test_panels_do_not_overlap() -> None:
+def test_dashboard_panels_do_not_overlap() -> None:
     taken: dict[tuple[int, int], str] = {}
     for panel in monitoring.panels():
         place = panel["gridPos"]
@@ -183,7 +185,7 @@ def test_panels_do_not_overlap() -> None:
                 taken[x, y] = panel["title"]
 
 
-def test_legends_put_existing_causes_into_words() -> None:
+def test_each_dashboard_legend_rename_matches_exactly_one_cause_of_pending_pods() -> None:
     (panel,) = (panel for panel in monitoring.panels() if panel["title"] == "Why pods wait")
     legends = [panel["targets"][0]["legendFormat"].replace("{{cause}}", cause.name) for cause in Cause]
     for renaming in panel["transformations"]:

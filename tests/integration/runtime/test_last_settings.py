@@ -79,7 +79,9 @@ def starts(operator, warm, cold):
     assert counted() == [warm, cold]
 
 
-def test_last_settings_outlast_a_restart_and_a_failover(pool, site, kubeconfig, proxy, proxied):
+def test_last_device_settings_survive_an_operator_restart_and_a_failover(
+    pool, site, kubeconfig, proxy, proxied
+):
     with running(kubeconfig, *FLAGS) as first:
         pool.warm_up()
         starts(first, warm=0, cold=3)
@@ -104,7 +106,7 @@ def test_last_settings_outlast_a_restart_and_a_failover(pool, site, kubeconfig, 
     assert "subnet=" not in json.dumps(site.events())
 
 
-def test_commands_show_and_use_last_settings(pool, site, kubeconfig, tmp_path):
+def test_commands_use_last_device_settings_only_if_the_user_may_list_pools(pool, site, kubeconfig, tmp_path):
     with running(kubeconfig, *FLAGS):
         pool.warm_up()
     site.run("waiting", "c")
@@ -142,7 +144,9 @@ def test_commands_show_and_use_last_settings(pool, site, kubeconfig, tmp_path):
     assert "SharingAffinityPool" not in told.stderr
 
 
-def test_a_damaged_view_and_other_extractors_mean_cold_devices(pool, site, kubeconfig):
+def test_last_device_setting_is_ignored_if_its_entry_is_damaged_or_the_extractors_changed(
+    pool, site, kubeconfig
+):
     with running(kubeconfig, *FLAGS):
         pool.warm_up()
     status = pool.stored()["status"]
@@ -162,7 +166,7 @@ def test_a_damaged_view_and_other_extractors_mean_cold_devices(pool, site, kubec
 
 
 @pytest.mark.long
-def test_allocation_goes_on_while_the_views_cannot_be_read(pool, kubeconfig, proxy, proxied):
+def test_allocation_continues_while_sharing_affinity_pools_cannot_be_listed(pool, kubeconfig, proxy, proxied):
     with running(kubeconfig, *FLAGS):
         pool.warm_up()
     held = threading.Event()
@@ -177,7 +181,7 @@ def test_allocation_goes_on_while_the_views_cannot_be_read(pool, kubeconfig, pro
 
 
 @pytest.mark.long
-def test_a_pool_that_is_incomplete_at_the_restart_gets_its_last_settings(pool, site, kubeconfig):
+def test_pool_that_is_incomplete_during_a_restart_keeps_its_last_device_settings(pool, site, kubeconfig):
     (spec,) = (
         one["spec"]
         for one in site.cluster.request("GET", METADATA.path)["items"]

@@ -19,7 +19,9 @@ pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("starting_pods")]
 FLAGS = ("--fence-settle", "0.2", "--grace", "2", "--cool-down", "2", "--exclusion", "1", *SERVED)
 
 
-def test_requests_of_the_operator_have_their_own_priority(operator: Process, site: Site) -> None:
+def test_operator_requests_use_their_own_flow_schemas_and_priority_levels(
+    operator: Process, site: Site
+) -> None:
     """Lease renewals do not queue behind other requests, and others not behind other ServiceAccounts."""
     text = site.cluster.request("GET", "/metrics")
     served = re.findall(r"^apiserver_flowcontrol_dispatched_requests_total{(.*)} \d", text, re.MULTILINE)
@@ -368,7 +370,9 @@ def test_a_pod_with_two_claims_gets_both_on_one_node(operator: Process, site: Si
     assert site.allocation("x") == site.allocation("y") == (site.node_of("pair"), "eth1")
 
 
-def test_claims_of_templates(operator: Process, site: Site) -> None:
+def test_claim_from_a_template_is_allocated_and_is_deleted_with_its_pod(
+    operator: Process, site: Site
+) -> None:
     site.publish(site.node("n1"))
     site.cluster.request(
         "POST",
@@ -424,7 +428,7 @@ def test_a_preempting_pod_gets_its_devices_on_the_nominated_node(operator: Proce
     assert operator.metric("late_wakeups_total") == 0
 
 
-def test_a_pod_without_its_claims_counts_as_waiting(operator: Process, site: Site) -> None:
+def test_pod_is_counted_as_waiting_for_claims_until_its_claim_exists(operator: Process, site: Site) -> None:
     site.publish(site.node("n1"))
     site.pod("early")
     eventually("the metric", lambda: operator.metric("parked_pods", 'reason="WaitingForClaims"') == 1)
@@ -433,7 +437,7 @@ def test_a_pod_without_its_claims_counts_as_waiting(operator: Process, site: Sit
     eventually("the metric", lambda: operator.metric("parked_pods", 'reason="WaitingForClaims"') == 0)
 
 
-def test_a_missing_pool_keeps_its_holders(operator: Process, site: Site) -> None:
+def test_device_keeps_its_lock_when_its_slices_vanish_and_return(operator: Process, site: Site) -> None:
     """Slices vanish when the kubelet restarts: held devices take nothing, and come back as they were."""
     node = site.node("n1")
     site.publish(node, ["eth1"])
@@ -456,7 +460,7 @@ def never_bound(site: Site, name: str, subnet: str) -> None:
     site.pod(name, schedulerName=PICKY)
 
 
-def test_an_allocation_on_a_deleted_node_is_freed(operator: Process, site: Site) -> None:
+def test_claim_is_deallocated_when_its_node_is_deleted(operator: Process, site: Site) -> None:
     node = site.node("n1")
     site.publish(node)
     never_bound(site, "a", "a")
@@ -482,7 +486,9 @@ def test_the_device_of_an_unschedulable_pod_goes_to_another_after_the_grace_time
     assert site.allocation("b") == (node, "eth1")
 
 
-def test_objects_as_big_as_the_api_allows(operator: Process, site: Site) -> None:
+def test_largest_allowed_claim_is_allocated_and_slices_get_no_extra_metadata(
+    operator: Process, site: Site
+) -> None:
     """The operator writes nothing to slices, and only its own fields to claims."""
     node = site.node("n1")
     site.publish(node, [f"eth{number}" for number in range(64)])

@@ -11,7 +11,9 @@ from harness.driver.nic import allocate
 pytestmark = pytest.mark.faults
 
 
-def test_a_claim_that_comes_and_goes_between_two_watches(control_plane, kubeconfig, site, tmp_path):
+def test_audit_reports_no_difference_for_a_claim_created_and_deleted_while_the_watch_was_down(
+    control_plane, kubeconfig, site, tmp_path
+):
     node, flowing, numbers = site.node("n1"), threading.Event(), itertools.count()
     site.publish(node)
     flowing.set()

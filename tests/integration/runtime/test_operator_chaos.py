@@ -170,7 +170,7 @@ def kill_in_a_write(proxy: FaultProxy, replicas: Replicas, workload: Workload, c
 
 
 @pytest.mark.parametrize("seed", seeds())
-def test_random_faults_never_break_a_lock(
+def test_random_api_faults_and_leader_kills_never_put_different_keys_on_one_device(
     control_plane: Cluster, kubeconfig: Path, site: Site, tmp_path: Path, seed: int
 ) -> None:
     chance = random.Random(seed)

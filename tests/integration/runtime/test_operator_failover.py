@@ -98,7 +98,9 @@ def test_a_standby_takes_over_when_the_leader_is_killed(kubeconfig: Path, site: 
     assert site.allocation("b1") == (node, "eth2")
 
 
-def test_a_graceful_stop_hands_over_at_once(kubeconfig: Path, control_plane: Cluster, site: Site) -> None:
+def test_standby_leads_at_once_when_the_leader_stops_gracefully(
+    kubeconfig: Path, control_plane: Cluster, site: Site
+) -> None:
     site.publish(site.node("n1"))
     with running(kubeconfig, *PATIENT) as first, running(kubeconfig, *PATIENT, wait=False) as second:
         eventually("the standby to be ready", lambda: second.get("/readyz")[0] == 200)
@@ -120,7 +122,7 @@ def test_a_graceful_stop_hands_over_at_once(kubeconfig: Path, control_plane: Clu
     ],
     ids=["before-metadata", "after-metadata", "status-arrives-late", "after-status"],
 )
-def test_a_leader_killed_in_the_middle_of_a_write(
+def test_no_device_is_allocated_twice_when_the_leader_is_killed_during_a_write(
     kubeconfig: Path, proxy: FaultProxy, site: Site, tmp_path: Path, rule: Rule, lands: bool
 ) -> None:
     """Whatever became of the write, the successor finds out and no device is given twice."""
@@ -181,7 +183,7 @@ def test_a_disconnected_leader_stops_and_another_takes_over(
         assert first.process.poll() is None
 
 
-def test_nothing_is_allocated_without_a_watch_of_slices(
+def test_nothing_is_allocated_while_the_resource_slice_watch_is_silent(
     kubeconfig: Path, proxy: FaultProxy, site: Site, tmp_path: Path
 ) -> None:
     """Only the watch of slices is silent."""
@@ -352,7 +354,7 @@ def test_two_holders_of_different_values_found_at_a_restart(kubeconfig: Path, si
         site.until_bound("late")
 
 
-def test_the_record_on_an_unallocated_claim_is_removed(
+def test_new_leader_removes_leftover_annotation_and_finalizer_from_an_unallocated_claim(
     kubeconfig: Path, control_plane: Cluster, site: Site
 ) -> None:
     """What a predecessor killed between its two writes leaves: a record and a finalizer, but no
@@ -497,7 +499,7 @@ def test_a_hostile_extractor_does_not_block_other_pods(kubeconfig: Path, site: S
         assert operator.metric("leader") == 1
 
 
-def test_permissions_that_cannot_be_checked_are_reported_as_no_access(
+def test_operator_exits_with_code_3_when_it_cannot_check_its_permissions(
     kubeconfig: Path, proxy: FaultProxy, tmp_path: Path
 ) -> None:
     through = proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig")
@@ -508,7 +510,9 @@ def test_permissions_that_cannot_be_checked_are_reported_as_no_access(
     assert "403" in done.stderr
 
 
-def test_missing_permissions_are_named_before_anything_starts(control_plane: Cluster, namespace: str) -> None:
+def test_operator_exits_at_start_and_names_its_missing_permissions(
+    control_plane: Cluster, namespace: str
+) -> None:
     poor = account(control_plane, namespace, "poor")
     done = command(poor, "run", "--namespace", namespace, "--http", "")
 
@@ -541,7 +545,9 @@ def test_a_refused_write_leaves_no_lock(
 
 
 @pytest.mark.usefixtures("scheduler")
-def test_only_the_last_of_twenty_nodes_fits(kubeconfig: Path, site: Site) -> None:
+def test_pod_is_bound_when_kube_scheduler_accepts_only_the_last_of_twenty_nodes(
+    kubeconfig: Path, site: Site
+) -> None:
     """Nineteen nodes reject the pod for a reason the operator can't see, and each time the scheduler takes
     the allocation back; the search converges on the twentieth."""
     names = [site.node(f"n{number:02}", labels=LIKED if number == 19 else {}) for number in range(20)]
@@ -555,7 +561,7 @@ def test_only_the_last_of_twenty_nodes_fits(kubeconfig: Path, site: Site) -> Non
     assert site.node_of("seeker") == names[-1]
 
 
-def test_claims_are_written_no_faster_than_the_limit(kubeconfig: Path, site: Site) -> None:
+def test_claim_writes_respect_the_api_rate_limit(kubeconfig: Path, site: Site) -> None:
     """Two requests for each allocation, ten a second: eight allocations take more than a second."""
     site.publish(site.node("n1"))
     with running(kubeconfig, *FAST, "--kube-api-qps", "10", "--kube-api-burst", "2") as operator:
@@ -571,7 +577,7 @@ def test_claims_are_written_no_faster_than_the_limit(kubeconfig: Path, site: Sit
     assert took > (2 * 8 - 2) / 10 - 0.1
 
 
-def test_a_new_leader_removes_outdated_conditions_and_views(kubeconfig: Path, site: Site) -> None:
+def test_new_leader_removes_outdated_pod_conditions_and_pool_objects(kubeconfig: Path, site: Site) -> None:
     kept, withdrawn = site.node("n1"), site.node("n2")
     site.publish(kept, ["eth1"])
     site.publish(withdrawn, ["eth1"])
@@ -594,14 +600,14 @@ def test_a_new_leader_removes_outdated_conditions_and_views(kubeconfig: Path, si
         eventually("the condition to go", lambda: site.condition_of("waits-on") is None)
 
 
-def test_sigint_is_a_graceful_stop_too(kubeconfig: Path) -> None:
+def test_sigint_stops_the_operator_gracefully_and_releases_the_lease(kubeconfig: Path) -> None:
     with running(kubeconfig, *FAST) as operator:
         operator.process.send_signal(signal.SIGINT)
         assert operator.process.wait(60) == 0
         assert operator.said("lease released")
 
 
-def test_a_deleted_view_is_restored(kubeconfig: Path, site: Site) -> None:
+def test_deleted_sharing_affinity_pool_is_recreated(kubeconfig: Path, site: Site) -> None:
     site.publish(site.node("n1"))
     path = "/apis/sharingaffinity.dev/v1alpha1/sharingaffinitypools"
 
@@ -617,7 +623,9 @@ def test_a_deleted_view_is_restored(kubeconfig: Path, site: Site) -> None:
         assert eventually("the view again", written) == name
 
 
-def test_a_stop_releases_the_lease_although_events_are_left(kubeconfig, control_plane, site, proxy, tmp_path):
+def test_stopping_operator_releases_the_lease_although_an_event_write_hangs(
+    kubeconfig, control_plane, site, proxy, tmp_path
+):
     site.publish(site.node("n1"))
     unanswered = proxy.add(Rule("POST", "/events", hang=30))
     with running(proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig"), *PATIENT) as process:

@@ -32,7 +32,7 @@ def gangs(site, *names, **spec):
         site.run(pod, pod, schedulingGroup={"podGroupName": pod[0]})
 
 
-def test_two_gangs_run_one_after_the_other(kubeconfig, site):
+def test_two_gangs_that_need_the_same_devices_run_one_after_the_other(kubeconfig, site):
     gangs(site, "a", "b")
     with running(kubeconfig, *FLAGS):
         first = eventually("a gang", lambda: "".join(name for name in "ab" if site.node_of(f"{name}1")))
@@ -50,7 +50,9 @@ def test_two_gangs_run_one_after_the_other(kubeconfig, site):
 
 
 @pytest.mark.parametrize("ending", ["written", "deleted"])
-def test_a_gang_whose_second_allocation_is_late(kubeconfig, site, tmp_path, ending):
+def test_gang_keeps_its_first_allocation_during_a_slow_second_write_unless_a_member_is_deleted(
+    kubeconfig, site, tmp_path, ending
+):
     """kube-scheduler tries the gang meanwhile, and would clear the first allocation."""
     with FaultProxy(site.cluster.kubeconfig) as proxy:
         write = proxy.add(Rule("PATCH", "/resourceclaims/a2", held=threading.Event()))
@@ -73,7 +75,7 @@ def test_a_gang_whose_second_allocation_is_late(kubeconfig, site, tmp_path, endi
 
 
 @pytest.mark.long
-def test_a_claim_of_the_group_is_refused(kubeconfig, site):
+def test_gang_is_refused_when_a_claim_belongs_to_its_pod_group(kubeconfig, site):
     gangs(site, "a", resourceClaims=[{"name": "c0", "resourceClaimName": "a1"}])
     with running(kubeconfig, *FLAGS):
         assert (

@@ -166,7 +166,9 @@ async def until(what: str, probe: Any, seconds: float = PATIENCE) -> None:
 # -- writer ---------------------------------------------------------------------------------------------
 
 
-async def test_an_allocation_is_stored_completely(client: Client, claims: Claims) -> None:
+async def test_writer_stores_allocation_reservation_record_and_finalizer(
+    client: Client, claims: Claims
+) -> None:
     wanted = order(claims.create("c"))
 
     result = await make_writer(client).write(wanted)
@@ -184,7 +186,7 @@ async def test_an_allocation_is_stored_completely(client: Client, claims: Claims
     assert stored["status"]["reservedFor"] == [wanted.reserved_for]
 
 
-async def test_parameters_that_json_would_change_survive_byte_for_byte(
+async def test_opaque_parameters_that_json_encoding_would_change_are_preserved_byte_for_byte(
     control_plane: Cluster, client: Client, claims: Claims
 ) -> None:
     """The server refuses every patch of such a claim: its own JSON round trip changes the spec."""
@@ -230,7 +232,7 @@ POD = {"resource": "pods", "name": "web.0", "uid": USER}
     ],
     ids=["for a pod", "without the policy", "of an earlier release", "for a gang"],
 )
-async def test_a_guard_goes_ahead_of_the_request_limit(client, claims, before, after):
+async def test_urgent_guard_removal_does_not_wait_for_the_rate_limit(client, claims, before, after):
     pacer = Pacer(1e-6, 1)
     await pacer.wait()
     writer = Writer(client, budget=lambda: 60, pacer=pacer, new_id=str, random=random.Random(1))
@@ -248,7 +250,7 @@ async def test_a_guard_goes_ahead_of_the_request_limit(client, claims, before, a
     assert stored["status"].get("reservedFor") == after
 
 
-async def test_the_guard_of_a_deleted_claim_goes(client, claims):
+async def test_guard_reservation_is_removed_from_a_claim_that_is_being_deleted(client, claims):
     writer = make_writer(client)
     await writer.write(replace(order(claims.create("c")), reserved_for=POD, guarded=True))
     assert claims.get("c")["status"]["reservedFor"] == [guard_for(POD)]
@@ -257,7 +259,7 @@ async def test_the_guard_of_a_deleted_claim_goes(client, claims):
     assert "reservedFor" not in (await writer.unguard(claims.namespace, "c"))["status"]
 
 
-async def test_the_guard_of_another_version_stays(client, claims):
+async def test_guard_removal_fails_when_the_resource_version_of_the_claim_has_changed(client, claims):
     writer = make_writer(client)
     written = await writer.write(replace(order(claims.create("c")), reserved_for=POD, guarded=True))
     claims.touch("c")
@@ -266,7 +268,9 @@ async def test_the_guard_of_another_version_stays(client, claims):
         await writer.unguard(claims.namespace, "c", version=written.resource_version)
 
 
-async def test_a_claim_that_changed_since_the_decision_is_a_conflict(client: Client, claims: Claims) -> None:
+async def test_write_ends_in_a_conflict_when_the_claim_changed_since_the_decision(
+    client: Client, claims: Claims
+) -> None:
     wanted = order(claims.create("c"))
     claims.touch("c")
 
@@ -276,7 +280,7 @@ async def test_a_claim_that_changed_since_the_decision_is_a_conflict(client: Cli
     assert "allocation" not in claims.get("c").get("status", {})
 
 
-async def test_a_change_between_the_two_writes_is_a_conflict_and_leaves_nothing(
+async def test_claim_changed_between_metadata_and_status_write_ends_unallocated_and_clean(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     wanted, writer = order(claims.create("c")), make_writer(client)
@@ -295,7 +299,7 @@ async def test_a_change_between_the_two_writes_is_a_conflict_and_leaves_nothing(
     assert "allocation" not in stored.get("status", {})
 
 
-async def test_nothing_is_allocated_if_the_devices_are_withdrawn_between_the_two_writes(
+async def test_nothing_is_allocated_if_the_decision_is_withdrawn_before_the_status_write(
     client: Client, claims: Claims
 ) -> None:
     wanted = iter((True, False))
@@ -318,7 +322,7 @@ async def test_a_deleted_or_replaced_claim_is_not_written(client: Client, claims
     assert "allocation" not in claims.get("replaced").get("status", {})
 
 
-async def test_a_claim_of_another_allocator_is_not_written(client: Client, claims: Claims) -> None:
+async def test_existing_allocation_of_a_claim_is_not_overwritten(client: Client, claims: Claims) -> None:
     writer = make_writer(client)
     claims.create("c")
     other = order(claims.get("c"), "eth9")
@@ -330,7 +334,7 @@ async def test_a_claim_of_another_allocator_is_not_written(client: Client, claim
     assert claims.get("c")["status"]["allocation"] == other.allocation
 
 
-async def test_an_answer_lost_after_the_write_was_applied(
+async def test_allocation_is_found_stored_when_only_the_response_to_its_write_was_lost(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     proxy.add(Rule("PUT", "/status", reset="after", times=1))
@@ -344,7 +348,7 @@ async def test_an_answer_lost_after_the_write_was_applied(
 @pytest.mark.parametrize(
     "fault", [{"reset": "before"}, {"answer": (500, "InternalError")}], ids=["reset", "500"]
 )
-async def test_a_lost_write_is_ruled_out_by_another_write(
+async def test_status_write_with_unknown_outcome_is_resolved_by_removing_the_record_annotation(
     client: Client, claims: Claims, proxy: FaultProxy, fault: Object
 ) -> None:
     # Twice, since aiohttp sends a PUT again by itself when a connection that was kept alive turns out dead.
@@ -360,7 +364,7 @@ async def test_a_lost_write_is_ruled_out_by_another_write(
     assert patches == ["200", "200"], "the record was set and taken off again"
 
 
-async def test_a_write_that_succeeds_after_its_timeout_is_found(
+async def test_timed_out_status_write_fails_with_a_conflict_when_it_reaches_the_server_late(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     """The hard case: the PUT times out here and reaches the server later. It must fail there."""
@@ -375,7 +379,7 @@ async def test_a_write_that_succeeds_after_its_timeout_is_found(
     assert "allocation" not in claims.get("c").get("status", {})
 
 
-async def test_a_lost_metadata_write_allocates_nothing(
+async def test_no_status_write_is_sent_when_the_response_to_the_metadata_write_is_lost(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     proxy.add(Rule("PATCH", "/resourceclaims/", reset="after", times=1))
@@ -387,9 +391,7 @@ async def test_a_lost_metadata_write_allocates_nothing(
     assert [method for _, method, _, _ in proxy.log] == ["PATCH"]
 
 
-async def test_writes_are_repeated_after_too_many_requests(
-    client: Client, claims: Claims, proxy: FaultProxy
-) -> None:
+async def test_write_is_retried_after_http_429(client: Client, claims: Claims, proxy: FaultProxy) -> None:
     proxy.add(Rule("PUT", "/status", answer=(429, "TooManyRequests"), retry_after=1, times=1))
     started = time.monotonic()
 
@@ -399,7 +401,7 @@ async def test_writes_are_repeated_after_too_many_requests(
     assert time.monotonic() - started >= 1.0
 
 
-async def test_an_allocation_that_was_sent_may_be_stored_whatever_the_later_answers_are(
+async def test_outcome_is_unknown_when_every_status_write_gets_http_429(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     """HTTP clients repeat a PUT by themselves if the connection drops."""
@@ -408,7 +410,9 @@ async def test_an_allocation_that_was_sent_may_be_stored_whatever_the_later_answ
     assert (await make_writer(client).write(order(claims.create("c")))).outcome is Outcome.UNKNOWN
 
 
-async def test_without_a_lease_nothing_is_sent(client: Client, claims: Claims, proxy: FaultProxy) -> None:
+async def test_writer_sends_no_request_without_the_lease(
+    client: Client, claims: Claims, proxy: FaultProxy
+) -> None:
     wanted = order(claims.create("c"))
 
     result = await make_writer(client, budget=-1.0).write(wanted)
@@ -417,7 +421,7 @@ async def test_without_a_lease_nothing_is_sent(client: Client, claims: Claims, p
     assert proxy.log == []
 
 
-async def test_the_lease_is_checked_again_between_the_two_writes(
+async def test_no_status_write_is_sent_when_the_lease_expires_during_the_metadata_write(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     proxy.add(Rule("PATCH", "/resourceclaims/", delay_answer=0.6, times=1))
@@ -429,7 +433,7 @@ async def test_the_lease_is_checked_again_between_the_two_writes(
     assert not any(method == "PUT" for _, method, _, _ in proxy.log)
 
 
-async def test_writes_of_another_namespace_do_not_wait_for_a_slow_one(
+async def test_slow_writes_in_one_namespace_do_not_delay_another_namespace(
     control_plane: Cluster, client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     """A webhook makes every write of one namespace take as long as it may."""
@@ -500,7 +504,7 @@ async def free(writer: Writer, claims: Claims, name: str) -> None:
     assert (await writer.release(deallocation(claims.get(name)))).outcome is Outcome.WRITTEN
 
 
-async def test_a_release_removes_allocation_record_and_finalizer(client: Client, claims: Claims) -> None:
+async def test_deallocation_removes_allocation_record_and_finalizer(client: Client, claims: Claims) -> None:
     writer = make_writer(client)
     await writer.write(order(claims.create("c")))
 
@@ -512,7 +516,9 @@ async def test_a_release_removes_allocation_record_and_finalizer(client: Client,
     assert "finalizers" not in stored["metadata"]
 
 
-async def test_a_claim_in_use_is_not_released(client: Client, claims: Claims) -> None:
+async def test_claim_is_not_deallocated_when_it_is_in_use_or_has_changed(
+    client: Client, claims: Claims
+) -> None:
     writer = make_writer(client)
     await writer.write(order(claims.create("c")))
     claim = claims.get("c")
@@ -526,7 +532,7 @@ async def test_a_claim_in_use_is_not_released(client: Client, claims: Claims) ->
 
 
 @pytest.mark.parametrize("how", ["bound", "nominated"])
-async def test_a_claim_is_not_released_while_its_pod_is_being_bound(
+async def test_claim_is_not_deallocated_while_its_pod_is_being_bound(
     control_plane: Cluster, client: Client, claims: Claims, how: str
 ) -> None:
     """The API server knows it first; the watch of pods may be late."""
@@ -546,7 +552,9 @@ async def test_a_claim_is_not_released_while_its_pod_is_being_bound(
     assert claims.get("c")["status"]["reservedFor"]
 
 
-async def test_lost_writes_of_an_earlier_leader_are_ruled_out(client: Client, claims: Claims) -> None:
+async def test_unfinished_write_of_an_earlier_leader_cannot_succeed_after_its_record_is_removed(
+    client: Client, claims: Claims
+) -> None:
     writer = make_writer(client)
     started, finished = order(claims.create("started")), order(claims.create("finished"))
     prepared = await writer._prepare(started, "lost", 2.0)
@@ -581,7 +589,9 @@ def stored_names(claims: Claims) -> dict[str, str]:
     return {item["metadata"]["name"]: item["metadata"]["uid"] for item in items}
 
 
-async def test_a_list_in_pages_then_changes_as_they_happen(client: Client, claims: Claims) -> None:
+async def test_reflector_delivers_a_paginated_list_and_then_watch_events(
+    client: Client, claims: Claims
+) -> None:
     for number in range(5):
         claims.create(f"c{number}")
     async with collect(client, CLAIMS, page=2) as (feed, seen):
@@ -597,7 +607,7 @@ async def test_a_list_in_pages_then_changes_as_they_happen(client: Client, claim
         assert names_of(seen, claims.namespace) == stored_names(claims)
 
 
-async def test_opaque_parameters_arrive_as_they_are(client: Client, claims: Claims) -> None:
+async def test_reflector_delivers_opaque_parameters_unchanged(client: Client, claims: Claims) -> None:
     uid = claims.create("c")["metadata"]["uid"]
     async with collect(client, CLAIMS) as (feed, seen):
         await until("the list", lambda: feed.synced)
@@ -606,7 +616,7 @@ async def test_opaque_parameters_arrive_as_they_are(client: Client, claims: Clai
         assert raw["spec"]["devices"]["config"][0]["opaque"]["parameters"] == PARAMETERS
 
 
-async def test_pods_arrive_with_the_fields_that_are_read_and_no_others(
+async def test_reflector_strips_pod_fields_that_the_operator_does_not_read(
     control_plane: Cluster, client: Client, namespace: str
 ) -> None:
     kind = replace(PODS, within=namespace)
@@ -630,7 +640,7 @@ async def test_pods_arrive_with_the_fields_that_are_read_and_no_others(
     assert not any("env" in raw["spec"]["containers"][0] for raw in delivered)
 
 
-async def test_a_cut_watch_resumes_without_a_relist(
+async def test_disconnected_watch_resumes_without_a_relist(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     async with collect(client, CLAIMS) as (feed, seen):
@@ -643,7 +653,7 @@ async def test_a_cut_watch_resumes_without_a_relist(
         assert feed.status.watches >= 2
 
 
-async def test_a_watch_cut_in_the_middle_of_an_object(
+async def test_no_event_is_lost_when_a_watch_is_cut_in_the_middle_of_an_object(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     proxy.add(Rule(watch=True, cut=1, times=3))
@@ -656,7 +666,7 @@ async def test_a_watch_cut_in_the_middle_of_an_object(
 
 
 @pytest.mark.parametrize("fault", [{"error": 410}, {"answer": (410, "Expired")}], ids=["in-stream", "http"])
-async def test_an_expired_version_is_a_relist_that_yields_deletions(
+async def test_expired_resource_version_causes_a_relist_that_reports_missed_deletions(
     client: Client, claims: Claims, proxy: FaultProxy, fault: Object
 ) -> None:
     for number in range(3):
@@ -680,7 +690,7 @@ async def test_an_expired_version_is_a_relist_that_yields_deletions(
         assert names_of(seen, claims.namespace) == stored_names(claims)
 
 
-async def test_duplicated_and_late_events_change_nothing(
+async def test_duplicated_and_late_watch_events_report_a_deletion_only_once(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     proxy.add(Rule(watch=True, duplicate=True, late=0.02))
@@ -714,7 +724,7 @@ async def test_a_silent_watch_is_noticed_and_renewed(
 
 
 @pytest.mark.parametrize(("missed", "warnings"), [(False, []), (True, ["feed interrupted"])])
-async def test_silence_is_a_warning_only_if_a_change_was_missed(
+async def test_silent_watch_logs_a_warning_only_if_a_change_was_missed(
     client: Client, claims: Claims, proxy: FaultProxy, missed: bool, warnings: list[str]
 ) -> None:
     """A quiet cluster is silent too."""
@@ -734,7 +744,7 @@ REFUSALS = [{"answer": (code, "Fault")} for code in (403, 404, 429, 500, 503)]
 
 
 @pytest.mark.parametrize("refusal", [*REFUSALS, {"reset": "before"}], ids=str)
-async def test_a_watch_survives_every_error(
+async def test_reflector_recovers_from_http_errors_and_connection_resets(
     client: Client, claims: Claims, proxy: FaultProxy, refusal: Object
 ) -> None:
     fault = proxy.add(Rule("GET", "/resourceclaims", times=4, **refusal))
@@ -747,7 +757,7 @@ async def test_a_watch_survives_every_error(
         assert "c" in names_of(seen, claims.namespace)
 
 
-async def test_after_another_error_than_410_the_watch_resumes(
+async def test_watch_resumes_without_a_relist_after_an_error_other_than_410(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     proxy.add(Rule(watch=True, error=500, times=1))
@@ -759,7 +769,7 @@ async def test_after_another_error_than_410_the_watch_resumes(
         assert feed.status.lists == 1
 
 
-async def test_a_relist_on_demand_is_a_consistent_one(
+async def test_requested_relist_is_a_consistent_read_without_a_resource_version(
     client: Client, claims: Claims, proxy: FaultProxy
 ) -> None:
     proxy.add(Rule(watch=True, silent=0))
@@ -773,7 +783,9 @@ async def test_a_relist_on_demand_is_a_consistent_one(
         assert all("resourceVersion" not in path for path in lists)
 
 
-async def test_a_slow_consumer_slows_the_socket(client: Client, claims: Claims) -> None:
+async def test_reflector_delivers_no_more_events_while_its_consumer_is_blocked(
+    client: Client, claims: Claims
+) -> None:
     ours = replace(CLAIMS, field_selector=f"metadata.namespace={claims.namespace}")
     taken, may_go_on = [], asyncio.Event()
 
@@ -794,7 +806,9 @@ async def test_a_slow_consumer_slows_the_socket(client: Client, claims: Claims) 
         await until("the rest", lambda: len(taken) == 5)
 
 
-async def test_a_kind_that_is_not_served_is_empty_when_it_is_optional(control_plane: Cluster) -> None:
+async def test_optional_kind_that_the_api_server_does_not_serve_is_listed_as_empty(
+    control_plane: Cluster,
+) -> None:
     absent = Kind("Nothing", "resource.k8s.io/v1", "nothings", optional=True)
     async with Client(Login(str(control_plane.kubeconfig))) as admin, collect(admin, absent) as (feed, seen):
         await until("the decision", lambda: feed.synced)
@@ -813,7 +827,9 @@ async def test_a_kind_that_is_not_served_is_empty_when_it_is_optional(control_pl
     ],
     ids=["lost answer", "roles that the server does not know yet"],
 )
-async def test_a_starting_replica_asks_again(client: Client, proxy: FaultProxy, fault: Rule) -> None:
+async def test_startup_check_retries_after_a_lost_response_or_a_temporary_403(
+    client: Client, proxy: FaultProxy, fault: Rule
+) -> None:
     proxy.add(fault)
 
     assert (await preflight.check(client, SYSTEM))[0].startswith("v1.")
@@ -826,7 +842,7 @@ async def test_a_request_that_hangs_ends_at_its_deadline(client: Client, proxy: 
         await client.request("GET", "/version", within=0.3)
 
 
-async def test_a_rejected_token_is_read_again(
+async def test_client_rereads_the_kubeconfig_when_its_token_is_rejected(
     control_plane: Cluster, kubeconfig: Path, proxy: FaultProxy, tmp_path: Path
 ) -> None:
     good = proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig")
@@ -895,7 +911,7 @@ def until_renewed(leader: Elector) -> None:
     wait("a renewal", lambda: leader.renewed > now)
 
 
-def test_one_of_two_leads(candidates: Any) -> None:
+def test_only_one_of_two_candidates_leads_while_the_lease_is_renewed(candidates: Any) -> None:
     (first, _), (second, way) = candidates("a", PATIENT), candidates("b", PATIENT)
     skipped = 0.0
     first._clock = second._clock = lambda: elapsed() + skipped
@@ -934,7 +950,7 @@ def takes_over(first: Elector, second: Elector) -> None:
     assert second.since >= max(renewed) + first.timing.renew
 
 
-def test_a_leader_cut_off_stops_before_another_starts(candidates: Any) -> None:
+def test_disconnected_leader_stops_leading_before_another_replica_takes_over(candidates: Any) -> None:
     """The heart of it: at no time do both believe that they lead."""
     # The second has to go by the duration in the Lease.
     (first, proxy), (second, _) = candidates("a"), candidates("b", PATIENT)
@@ -1006,7 +1022,7 @@ async def test_a_leader_whose_machine_was_paused_allocates_nothing(
     assert "allocation" not in claims.get("c").get("status", {})
 
 
-async def test_a_server_whose_clock_is_ahead_stops_no_writes(
+async def test_writes_succeed_when_the_clock_of_the_api_server_is_ahead(
     claims_client: tuple[ClaimsClient, Elector, FaultProxy], claims: Claims, proxy: FaultProxy
 ) -> None:
     proxy.add(Rule(ahead=3600.0))
@@ -1014,7 +1030,7 @@ async def test_a_server_whose_clock_is_ahead_stops_no_writes(
     assert (await make_writer(claims_client[0]).write(order(claims.create("c")))).outcome is Outcome.WRITTEN
 
 
-def test_a_lost_answer_to_a_renewal_does_not_cost_the_lease(candidates: Any) -> None:
+def test_leader_keeps_the_lease_when_the_response_to_a_renewal_is_lost(candidates: Any) -> None:
     first, proxy = candidates("a", PATIENT)
     first.start()
     wait("the first", lambda: first.leading)

@@ -31,7 +31,9 @@ def selector(number: int) -> Json:
     return {"cel": {"expression": f"{number} >= 0 && " + " && ".join(["(1<2)"] * 1100)}}
 
 
-def test_large_selectors_affect_only_their_own_pods(operator: Process, site: Site) -> None:
+def test_all_claims_are_allocated_when_large_selectors_together_exceed_the_memory_limit(
+    operator: Process, site: Site
+) -> None:
     """All of them together are larger than the limit. Their pods are served, and others meanwhile."""
     site.publish(site.node("n1"), slots=1000)
     slowest = 0.0

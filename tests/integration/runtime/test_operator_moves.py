@@ -47,7 +47,7 @@ def wrong_choice(site, scheduler):
     return wrong, right, clear.held
 
 
-def test_a_claim_moves_once_the_scheduler_has_seen_it_unallocated(site, scheduler):
+def test_claim_moves_to_another_node_only_after_the_scheduler_has_seen_it_unallocated(site, scheduler):
     wrong, right, clear = wrong_choice(site, scheduler)
     scheduler.claims.clear()
     clear.set()
@@ -60,7 +60,7 @@ def test_a_claim_moves_once_the_scheduler_has_seen_it_unallocated(site, schedule
     assert site.node_of("pod") == site.allocation("pod")[0] == right
 
 
-def test_a_pod_that_is_bound_from_a_delayed_claim_watch_gets_its_device(site, scheduler):
+def test_pod_bound_from_a_stale_scheduler_cache_gets_a_device_on_its_node(site, scheduler):
     """The scheduler has cleared the claim, and binds the pod with the allocation that its cache still has."""
     wrong, _, clear = wrong_choice(site, scheduler)
     scheduler.claims.clear()
@@ -75,7 +75,9 @@ def test_a_pod_that_is_bound_from_a_delayed_claim_watch_gets_its_device(site, sc
     assert site.node_of("pod") == eventually("a device", lambda: site.allocation("pod"))[0] == wrong
 
 
-def test_a_claim_moves_if_the_scheduler_skips_the_refusal_after_its_clear(site, scheduler, operator):
+def test_claim_moves_to_another_node_even_if_the_scheduler_writes_no_new_pod_condition(
+    site, scheduler, operator
+):
     """With a delayed watch of pods, that refusal equals the one in the scheduler's cache."""
     _, right, clear = wrong_choice(site, scheduler)
     scheduler.pods.clear()
@@ -87,7 +89,9 @@ def test_a_claim_moves_if_the_scheduler_skips_the_refusal_after_its_clear(site, 
     assert site.node_of("pod") == site.allocation("pod")[0] == right
 
 
-def test_a_claim_stays_if_the_live_pod_has_a_node(site, scheduler, proxy, operator):
+def test_claim_stays_on_its_node_when_the_pod_is_bound_but_the_pod_watch_is_late(
+    site, scheduler, proxy, operator
+):
     """Another scheduler binds the pod while the operator's watch of pods is late."""
     wrong, _, clear = wrong_choice(site, scheduler)
     check = proxy.add(Rule("GET", f"/{site.namespace}/pods", held=threading.Event()))

@@ -79,7 +79,7 @@ def ended(*processes: Process) -> None:
         pytest.param(ALONE, (), id="alone-plain"),
     ],
 )
-def test_no_device_is_allocated_by_an_outdated_state_after_a_restore(
+def test_operator_exits_and_allocates_nothing_from_stale_memory_after_an_etcd_restore(
     own_control_plane: Cluster, site: Site, tmp_path: Path, flags: tuple[str, ...], options: tuple[str, ...]
 ) -> None:
     kubeconfig, etcd = install(own_control_plane), Etcd(own_control_plane)
@@ -105,7 +105,7 @@ def test_no_device_is_allocated_by_an_outdated_state_after_a_restore(
 @pytest.mark.parametrize(
     ("options", "flags"), [((), ()), (ALONE, BUMPED)], ids=["elected-plain", "alone-bumped"]
 )
-def test_the_lease_or_the_bump_shows_a_restore_during_which_no_request_failed(
+def test_operator_detects_an_etcd_restore_that_happened_while_it_was_paused(
     own_control_plane: Cluster, site: Site, tmp_path: Path, flags: tuple[str, ...], options: tuple[str, ...]
 ) -> None:
     kubeconfig, etcd = install(own_control_plane), Etcd(own_control_plane)
@@ -121,7 +121,7 @@ def test_the_lease_or_the_bump_shows_a_restore_during_which_no_request_failed(
         ended(leader)
 
 
-def test_leader_and_standby_notice_a_restore_behind_a_running_api_server(
+def test_leader_and_standby_exit_when_etcd_is_restored_behind_a_running_api_server(
     own_control_plane: Cluster, site: Site, tmp_path: Path
 ) -> None:
     """Its watches go on, and say nothing."""

@@ -48,7 +48,9 @@ def test_a_pending_pod_has_a_condition_until_it_is_placed(operator: Process, sit
     assert site.condition_of("waits") is None, "it came back"
 
 
-def test_a_pod_that_is_placed_at_once_never_has_the_condition(operator: Process, site: Site) -> None:
+def test_pod_that_is_placed_at_once_never_gets_the_claims_allocated_condition(
+    operator: Process, site: Site
+) -> None:
     site.publish(site.node("n1"))
     site.run("a", "a")
     site.until_bound("a")
@@ -78,7 +80,9 @@ def test_an_event_has_the_id_of_the_decision_in_the_log(operator: Process, site:
     assert mine[0]["devices"] == [f"{site.driver}/{mine[0]['node']}/eth1"]
 
 
-def test_a_claim_to_change_gets_an_event_as_well(operator: Process, site: Site) -> None:
+def test_claim_with_conflicting_values_causes_events_on_both_pod_and_claim(
+    operator: Process, site: Site
+) -> None:
     site.publish(site.node("n1"))
     spec = site.claim_spec("a")
     spec["devices"]["config"] += site.claim_spec("b")["devices"]["config"]
@@ -93,7 +97,9 @@ def test_a_claim_to_change_gets_an_event_as_well(operator: Process, site: Site) 
     assert all("recreate it with one value" in event["note"] for event in events)
 
 
-def test_an_extended_resource_that_only_fenced_devices_have(operator: Process, site: Site) -> None:
+def test_pod_that_requests_a_fenced_device_as_extended_resource_gets_an_explaining_event(
+    operator: Process, site: Site
+) -> None:
     """kube-scheduler makes such claims itself, and cannot allocate them: one Event says what to do."""
     node = site.node("n1")
     site.publish(node)

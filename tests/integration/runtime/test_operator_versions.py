@@ -85,7 +85,7 @@ def test_without_device_taint_rules_the_driver_stays_with_kube_scheduler(old_sit
 
 
 @pytest.mark.long
-def test_beta_device_taint_rules_fence_a_driver() -> None:
+def test_driver_can_be_adopted_with_the_beta_api_of_device_taint_rules() -> None:
     options = local.Options(
         name=f"pytest-beta-{os.getpid()}",
         kubernetes="1.36",
@@ -119,7 +119,7 @@ def test_beta_device_taint_rules_fence_a_driver() -> None:
 
 
 @pytest.mark.long
-def test_a_server_with_its_gates_off_is_refused_by_name() -> None:
+def test_operator_exits_and_names_the_feature_gates_that_are_off_in_the_api_server() -> None:
     """Exit code 3, every gate named, nothing started: fields that the server drops cannot be relied on."""
     gates = "DRAConsumableCapacity=false,DRADeviceTaints=false"
     cluster = local.up(

@@ -68,7 +68,9 @@ def nominating(name, **action):
 
 
 @pytest.mark.parametrize("spec", [CPU, PORT, APART], ids=["cpu", "port", "anti-affinity"])
-def test_a_pod_that_every_node_refused_is_woken(kubeconfig, site, spec):
+def test_kube_scheduler_retries_and_preempts_for_a_pod_that_fit_no_node_before_its_allocation(
+    kubeconfig, site, spec
+):
     full_node(site, "victim", spec)
     preemptor(site, "high", **spec)
     until_refused(site, "high")
@@ -79,7 +81,9 @@ def test_a_pod_that_every_node_refused_is_woken(kubeconfig, site, spec):
     assert site.gone("victim")
 
 
-def test_a_pod_that_is_refused_after_its_allocation_is_woken(kubeconfig, site, scheduler):
+def test_operator_triggers_scheduler_retries_until_the_scheduler_sees_the_allocation(
+    kubeconfig, site, scheduler
+):
     """The scheduler also misses the allocation when the pod is woken for the first time."""
     full_node(site, "victim")
     refusal = scheduler.proxy.add(Rule("PATCH", "/pods/high/status", held=threading.Event()))
@@ -104,7 +108,9 @@ def crash_with_marks(site, proxy, through):
     assert marks(site, "high") == {GUARD, WAKING_NODE}
 
 
-def test_the_next_leader_wakes_the_pod_and_removes_the_marks(kubeconfig, site, proxy, through):
+def test_next_leader_gets_the_pod_bound_and_removes_its_temporary_nomination_and_guard(
+    kubeconfig, site, proxy, through
+):
     crash_with_marks(site, proxy, through)
     with running(kubeconfig, *FLAGS):
         site.until_bound("high")
@@ -112,7 +118,7 @@ def test_the_next_leader_wakes_the_pod_and_removes_the_marks(kubeconfig, site, p
 
 
 @pytest.mark.long
-def test_cleanup_removes_the_marks(site, proxy, through):
+def test_cleanup_command_removes_a_leftover_temporary_nomination_and_guard(site, proxy, through):
     crash_with_marks(site, proxy, through)
     done = command(site.cluster.kubeconfig, "cleanup", "--yes")
 
@@ -121,7 +127,9 @@ def test_cleanup_removes_the_marks(site, proxy, through):
 
 
 @pytest.mark.parametrize("late", [WAKING_NODE, None], ids=["mark", "removal"])
-def test_waking_does_not_hide_a_held_bind(site, scheduler, proxy, through, late):
+def test_late_nomination_patch_does_not_cause_deallocation_while_the_pod_is_being_bound(
+    site, scheduler, proxy, through, late
+):
     """A patch of the operator arrives when the bind is under way. Then a reason for a release comes up."""
     node = full_node(site, "victim")
     bind = scheduler.proxy.add(Rule("POST", "/binding", held=threading.Event()))
@@ -145,7 +153,7 @@ def test_waking_does_not_hide_a_held_bind(site, scheduler, proxy, through, late)
         assert not operator.said("is tainted NoExecute")
 
 
-def test_a_pod_that_fits_costs_two_writes(site, proxy, through):
+def test_pod_that_needs_no_preemption_costs_only_two_api_writes(site, proxy, through):
     full_node(site, "bystander")
     with running(through, *FLAGS):
         preemptor(site, "high")
@@ -158,7 +166,7 @@ def test_a_pod_that_fits_costs_two_writes(site, proxy, through):
 
 
 @pytest.mark.parametrize("case", ["control", "shared", "shared and ordinary"])
-def test_a_preemptor_keeps_its_node_while_its_victim_ends(kubeconfig, site, case, request):
+def test_preemptor_keeps_its_nominated_node_while_its_victim_terminates(kubeconfig, site, case, request):
     """A free node without devices makes kube-scheduler clear claims. A lower pod waits for the same room."""
     nodes = {full_node(site, name, grace=600, fenced=case != "control"): name for name in ("v1", "v2")}
     site.node("free", labels={"site": site.tag})

@@ -94,7 +94,7 @@ class TestSinglePods:
         with patient(control_plane, kubeconfig) as process:
             yield process
 
-    def test_a_healthy_pod_has_its_devices_first_and_a_refused_one_is_unschedulable(self, operator, site):
+    def test_pod_is_allocated_before_scheduling_and_a_refused_pod_becomes_unschedulable(self, operator, site):
         with allocated_first(site, "web"):
             start(site, "web")
         site.until_bound("web")
@@ -103,14 +103,14 @@ class TestSinglePods:
         site.delete_pod("web")
         site.until_bound("db")
 
-    def test_a_pod_of_another_driver_passes(self, operator, site, node):
+    def test_webhook_lets_a_pod_of_another_driver_pass(self, operator, site, node):
         site.publish(node, ["plain"], fenced=False, extractors=None)
         before = delayed(operator, "decided")
         start(site, "web")
         site.until_bound("web")
         assert delayed(operator, "decided") > before
 
-    def test_a_pod_with_a_volume(self, operator, site, node):
+    def test_pod_with_a_volume_is_allocated_before_kube_scheduler_tries_it(self, operator, site, node):
         name = site.namespace
         site.create_cluster("/apis/storage.k8s.io/v1/storageclasses", volumes.storage_class(name))
         volume = volumes.volume(name, {"kubernetes.io/hostname": node}, storage_class=name)
@@ -131,7 +131,7 @@ class TestSinglePods:
         site.until_bound("job")
         assert delayed(operator) == before
 
-    def test_its_requests_have_seats_of_their_own(self, operator, site):
+    def test_delayed_requests_have_their_own_priority_level_with_enough_seats(self, operator, site):
         start(site, "web")
         site.until_bound("web")
         metrics, level = (
@@ -148,7 +148,7 @@ class TestSinglePods:
         assert seats // widest > MAX_DELAYED
 
 
-def test_the_member_that_completes_a_gang_waits_for_all_allocations(kubeconfig, site, tmp_path):
+def test_webhook_delays_the_last_pod_of_a_gang_until_all_members_are_allocated(kubeconfig, site, tmp_path):
     path = f"/apis/scheduling.k8s.io/v1beta1/namespaces/{site.namespace}/podgroups"
     policy = {"schedulingPolicy": {"gang": {"minCount": 2}}}
     site.cluster.request("POST", path, {"metadata": {"name": "gang"}, "spec": policy})
@@ -189,7 +189,9 @@ def test_a_delayed_request_is_answered_after_the_webhook_is_removed(kubeconfig, 
         site.until_bound("web")
 
 
-def test_the_webhook_follows_the_leader_and_fails_open(kubeconfig, site, node, request):
+def test_pod_webhook_moves_to_the_new_leader_and_blocks_no_pod_while_it_is_down(
+    kubeconfig, site, node, request
+):
     cluster, pods = site.cluster, f"/api/v1/namespaces/{SYSTEM}/pods"
     for name in ("one", "two"):
         spec = {"containers": [{"name": "main", "image": "none"}], "schedulerName": "none"}
@@ -238,7 +240,7 @@ def test_the_webhook_follows_the_leader_and_fails_open(kubeconfig, site, node, r
 
 
 @pytest.mark.parametrize("guarded", [False, True])
-def test_an_early_allocation_is_released_if_the_status_names_another_claim(kubeconfig, site, guarded):
+def test_early_allocation_is_deallocated_if_the_pod_status_names_another_claim(kubeconfig, site, guarded):
     """The test plays a kube-controller-manager that restarts, and misses its first claim."""
     if guarded:
         site.create_cluster(

@@ -27,7 +27,7 @@ def without(cluster: Cluster, component: str) -> Iterator[None]:
         cluster.start(component)
 
 
-def test_a_slow_binding_keeps_its_device(operator: Process, site: Site) -> None:
+def test_pod_keeps_its_device_while_its_bind_waits_for_a_volume(operator: Process, site: Site) -> None:
     """kube-scheduler has chosen the node and waits for the pod's volume, for longer than the grace time.
     Meanwhile another pod wants the device."""
     node = site.node("n1")

@@ -82,7 +82,7 @@ def list_requests(proxy):
 
 
 @pytest.mark.parametrize("read", [by_reflector, by_audit, by_command])
-async def test_a_refused_page_costs_one_request(read, many, config, proxy, monkeypatch):
+async def test_throttled_list_retries_only_the_refused_page(read, many, config, proxy, monkeypatch):
     monkeypatch.setattr(snapshot, "PAGE", 1)
     refusing = proxy.add(Rule("GET", "limit=", chance=0.02, **BUSY))
     assert await read(Login(config), many) == PAGES
@@ -91,7 +91,9 @@ async def test_a_refused_page_costs_one_request(read, many, config, proxy, monke
 
 
 @pytest.mark.parametrize("read", [by_reflector, by_command])
-async def test_a_token_that_expires_meanwhile_needs_a_new_list(read, many, config, proxy, monkeypatch):
+async def test_throttled_list_restarts_when_its_continue_token_expires(
+    read, many, config, proxy, monkeypatch
+):
     monkeypatch.setattr(snapshot, "PAGE", 1)
     proxy.add(Rule("GET", "continue=", times=2, **BUSY))
     proxy.add(Rule("GET", "continue=", times=1, answer=(410, "Expired")))
@@ -99,7 +101,9 @@ async def test_a_token_that_expires_meanwhile_needs_a_new_list(read, many, confi
     assert len(list_requests(proxy)) == 1 + 2 + 1 + PAGES
 
 
-async def test_a_write_is_repeated_only_in_its_term_and_without_a_deadline(config, proxy, namespace):
+async def test_throttled_write_is_retried_only_in_the_same_leader_term_and_if_it_has_no_deadline(
+    config, proxy, namespace
+):
     path = replace(CONFIG_MAPS, within=namespace).path
     proxy.add(Rule("POST", times=3, **BUSY))
     async with Client(Login(config), role=lambda: 1) as client:
@@ -119,7 +123,9 @@ def notes(cluster, namespace):
     return sorted(event["message"] for event in events)
 
 
-async def test_the_operator_keeps_its_events(config, proxy, control_plane, namespace):
+async def test_operator_drops_no_events_when_the_api_server_throttles(
+    config, proxy, control_plane, namespace
+):
     """One namespace stays at its limit, and holds up no other."""
     proxy.add(Rule("POST", "/namespaces/limited/", **BUSY))
     proxy.add(Rule("POST", times=2, **BUSY))
@@ -142,7 +148,7 @@ async def test_the_operator_keeps_its_events(config, proxy, control_plane, names
     assert not dropped
 
 
-def test_the_driver_repeats_a_request_and_keeps_its_events(config, proxy, control_plane, namespace):
+def test_driver_retries_throttled_requests_and_drops_no_events(config, proxy, control_plane, namespace):
     api = kube.KubeClient(kube.Login(config), timeout=PATIENCE)
     proxy.add(Rule("GET", times=2, **BUSY))
     assert api.get(f"/api/v1/namespaces/{namespace}")["metadata"]["name"] == namespace

@@ -9,7 +9,7 @@ from sharing_affinity.api.parsing.decoding import decode
 from sharing_affinity.runtime.audit import _PackedClaims
 
 
-def test_a_waiting_list_takes_a_fraction_of_its_json():
+def test_compressed_claim_list_takes_less_than_half_the_size_of_its_json():
     page = json.dumps([objects.allocated(objects.claim(f"c{number}", "a")) for number in range(500)])
     claims = _PackedClaims()
     tracemalloc.start()
@@ -20,7 +20,7 @@ def test_a_waiting_list_takes_a_fraction_of_its_json():
     assert list(claims) == json.loads(page)
 
 
-def test_a_claim_with_thousands_of_levels_stays_in_the_list():
+def test_compressed_claim_list_keeps_a_claim_with_deeply_nested_parameters():
     deep = objects.claim("deep", configs=[objects.config({"a": decode(b"[" * 5000 + b"]" * 5000)})])
     claims = _PackedClaims()
     claims.add([deep])

@@ -70,7 +70,7 @@ async def hundred_events_a_second(tested, seconds):
         await asyncio.sleep(0.01)
 
 
-async def test_events_share_turns_only_until_the_burst_ends():
+async def test_control_loop_batches_watch_events_only_during_a_burst_of_writes():
     async with writing(BURST) as (tested, engine, writer):
         await hundred_events_a_second(tested, 6)
         assert engine.turns <= 61
@@ -84,7 +84,7 @@ async def test_events_share_turns_only_until_the_burst_ends():
         assert engine.searches >= 3
 
 
-async def test_a_new_pod_is_decided_on_during_a_burst():
+async def test_new_pod_is_placed_promptly_during_a_burst_of_writes():
     async with writing(BURST) as (tested, _, writer):
         began = now()
         await arrive(tested, "new")
@@ -92,7 +92,7 @@ async def test_a_new_pod_is_decided_on_during_a_burst():
         assert now() - began < 0.12  # virtual time
 
 
-async def test_views_that_wait_for_a_write_cause_no_turns():
+async def test_control_loop_stays_idle_while_status_updates_wait_for_a_claim_write():
     async with writing(1) as (_, engine, _):
         await asyncio.sleep(4)
         assert engine.turns <= 5

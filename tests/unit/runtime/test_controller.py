@@ -22,7 +22,7 @@ from sharing_affinity.runtime.reporting.metrics import Metrics
 
 
 @pytest.mark.parametrize("turns", range(6))
-async def test_a_controller_ends_if_changes_arrive_with_the_cancellation(turns: int) -> None:
+async def test_controller_stops_when_it_is_woken_and_cancelled_at_the_same_time(turns: int) -> None:
     tested = controller()
     async with in_background(tested.run()) as (task,):
         await asyncio.sleep(0.02)
@@ -34,7 +34,7 @@ async def test_a_controller_ends_if_changes_arrive_with_the_cancellation(turns: 
 
 
 @pytest.mark.parametrize("turns", range(6))
-async def test_a_watch_ends_if_a_relist_is_requested_with_the_cancellation(turns: int) -> None:
+async def test_watch_stops_when_a_relist_and_a_cancellation_arrive_at_the_same_time(turns: int) -> None:
     class Refusing:
         async def request(self, *_: object, **__: object) -> object:
             from sharing_affinity.kube.errors import NoAnswerError
@@ -53,7 +53,7 @@ async def test_a_watch_ends_if_a_relist_is_requested_with_the_cancellation(turns
         await until(task.cancelled)
 
 
-async def test_writes_that_do_not_end_in_time_are_cancelled_and_reported() -> None:
+async def test_shutdown_cancels_and_reports_writes_that_do_not_end_in_time() -> None:
     class Hanging:
         cancelled = False
 
@@ -100,7 +100,7 @@ class Writing:
 
 @pytest.mark.real_time
 @pytest.mark.parametrize("how", ["stop", "lease"])
-async def test_decisions_during_the_stop_are_not_written(how: str) -> None:
+async def test_decision_is_not_written_when_the_operator_stops_or_loses_the_lease_meanwhile(how: str) -> None:
     """Decisions are made in a thread, and the controller may stop at the same time."""
     lead, writer = Lead(leading=True), Writing()
     decided = threading.Event()
@@ -133,7 +133,7 @@ async def test_decisions_during_the_stop_are_not_written(how: str) -> None:
     assert not engine.lock_table()[0].devices[0].holders
 
 
-async def test_decisions_and_feeds_are_measured() -> None:
+async def test_metrics_report_decision_time_and_watch_age() -> None:
     """Alerts rest on these figures."""
 
     async def deliver(*_: object) -> None: ...
@@ -151,7 +151,7 @@ async def test_decisions_and_feeds_are_measured() -> None:
         )
 
 
-async def test_long_searches_for_releases_leave_time_for_decisions() -> None:
+async def test_slow_searches_for_unused_allocations_take_only_a_tenth_of_the_time() -> None:
     class Searching(Engine):
         searches = ()
 

@@ -147,7 +147,9 @@ async def shown(controller: Controller) -> None:
 
 
 @pytest.mark.parametrize("count", [2000, sizes.long(10_000)])
-async def test_a_relist_and_an_audit_of_many_claims(controller: Controller, count: int) -> None:
+async def test_relist_and_audit_of_many_claims_do_not_block_the_event_loop(
+    controller: Controller, count: int
+) -> None:
     await publish(controller)
     claims = [held(number) for number in range(count)]
     known = Known(CLAIMS)
@@ -180,14 +182,14 @@ async def test_a_relist_and_an_audit_of_many_claims(controller: Controller, coun
     assert gone.longest < BOUND + 25 * count / 2
 
 
-async def test_a_list_waits_for_the_engine(controller: Controller) -> None:
+async def test_delivery_of_a_large_list_blocks_while_the_engine_is_behind(controller: Controller) -> None:
     await publish(controller)
     for first in range(0, 3000, 100):
         await controller.deliver(CLAIMS, [Upsert(held(number)) for number in range(first, first + 100)])
     assert len(controller._engine._state.claims) >= 3000 - BACKLOG
 
 
-async def test_an_audit_in_steps_finds_what_a_whole_one_finds(controller: Controller) -> None:
+async def test_incremental_audit_finds_the_same_differences_as_a_single_pass(controller: Controller) -> None:
     await publish(controller)
     claims = [held(number) for number in range(500)]
     known = Known(CLAIMS)
@@ -255,7 +257,9 @@ async def test_new_selectors_and_a_taint_rule_on_a_large_cluster_do_not_block_th
     assert rule.longest < BOUND
 
 
-async def test_an_endless_search_does_not_block_the_control_loop(controller: Controller) -> None:
+async def test_unsatisfiable_claim_with_a_huge_search_does_not_block_the_control_loop(
+    controller: Controller,
+) -> None:
     """Two requests of one claim can never be satisfied together, and all pairs of devices are tried."""
     devices = [o.device(f"eth{i}", slots="64", attributes={"index": {"int": i}}) for i in range(64)]
     await observe(controller, o.device_class(), o.node(), o.metadata_slice(), o.device_slice(devices))

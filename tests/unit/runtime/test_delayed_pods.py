@@ -29,7 +29,7 @@ async def timed(pods, uid="uid"):
         (0.4, NEVER, ("timeout", 1.8)),
     ],
 )
-def test_the_length_of_a_delay(decision, write, expected):
+def test_webhook_delays_a_pod_until_its_decision_and_write_end_or_time_out(decision, write, expected):
     async def scenario():
         writing = {}
 
@@ -48,7 +48,7 @@ def test_the_length_of_a_delay(decision, write, expected):
     run(scenario())
 
 
-def test_beyond_the_bound_pods_pass_at_once():
+def test_pods_pass_the_webhook_at_once_when_too_many_are_already_delayed():
     async def scenario():
         pods = DelayedPods({}, lambda: True, lambda: None)
         for _ in range(2):

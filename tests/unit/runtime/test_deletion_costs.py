@@ -12,7 +12,7 @@ from sharing_affinity.kube.client import JSON_PATCH
 
 
 @pytest.mark.parametrize(("deposed", "writes"), [(False, 4), (True, 1)], ids=["leading", "deposed"])
-async def test_a_round_of_writes_ends_with_the_leadership(deposed, writes):
+async def test_deletion_cost_writes_stop_when_leadership_is_lost(deposed, writes):
     world = Rolling()
     world.declare("Deployment", replicas=4)
     for number in range(4):

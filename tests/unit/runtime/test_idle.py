@@ -78,7 +78,7 @@ async def at_rest(calls, *raws, group=False, **more):
 
 
 @pytest.mark.parametrize("leading", [True, False])
-async def test_with_all_features_on_each_task_looks_about_once_a_minute(leading, calls):
+async def test_background_tasks_scan_an_idle_cluster_about_once_a_minute(leading, calls):
     async with at_rest(calls, *adopted(), group=True, leading=leading):
         await asyncio.sleep(120)
     assert calls["replay"] == calls["mixed_devices"] == calls["orphans"] == 0
@@ -87,7 +87,7 @@ async def test_with_all_features_on_each_task_looks_about_once_a_minute(leading,
 
 
 @pytest.mark.parametrize(("leading", "heartbeats"), [(True, (9, 10)), (False, (0,))])
-async def test_at_rest_drivers_and_node_groups_get_a_heartbeat_each_minute(
+async def test_idle_leader_writes_a_heartbeat_to_drivers_and_node_groups_each_minute(
     leading, heartbeats, calls, monkeypatch
 ):
     monkeypatch.setattr(others_affected, "apply_status", AsyncMock())  # it never finds its condition stored
@@ -100,7 +100,7 @@ async def test_at_rest_drivers_and_node_groups_get_a_heartbeat_each_minute(
     assert requests["PATCH", "sharingaffinitypools"] == requests["PATCH", "sharingaffinityslices"] == 0
 
 
-async def test_a_leader_without_current_data_confirms_no_status(calls):
+async def test_leader_with_a_stale_watch_writes_no_status_heartbeat(calls):
     (feed := listing()).status.synced = True
     async with at_rest(calls, *adopted(), group=True, feeds=[feed]) as loops:
         assert loops.client.requests["PATCH", "sharingaffinitydrivers"]
@@ -110,7 +110,7 @@ async def test_a_leader_without_current_data_confirms_no_status(calls):
     assert not [plural for verb, plural in loops.client.requests if verb == "PATCH"]
 
 
-async def test_features_that_are_off_do_not_follow_the_pods(calls):
+async def test_pod_events_trigger_no_scans_for_features_that_are_off(calls):
     async with at_rest(calls, o.device_class(), *o.equipped("node-a")) as loops:
         for number in range(10):
             await loops.show(o.pod(f"plain-{number}", nodeName="node-a", resourceClaims=[]))
@@ -118,13 +118,13 @@ async def test_features_that_are_off_do_not_follow_the_pods(calls):
     assert not any(calls[name] for name in ("inventory", "published", "mixed_devices", "scale_up", "replay"))
 
 
-async def test_a_pod_that_waits_for_good_is_planned_rarely(calls):
+async def test_scale_up_is_planned_rarely_for_a_pod_that_can_never_fit(calls):
     async with at_rest(calls, *adopted(), o.claim("odd", "a"), o.pod("odd", **o.cpu("99")), group=True):
         await asyncio.sleep(60)
     assert 0 < calls["scale_up"] <= 8
 
 
-async def test_a_template_is_looked_for_at_once_and_without_a_scan(calls):
+async def test_claim_template_of_a_new_pod_is_read_at_once_without_scanning_all_pods(calls):
     async with at_rest(calls, *adopted()) as loops:
         entry = {"name": "nic", "resourceClaimTemplateName": Shape(o.CLASS, (1,)).name}
         loops.client.requests.clear()
@@ -136,7 +136,7 @@ async def test_a_template_is_looked_for_at_once_and_without_a_scan(calls):
         assert not await loops.controller.ask(lambda engine: engine.workloads.objects.template_users)
 
 
-async def test_mixed_keys_are_found_without_a_look_at_other_devices(calls, monkeypatch):
+async def test_device_with_mixed_keys_is_found_without_scanning_other_devices(calls, monkeypatch):
     async with at_rest(calls, *adopted(), *holder("other", device="eth2")) as loops:
         monkeypatch.setattr(locks.Ledger, "devices", None)
         loops.client.requests.clear()
@@ -149,7 +149,7 @@ async def test_mixed_keys_are_found_without_a_look_at_other_devices(calls, monke
         assert loops.metric("mixed_devices") == 0
 
 
-async def test_a_new_leader_looks_at_everything(calls):
+async def test_new_leader_reports_existing_mixed_devices_and_writes_the_policy_parameter(calls):
     async with at_rest(calls, *adopted(), *holder("odd", "b"), leading=False) as loops:
         loops.lead.leading = True
         await asyncio.sleep(4)
@@ -160,7 +160,9 @@ async def test_a_new_leader_looks_at_everything(calls):
         assert loops.metric("mixed_devices") == 0
 
 
-async def test_the_parameter_follows_a_rule_that_reaches_its_pools_step_by_step(calls, monkeypatch):
+async def test_policy_parameter_is_updated_after_a_taint_rule_is_slowly_applied_to_many_pools(
+    calls, monkeypatch
+):
     slices = [o.device_slice([o.device(fence=False)], pool=f"node-{number}") for number in range(40)]
     async with at_rest(calls, o.device_class(), *slices) as loops:
         with monkeypatch.context() as slow:
@@ -174,14 +176,14 @@ async def test_the_parameter_follows_a_rule_that_reaches_its_pools_step_by_step(
         assert loops.client.requests["PATCH", "deviceclasses"] == 1
 
 
-async def test_a_node_group_asks_at_once_for_a_new_pod(calls):
+async def test_idle_node_group_counts_a_new_pending_pod_at_once(calls):
     async with at_rest(calls, *adopted(), *holder("other", device="eth2"), group=True) as loops:
         await loops.show(o.claim("new", "b"), o.pod("new"))
         await asyncio.sleep(2)
         assert loops.metric("node_group_waiting_pods", group="nics") == 1
 
 
-async def test_a_node_group_notices_that_a_holder_is_overdue(calls):
+async def test_node_group_deletes_its_placeholder_when_a_terminating_pod_passes_its_deadline(calls):
     _, pod = holder("holder")
     pod["metadata"]["deletionTimestamp"] = format_time(START + 50)
     async with at_rest(calls, *adopted()[:-1], pod, group=True) as loops:
@@ -190,7 +192,7 @@ async def test_a_node_group_notices_that_a_holder_is_overdue(calls):
         assert loops.client.carry_out.call_args.args[1].delete
 
 
-async def test_a_replay_follows_pods_and_also_templates_which_are_not_watched(calls, monkeypatch):
+async def test_workload_scan_is_repeated_when_pods_or_unwatched_claim_templates_change(calls, monkeypatch):
     async with at_rest(calls, *adopted()) as loops:
         await loops.show(*holder("second"))
         await asyncio.sleep(50)
@@ -202,7 +204,9 @@ async def test_a_replay_follows_pods_and_also_templates_which_are_not_watched(ca
 
 
 @pytest.mark.parametrize(("cpu", "replays"), [(0, 2), (5, 1)], ids=["a slow answer", "much work"])
-async def test_only_work_postpones_the_next_replay(cpu, replays, calls, monkeypatch):
+async def test_next_workload_scan_is_postponed_by_cpu_time_but_not_by_slow_api_responses(
+    cpu, replays, calls, monkeypatch
+):
     async with at_rest(calls, *adopted()) as loops:
         monkeypatch.setattr(time, "process_time", itertools.count(0, cpu).__next__)
         monkeypatch.setattr(others_affected.snapshot, "read", lambda *_: asyncio.sleep(5, []))
@@ -217,7 +221,7 @@ def listing():
     return SimpleNamespace(kind=PODS, status=status, fresh=True, age=float)
 
 
-async def test_nothing_is_judged_before_the_lists_have_ended(calls):
+async def test_background_tasks_do_nothing_until_the_initial_lists_are_complete(calls):
     loops = Loops(EVERYTHING, feeds=[feed := listing()])
     async with in_background(*loops.all()):
         await loops.show(*adopted(), node_group())
@@ -230,7 +234,9 @@ async def test_nothing_is_judged_before_the_lists_have_ended(calls):
 
 
 @pytest.mark.parametrize(("seconds", "message"), [(5, "has no value"), (40, "did not finish")])
-async def test_a_new_fence_waits_for_the_lists_but_not_for_ever(seconds, message, calls):
+async def test_workload_scan_before_an_adoption_waits_for_the_initial_lists_up_to_a_time_limit(
+    seconds, message, calls
+):
     loops = Loops(feeds=[feed := listing()])
     async with in_background(loops.controller.run()):
         await loops.show(*adopted())
@@ -241,7 +247,7 @@ async def test_a_new_fence_waits_for_the_lists_but_not_for_ever(seconds, message
     assert calls["replay"] == (seconds < others_affected.LIMIT)
 
 
-async def test_without_waiting_pods_a_change_costs_two_plans_and_reaches_the_samples(calls):
+async def test_slice_changes_without_pending_pods_update_the_model_for_new_nodes_with_few_plans(calls):
     async with at_rest(calls, *adopted(), *holder("other", device="eth2"), group=True) as loops:
         for slots in ("8", "1"):  # the second change comes just after a refresh of the samples
             await loops.show(o.device_slice([o.device(n, slots, fence=False) for n in ("eth1", "eth2")]))

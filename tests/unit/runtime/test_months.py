@@ -155,19 +155,19 @@ async def live(story, days, monkeypatch, *, leading=True, lasting=False):
         (rollout, ["lock_conflict_total"]),
     ],
 )
-async def test_a_leader_keeps_nothing_of_earlier_days(story, signs, monkeypatch):
+async def test_memory_of_a_leader_does_not_grow_over_days_of_churn(story, signs, monkeypatch):
     loops, _ = await live(story, 4, monkeypatch)
     assert all(loops.metric(sign) >= 4 for sign in signs)
 
 
-async def test_a_standby_keeps_nothing_of_earlier_days(monkeypatch):
+async def test_memory_of_a_standby_does_not_grow_over_days_of_churn(monkeypatch):
     await live(growth, 4, monkeypatch, leading=False)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("story", [density, growth, rollout, 2, 4, 6])
 @pytest.mark.parametrize("how", [{}, {"lasting": True}, {"leading": False}], ids=str)
-async def test_in_a_month_the_caches_stop_growing_too(story, how, monkeypatch):
+async def test_caches_stop_growing_within_a_month_of_churn(story, how, monkeypatch):
     _, weights = await live(story, 31, monkeypatch, **how)
     for owner in CACHES:
         before, after = (max(weight[owner] for weight in half) for half in (weights[:15], weights[15:]))

@@ -23,7 +23,7 @@ def errors(metrics, planner):
     return metrics.registry.get_sample_value("sharing_affinity_planner_errors_total", {"planner": planner})
 
 
-def test_the_errors_of_a_review_are_counted():
+def test_preemption_planning_errors_are_counted_in_the_metric():
     metrics = Metrics()
     metrics.show_review(Review())
     metrics.show_review(Review(errors=(KeyError("pod"), ValueError("node"))))
@@ -41,7 +41,7 @@ def test_the_errors_of_a_review_are_counted():
         (Steering, "review"),
     ],
 )
-async def test_node_groups_try_again(owner, method, monkeypatch):
+async def test_node_group_tasks_count_an_exception_and_retry(owner, method, monkeypatch):
     engine, metrics, group, broken = Engine(), Metrics(), node_group(), Mock(side_effect=KeyError("bug"))
     engine.observe(Applied(group))
     monkeypatch.setattr(owner, method, broken)
@@ -57,7 +57,7 @@ async def test_node_groups_try_again(owner, method, monkeypatch):
 
 @pytest.mark.real_time
 @pytest.mark.parametrize(("owner", "name"), [(others_affected, "replay"), (Engine, "inventory")])
-async def test_a_failed_forecast_is_counted_and_reported_as_incomplete(owner, name, monkeypatch):
+async def test_failed_adoption_forecast_is_counted_and_reported_as_incomplete(owner, name, monkeypatch):
     metrics, tested = Metrics(), controller()
     monkeypatch.setattr(owner, name, Mock(side_effect=KeyError("bug")))
     monkeypatch.setattr(others_affected.snapshot, "read", AsyncMock(return_value=[]))
@@ -69,7 +69,7 @@ async def test_a_failed_forecast_is_counted_and_reported_as_incomplete(owner, na
     assert errors(metrics, "adoption") == 1
 
 
-async def test_workloads_are_read_again(monkeypatch):
+async def test_workload_reads_are_retried_after_an_exception(monkeypatch):
     engine, metrics = Engine(Options(repack=True)), Metrics()
     monkeypatch.setattr(workload_reads.workloads, "read", AsyncMock(side_effect=KeyError("bug")))
     tested = controller(engine, lead=Lead(leading=True))

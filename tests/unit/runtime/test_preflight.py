@@ -22,7 +22,7 @@ def test_versions_below_1_36_are_refused(major: str, minor: str, fine: bool) -> 
     assert (preflight.version_problems({"major": major, "minor": minor}) == []) is fine
 
 
-def test_missing_fields_of_the_probe_show_disabled_gates() -> None:
+def test_fields_dropped_from_the_dry_run_claim_reveal_disabled_feature_gates() -> None:
     answer = preflight.probe("ns")
     assert preflight.dropped_gates(answer) == []
 

@@ -14,7 +14,7 @@ from sharing_affinity.runtime.settings import Settings
 
 
 @pytest.mark.parametrize("version", ["v1", "v1beta2"])
-async def test_a_beta_version_that_an_upgrade_of_kubernetes_has_removed(version: str) -> None:
+async def test_replica_is_unhealthy_when_the_server_stops_serving_a_watched_beta_api(version: str) -> None:
     """Otherwise the operator would take all DeviceTaintRules for deleted, and use none of their devices."""
     replica = Replica(Settings())
     kind = replace(TAINT_RULES, group_version=f"resource.k8s.io/{version}")

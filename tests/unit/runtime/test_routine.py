@@ -54,7 +54,7 @@ async def started():
             yield Start(tested, world, place.call_args.args[0], observe)
 
 
-async def test_only_the_last_versions_are_applied_after_a_moment():
+async def test_updates_of_a_just_placed_pod_and_claim_are_batched_and_only_the_last_is_applied():
     async with started() as start:
         await start.show(start.announced, start.allocated, start.nominated, start.bound)
         assert start.applied() == []
@@ -62,14 +62,14 @@ async def test_only_the_last_versions_are_applied_after_a_moment():
         assert start.applied() == [start.allocated, start.bound]
 
 
-async def test_another_change_ends_the_wait_and_a_deallocation_hides_nothing():
+async def test_unrelated_change_flushes_batched_updates_and_none_is_skipped_before_a_deallocation():
     async with started() as start:
         changes = [start.allocated, start.nominated, start.announced, o.pod("other")]
         await start.show(*changes)
         assert start.applied() == changes
 
 
-async def test_a_question_sees_all_earlier_changes():
+async def test_engine_query_sees_all_updates_that_were_batched_before_it():
     async with started() as start:
         _, seen, _ = await asyncio.gather(
             start.show(start.nominated),
@@ -79,7 +79,7 @@ async def test_a_question_sees_all_earlier_changes():
         assert seen == [start.nominated]
 
 
-def test_updates_are_routine_for_a_while_unless_a_pod_waits_for_binds():
+def test_updates_of_a_placed_pod_are_batched_for_a_while_unless_another_pod_waits_for_binds():
     world, routine = nics(), Routine()
     world.add("p", "A")
     placed = Decided(("default", "p"), world.decide("p"), {})
@@ -93,7 +93,7 @@ def test_updates_are_routine_for_a_while_unless_a_pod_waits_for_binds():
         assert update not in routine
 
 
-def test_a_new_pod_is_routine_only_until_its_claims_are_generated():
+def test_updates_of_a_new_pod_are_batched_only_until_its_claims_are_generated():
     pod = real_pods.created(1, 0, claim=True)
 
     assert Upsert(pod | {"status": {"phase": "Pending"}}) in Routine()

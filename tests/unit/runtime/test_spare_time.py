@@ -55,7 +55,7 @@ async def reporting(engine, tasks):
 
 @pytest.mark.parametrize("tasks", [1, 8])
 @pytest.mark.parametrize(("pods", "share"), [(0, SHARE), (400, BEHIND_SHARE)])
-async def test_reports_and_planners_share_one_part_of_the_time(tasks, pods, share):
+async def test_reports_and_planners_together_stay_within_one_time_budget(tasks, pods, share):
     engine = Slow(pods, planning=STEP)
     async with reporting(engine, tasks) as steps:
         await asyncio.sleep(5)
@@ -64,7 +64,7 @@ async def test_reports_and_planners_share_one_part_of_the_time(tasks, pods, shar
     assert 0.8 * share < (sum(steps) + engine.planned) / 5 < 1.2 * share
 
 
-async def test_a_question_that_can_wait_sees_earlier_changes_and_no_later_list():
+async def test_deferred_engine_query_sees_earlier_changes_but_not_a_later_relist():
     tested = controller()
     async with in_background(tested.run()):
         await tested.ask_later(lambda _: spend(10))
@@ -79,7 +79,7 @@ async def test_a_question_that_can_wait_sees_earlier_changes_and_no_later_list()
 
 
 @pytest.mark.parametrize(("behind", "share"), [(False, SHARE), (True, BEHIND_SHARE)])
-async def test_another_thread_rests_and_is_charged_too(behind, share):
+async def test_background_thread_pauses_to_stay_within_the_spare_time_budget(behind, share):
     spare_time, began, rests = SpareTime(now), now(), []
     spare_time.behind = behind
     take_break = spare_time.breaks(lambda seconds: rests.append(spare_time.rest()) or spend(seconds))
@@ -91,7 +91,7 @@ async def test_another_thread_rests_and_is_charged_too(behind, share):
 
 
 @pytest.mark.parametrize(("wanted_for", "rested"), [(0, 0), (2.5, 3), (1000, 90)])
-async def test_a_long_rest_ends_when_the_work_is_no_longer_wanted(wanted_for, rested):
+async def test_long_pause_of_a_background_thread_ends_when_its_work_is_no_longer_needed(wanted_for, rested):
     spare_time, end = SpareTime(now), now() + 10 + wanted_for
     spare_time.behind = True
     take_break = spare_time.breaks(spend, lambda: now() < end - STEP)
@@ -115,7 +115,7 @@ async def test_the_age_of_the_oldest_undecided_pod_grows_until_all_have_an_answe
         assert metric(metrics, "oldest_undecided_pod") == 0
 
 
-async def test_the_longest_turn_is_shown_while_it_lasts_and_for_a_minute():
+async def test_longest_turn_metric_shows_a_slow_loop_iteration_while_it_runs_and_for_a_minute():
     metrics = Metrics()
     tested = controller(metrics=metrics)
     async with in_background(tested.run()):

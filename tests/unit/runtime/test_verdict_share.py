@@ -44,7 +44,7 @@ def retry_all(engine):
     [(Engine.renew, VERDICTS_SHARE), (retry_all, BESIDE_RETRIES_SHARE), (None, 1.0)],
     ids=["new pods", "retries", "idle"],
 )
-async def test_the_verdicts_of_a_release_get_their_share_of_the_time(monkeypatch, disturb, share):
+async def test_checks_for_stalled_rollouts_get_their_share_of_the_engine_time(monkeypatch, disturb, share):
     world, conditions = unjudged(monkeypatch, NAMES), Mock()
     for number in range(3):
         world.show(o.claim(f"p{number}", "A", requests=[o.request(slots=str(100 + number))]))
@@ -67,7 +67,7 @@ async def test_the_verdicts_of_a_release_get_their_share_of_the_time(monkeypatch
         await until(lambda: len(told()) == len(NAMES))
 
 
-async def test_an_error_in_a_verdict_is_counted_and_not_repeated_at_once(monkeypatch):
+async def test_error_in_a_stalled_rollout_check_is_counted_and_not_retried_at_once(monkeypatch):
     world, metrics, broken = unjudged(monkeypatch, NAMES), Metrics(), Mock(side_effect=KeyError("bug"))
     monkeypatch.setattr(Verdict, "find", broken)
     async with in_background(leading(world, metrics=metrics).run()):

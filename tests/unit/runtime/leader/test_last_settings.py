@@ -51,7 +51,7 @@ def patient(monkeypatch):
     monkeypatch.setattr(last_settings, "PATIENCE", 3600.0)
 
 
-async def test_the_first_decision_knows_all_last_settings(patient, monkeypatch):
+async def test_new_leader_restores_all_last_device_settings_before_its_first_decision(patient, monkeypatch):
     monkeypatch.setattr(last_settings, "STEP", 2)
     objects = keeping("node-a", "node-b", "node-c")
     async with taking_over(objects) as around:
@@ -62,26 +62,26 @@ async def test_the_first_decision_knows_all_last_settings(patient, monkeypatch):
     assert around.places == ["node-c/eth2"]
 
 
-async def test_a_cluster_without_the_field_does_not_wait(patient):
+async def test_new_leader_does_not_wait_for_last_settings_if_no_pool_keeps_its_setting(patient):
     async with taking_over([o.device_class(), *o.equipped("node-a")]) as around:
         await until(lambda: around.places)
     assert around.places == ["node-a/eth1"]
 
 
-async def test_a_failed_list_ends_the_wait(patient):
+async def test_new_leader_allocates_at_once_when_listing_the_last_settings_fails(patient):
     async with taking_over(keeping("node-a")) as around:
         around.restorer.end("403 Forbidden")
         await until(lambda: around.places)
     assert around.places == ["node-a/eth1"]
 
 
-async def test_a_list_without_an_answer_does_not_stop_allocation():
+async def test_new_leader_allocates_when_listing_the_last_settings_hangs():
     async with taking_over(keeping("node-a")) as around:
         await until(lambda: around.places)
     assert around.places == ["node-a/eth1"]
 
 
-def test_a_stored_lock_counts_while_the_released_claim_still_has_its_record():
+def test_stored_lock_becomes_the_last_setting_if_a_deallocated_claim_still_has_its_record():
     """The old leader stopped right after the release. The new one takes the record for a lost write."""
     old = World(*keeping("node-a"))
     (write,) = old.try_place("web", "B").writes

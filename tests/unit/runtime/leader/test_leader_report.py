@@ -24,7 +24,7 @@ def lease(holder, written):
 
 
 @pytest.mark.parametrize("holder", ["one", ""])
-def test_settings_are_read_as_written_also_after_a_release(holder):
+def test_leader_settings_round_trip_through_a_held_or_released_lease(holder):
     found = decode(lease(holder, encode("one", OPTIONS, ["blind"])))
     assert found == Leader(holder, False, __version__, OPTIONS, ("blind",))
 
@@ -33,7 +33,9 @@ def test_settings_are_read_as_written_also_after_a_release(holder):
     ("strategy", "most_allocated", "least_stranded"),
     [("LeastStranded", False, True), ("LeastAllocated", False, False), ("MostAllocated", True, False)],
 )
-def test_the_scoring_strategy_is_stored_as_in_earlier_releases(strategy, most_allocated, least_stranded):
+def test_lease_stores_the_scoring_strategy_in_the_format_of_earlier_versions(
+    strategy, most_allocated, least_stranded
+):
     options = Options(scoring_strategy=ScoringStrategy(strategy))
     written = encode("one", options, [])
     report = json.loads(written[ANNOTATION])
@@ -49,5 +51,5 @@ def test_the_scoring_strategy_is_stored_as_in_earlier_releases(strategy, most_al
         *({ANNOTATION: text} for text in ("{", "[]", '{"identity": "one"}')),
     ],
 )
-def test_a_report_of_another_process_or_a_damaged_one_is_ignored(written):
+def test_leader_report_in_the_lease_is_ignored_if_damaged_or_from_another_process(written):
     assert decode(lease("one", written)) == Leader("one")

@@ -26,7 +26,7 @@ def test_a_missing_lease_is_created() -> None:
     assert decide("me", None, 0.0) is Act.CREATE
 
 
-def test_the_own_lease_is_renewed() -> None:
+def test_holder_renews_its_own_lease() -> None:
     assert decide("me", observe(None, lease("1", "me"), 0.0), 100.0) is Act.RENEW
 
 
@@ -41,7 +41,7 @@ def test_the_lease_of_another_holder_is_taken_after_its_duration_without_a_chang
     assert decide("me", seen, 25.1) is Act.TAKE
 
 
-def test_each_renewal_restarts_the_wait() -> None:
+def test_each_lease_renewal_restarts_the_wait_of_a_standby() -> None:
     seen = observe(None, lease("1", "other"), 10.0)
     again = observe(seen, lease("2", "other"), 24.0)
 
@@ -50,20 +50,20 @@ def test_each_renewal_restarts_the_wait() -> None:
     assert decide("me", again, 38.0) is Act.WAIT
 
 
-def test_the_duration_of_the_holder_counts() -> None:
+def test_standby_waits_for_the_lease_duration_that_the_holder_wrote() -> None:
     seen = observe(None, lease("1", "other", duration=40), 0.0)
 
     assert decide("me", seen, 39.0) is Act.WAIT
 
 
-def test_clocks_of_other_machines_do_not_matter() -> None:
+def test_standby_ignores_the_renew_time_in_the_lease() -> None:
     strange = lease("1", "other")
     strange["spec"]["renewTime"] = "1970-01-01T00:00:00.000000Z"
 
     assert decide("me", observe(None, strange, 100.0), 110.0) is Act.WAIT
 
 
-def test_after_a_deletion_the_lease_of_another_holder_has_to_expire() -> None:
+def test_standby_waits_a_full_duration_when_the_lease_of_another_holder_is_deleted() -> None:
     seen = observe(None, lease("1", "other"), 0.0)
     gone = missing("me", seen, 8.0)
 
@@ -88,7 +88,7 @@ def test_taking_over_counts_a_transition_and_renewing_does_not() -> None:
     assert (renewed["leaseTransitions"], renewed["acquireTime"]) == (3, "before")
 
 
-def test_a_fraction_of_a_second_is_rounded_up() -> None:
+def test_fractional_lease_duration_is_rounded_up() -> None:
     wall = datetime.datetime.now(datetime.UTC)
 
     assert spec(Act.CREATE, "me", None, Timing(2.5, 1.5, 0.3), wall, "")["leaseDurationSeconds"] == 3
@@ -101,6 +101,8 @@ def test_local_time_is_written_as_utc() -> None:
 
 
 @pytest.mark.parametrize(("duration", "renew", "retry"), [(10, 10, 2), (15, 2, 2), (15, 10, 0), (5, 10, 2)])
-def test_times_that_allow_two_leaders_are_refused(duration: float, renew: float, retry: float) -> None:
+def test_lease_timings_that_allow_two_leaders_are_refused(
+    duration: float, renew: float, retry: float
+) -> None:
     with pytest.raises(ValueError, match="lease times"):
         Timing(duration, renew, retry)

@@ -37,7 +37,7 @@ class Server:
         return {**request["body"], "metadata": {"resourceVersion": "1"}}
 
 
-async def test_the_campaign_waits_for_credentials() -> None:
+async def test_leader_election_retries_until_credentials_are_available() -> None:
     server = Server(failures=3)
     elector = Elector(
         lambda: cast(Client, server),
@@ -79,7 +79,7 @@ class PausedServer:
         return self.lease
 
 
-async def test_a_renewal_that_comes_after_the_deadline_begins_a_new_term() -> None:
+async def test_lease_renewal_after_the_renew_deadline_begins_a_new_leader_term() -> None:
     """Writes were given up and views dropped. Only a new term settles the writes and shows everything
     again."""
     timing = Timing(duration=15.0, renew=10.0, retry=0.05)
@@ -120,7 +120,7 @@ class RestoredServer:
 
 
 @pytest.mark.parametrize("holder", ["me", "other"], ids=["leader", "standby"])
-async def test_an_earlier_state_of_the_lease_ends_the_campaign(holder: str) -> None:
+async def test_leader_election_stops_when_the_resource_version_of_the_lease_goes_back(holder: str) -> None:
     server, told = RestoredServer(holder), list[RestoredError]()
     elector = Elector(
         lambda: cast(Client, server),

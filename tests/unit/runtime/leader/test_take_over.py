@@ -58,7 +58,7 @@ class Writer:
         return Result(order.uid, Outcome.WRITTEN)
 
 
-async def test_a_claim_is_written_again_before_the_answer_about_its_lost_write() -> None:
+async def test_late_result_for_a_lost_write_does_not_free_the_device_of_a_newer_write() -> None:
     """The watch can be faster than the answer. The device of the new write is not free then."""
 
     class Slow(Writer):
@@ -83,7 +83,9 @@ async def test_a_claim_is_written_again_before_the_answer_about_its_lost_write()
     assert assumed == ("uid-default-lost",)
 
 
-async def test_only_a_few_old_records_are_removed_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_records_of_deallocated_claims_are_removed_at_most_four_at_a_time(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """New allocations in the namespace wait for them."""
 
     class Slow(Writer):
@@ -112,7 +114,7 @@ async def test_only_a_few_old_records_are_removed_at_once(monkeypatch: pytest.Mo
     assert at_once == 4
 
 
-async def test_a_record_that_cannot_be_settled_holds_up_only_its_claim() -> None:
+async def test_record_annotation_that_cannot_be_removed_blocks_only_its_own_claim() -> None:
     """The record names eth1, so that is not for pods with other values."""
     writer, engine = Writer(), Engine(Options(fence_settle=0))
     stuck = o.claim("stuck", "A", annotations={"sharingaffinity.dev/allocation": record("eth1")})

@@ -56,7 +56,7 @@ def test_a_capacity_is_stranded_only_if_a_claim_consumes_it(cli, slots, stranded
     assert sum(int(lock["capacity"]["slots"]["stranded"]) for lock in driver["locks"]) == stranded
 
 
-def test_sums_follow_the_pools_and_go_with_the_driver():
+def test_capacity_metrics_follow_pool_changes_and_are_removed_with_the_last_pool():
     world = nics(*holder("a", "secret", slots="3"))
     leader = Leader(world)
     assert leader["devices"] == {("locked",): 1, ("clean",): 1}
@@ -73,7 +73,7 @@ def test_sums_follow_the_pools_and_go_with_the_driver():
     assert o.DRIVER not in leader.text
 
 
-def test_the_cordon_of_a_node_counts_without_a_change_of_its_pool():
+def test_cordoning_a_node_updates_the_unusable_devices_metric():
     world = nics()
     leader = Leader(world)
     for cordoned, wanted in ((True, {("CordonedNode",): 2}), (False, {})):
@@ -83,7 +83,7 @@ def test_the_cordon_of_a_node_counts_without_a_change_of_its_pool():
         assert leader["unusable_devices"] == wanted
 
 
-def test_the_figures_follow_a_node_that_goes_down_and_returns():
+def test_device_metrics_follow_a_node_that_goes_down_and_returns():
     world = nics()
     leader = Leader(world)
     for found, state in ((taints(), "unusable"), ([], "clean")):
@@ -92,7 +92,7 @@ def test_the_figures_follow_a_node_that_goes_down_and_returns():
         assert leader["unusable_devices"] == ({("DownNode",): 2} if found else {})
 
 
-def test_waiting_pods_are_counted_in_slices_while_leading(monkeypatch):
+def test_waiting_pods_metric_is_computed_in_steps_and_only_by_the_leader(monkeypatch):
     monkeypatch.setattr(waits, "SLICE", 0.0)
     world = nics(*holder("a", "A"), devices=[o.device("eth1")])
     for name, subnet in (("b", "B"), ("c", "C"), ("keyless", None)):
@@ -107,7 +107,7 @@ def test_waiting_pods_are_counted_in_slices_while_leading(monkeypatch):
     assert o.DRIVER not in leader.text
 
 
-def test_further_drivers_share_one_label_until_one_is_free(monkeypatch):
+def test_drivers_beyond_the_limit_share_one_metric_label_until_a_driver_is_removed(monkeypatch):
     monkeypatch.setattr(capacity_metrics, "DRIVERS", 2)
     world = World(*(o.device_slice(name=name, driver=name) for name in "abcd"))
     leader = Leader(world)
@@ -121,13 +121,13 @@ def test_further_drivers_share_one_label_until_one_is_free(monkeypatch):
     assert unusable() == {"b": 2, "c": 2, "(other)": 2}
 
 
-def test_the_names_of_capacities_are_bounded():
+def test_number_of_capacity_names_in_metrics_is_limited():
     device = o.device("eth1", capacity={f"c{n}": {"value": "1Ki"} for n in range(20)})
     capacities = Leader(nics(devices=[device]))["capacity"]
     assert list(capacities.values()) == [1024] * capacity_metrics.CAPACITIES
 
 
-def test_the_wait_lasts_from_creation_to_the_written_allocation(monkeypatch):
+def test_pod_wait_metric_measures_from_pod_creation_to_the_written_allocation(monkeypatch):
     world = nics()
     leader, placed = Leader(world), world.assume("web", "A")
     pod = o.pod("web", created=format_time(world.now - 90))
@@ -141,7 +141,7 @@ def test_the_wait_lasts_from_creation_to_the_written_allocation(monkeypatch):
     assert (leader["pod_wait_seconds_count"], leader["pod_wait_seconds_sum"]) == ({(): 1}, {(): 90})
 
 
-def test_a_wait_is_kept_until_its_driver_has_come_and_gone():
+def test_pod_wait_sample_is_kept_until_the_pool_of_its_driver_is_reported_deleted():
     """Pools are looked up later while pods are being placed."""
     metrics = Metrics()
     metrics.capacity.count_wait([o.DRIVER], 90)
@@ -153,7 +153,7 @@ def test_a_wait_is_kept_until_its_driver_has_come_and_gone():
     assert samples(metrics, "pod_wait_seconds_sum") == {}
 
 
-def test_the_surplus_of_a_lock_follows_its_holders():
+def test_surplus_devices_metric_counts_devices_that_packing_would_free():
     world = nics(*holder("a", "A", slots="8"), *holder("b", "A", "node-a/eth2", "8"))
     leader = Leader(world)
     assert leader["surplus_devices"] == {(): 1}

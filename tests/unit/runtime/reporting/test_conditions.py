@@ -39,7 +39,7 @@ def conditions_for(server: Server, leading: Callable[[], bool], repeat: float = 
     )
 
 
-async def test_an_earlier_leader_leaves_no_condition_on_a_running_pod() -> None:
+async def test_condition_queued_in_an_earlier_leader_term_is_not_written_to_a_running_pod() -> None:
     """Its claims could not be allocated when the lease was lost; the next leader could."""
     server, leading = Server(), False
     conditions, pending = conditions_for(server, lambda: leading), o.pod("pod")
@@ -57,7 +57,7 @@ async def test_an_earlier_leader_leaves_no_condition_on_a_running_pod() -> None:
     assert server.asked == ["PATCH /api/v1/namespaces/default/pods/later/status"]
 
 
-async def test_only_a_change_of_the_verdict_is_written_before_the_pause_is_over() -> None:
+async def test_pod_condition_is_rewritten_early_only_when_its_rollout_verdict_changes() -> None:
     server, written = Server(), []
     conditions = conditions_for(server, lambda: True, repeat=10.0)
     async with in_background(conditions.run()):
@@ -68,7 +68,7 @@ async def test_only_a_change_of_the_verdict_is_written_before_the_pause_is_over(
     assert written == [1, 1, 2, 2, 3, 4, 4]
 
 
-async def test_without_permission_a_condition_is_not_written_again_soon() -> None:
+async def test_pod_condition_write_backs_off_after_a_403() -> None:
     class Forbidding(Server):
         async def request(self, method: str, path: str, **_: Any) -> Any:
             await super().request(method, path)

@@ -54,7 +54,9 @@ def shown(status: DriverStatus, *, rules_served: bool = True) -> dict[str, str]:
         ),
     ],
 )
-def test_progress(change: dict[str, object], fenced: str, ready: str) -> None:
+def test_fenced_and_ready_conditions_reflect_each_state_of_a_driver_adoption(
+    change: dict[str, object], fenced: str, ready: str
+) -> None:
     found = shown(replace(READY, **change))  # type: ignore[arg-type]
     assert found == {
         "Accepted": "True Compiles",
@@ -66,18 +68,18 @@ def test_progress(change: dict[str, object], fenced: str, ready: str) -> None:
     }
 
 
-def test_a_server_without_rules_says_what_to_do() -> None:
+def test_fenced_condition_advises_an_upgrade_when_the_server_has_no_device_taint_rules() -> None:
     status = replace(READY, fenced=False)
     assert shown(status, rules_served=False)["Fenced"] == "False RulesNotServed"
     fenced = driver_view(status, rules_served=False)["conditions"][1]
     assert "Upgrade to Kubernetes 1.37" in fenced["message"]
 
 
-def test_the_taints_of_a_driver_are_enough_on_a_server_without_rules() -> None:
+def test_self_tainting_driver_is_ready_on_a_server_without_device_taint_rules() -> None:
     assert shown(replace(READY, has_rule=False), rules_served=False)["Ready"] == "True PoolsReady"
 
 
-def test_extractors_that_the_driver_publishes_are_named() -> None:
+def test_overridden_condition_names_the_pools_that_publish_their_own_extractors() -> None:
     view = driver_view(replace(READY, overridden=("n1", "n2")), rules_served=True)
     overridden = view["conditions"][-1]
     assert (overridden["type"], overridden["status"]) == ("Overridden", "True")

@@ -79,7 +79,7 @@ async def test_an_event_that_could_not_be_written_is_written_with_the_next_repet
     assert len(server.events) == 1
 
 
-async def test_an_event_may_repeat_while_it_waits_to_be_written() -> None:
+async def test_event_that_repeats_while_it_is_queued_is_written_once() -> None:
     """One in ten thousand pods of a busy cluster did that, and ended the operator."""
     server, times = Server(), iter((0.0, 61.0, 700.0))
     recorder = recorder_for(server, times.__next__)
@@ -108,7 +108,7 @@ async def test_only_the_newest_of_the_waiting_events_about_a_pod_is_written() ->
     assert server.notes == ["no node", "no node"]
 
 
-async def test_mixed_keys_pass_a_full_queue():
+async def test_mixed_keys_event_is_written_first_even_when_the_queue_is_full():
     server = Server()
     recorder = recorder_for(server, lambda: 0.0)
     for number in range(1001):
@@ -120,7 +120,7 @@ async def test_mixed_keys_pass_a_full_queue():
     assert server.notes[0] == "mixed"
 
 
-async def test_a_series_that_has_ended_takes_no_memory():
+async def test_expired_event_series_is_removed_from_memory():
     now = 0.0
     recorder = recorder_for(Server(), lambda: now)
     for reason in ("Old", "Recent", "New"):
@@ -149,7 +149,7 @@ class Throttled(Server):
     ],
     ids=["unchanged", "replaced", "solved"],
 )
-async def test_a_throttled_event_waits_unless_it_is_outdated(meanwhile, written) -> None:
+async def test_throttled_event_is_retried_unless_it_was_replaced_or_withdrawn(meanwhile, written) -> None:
     recorder = recorder_for(server := Throttled(), virtual_time.now)
     async with in_background(recorder.run()):
         recorder.emit(POD, "NoDevice", "old")

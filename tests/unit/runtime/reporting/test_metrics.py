@@ -19,7 +19,7 @@ def exposed(metrics: Metrics) -> str:
     return generate_latest(metrics.registry).decode()
 
 
-def test_all_label_values_exist_from_the_start() -> None:
+def test_metrics_expose_all_known_label_values_at_zero_from_the_start() -> None:
     text = exposed(Metrics())
 
     for name, label, values in (
@@ -34,7 +34,7 @@ def test_all_label_values_exist_from_the_start() -> None:
             assert f'sharing_affinity_{name}{{{label}="{value}"}} 0.0' in text
 
 
-def test_parked_pods_are_shown_by_reason_while_leading() -> None:
+def test_parked_pods_metric_counts_by_reason_and_resets_when_the_leader_steps_down() -> None:
     metrics = Metrics()
     metrics.leader.set(1)
     metrics.locked_devices.set(3)
@@ -56,7 +56,7 @@ def test_build_info_has_the_version() -> None:
     assert samples(Metrics(), "build_info") == {(__version__,): 1}
 
 
-def test_missing_nodes_are_shown_by_driver_while_leading() -> None:
+def test_missing_nodes_metric_counts_by_driver_and_resets_when_the_leader_steps_down() -> None:
     metrics = Metrics()
     served = {("team", "a"): "nic", ("team", "b"): "nic", ("team", "c"): ""}
     metrics.show_scale_up(ScaleUp(nodes=Counter({"nic": 1, "": 1}), served=served))
@@ -67,7 +67,7 @@ def test_missing_nodes_are_shown_by_driver_while_leading() -> None:
     assert samples(metrics, "missing_nodes") == samples(metrics, "pods_needing_nodes") == {}
 
 
-def test_a_node_group_has_series_until_it_goes_or_the_leader_steps_down() -> None:
+def test_node_group_metrics_are_removed_when_the_group_is_deleted_or_the_leader_steps_down() -> None:
     metrics = Metrics()
     for name in ("nics", "gpus"):
         metrics.show_node_group(

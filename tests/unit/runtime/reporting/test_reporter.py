@@ -20,7 +20,7 @@ from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.reporter import Shown
 
 
-async def test_a_standby_stores_nothing_that_it_does_not_show() -> None:
+async def test_standby_queues_no_status_updates_and_its_loop_stays_idle() -> None:
     tested = controller()
     turns = 0
     look = tested.reporting.stand_by
@@ -95,7 +95,9 @@ class Told:
 
 
 @pytest.mark.parametrize(("later", "told"), [(20.0, ["breach"]), (40.0, [])])
-async def test_a_fence_breach_without_a_leader_is_reported(later: float, told: list[str]) -> None:
+async def test_new_leader_reports_a_foreign_allocation_that_it_saw_recently_as_standby(
+    later: float, told: list[str]
+) -> None:
     """The leader has died, and its lease has still to run out."""
     engine, everything, now = Engine(Options()), Told(), 1000.0
     clock: Callable[[], float] = lambda: now  # noqa: E731
@@ -110,7 +112,7 @@ async def test_a_fence_breach_without_a_leader_is_reported(later: float, told: l
     assert everything.names == told
 
 
-async def test_waiting_pods_are_not_counted_in_every_turn_while_views_are_put_off() -> None:
+async def test_waiting_pods_are_counted_at_most_twice_a_second_while_writes_are_in_progress() -> None:
     reporting = controller().reporting
     counted = []
     for now in (1.0, 1.1, 1.2, 1.5, 1.6):
@@ -120,7 +122,7 @@ async def test_waiting_pods_are_not_counted_in_every_turn_while_views_are_put_of
     assert counted == [1.0, 1.5]
 
 
-async def test_pools_are_shown_when_placements_pause_and_at_least_every_minute() -> None:
+async def test_pool_status_is_updated_when_placements_pause_and_at_least_every_minute() -> None:
     world, reporting, shown_at = nics(), controller().reporting, []
     world.add("p", "A")
     decided = Decided(("default", "p"), world.decide("p"), {})

@@ -81,7 +81,7 @@ async def running(server: Server, lead: Lead) -> AsyncIterator[Views]:
         yield views
 
 
-async def test_a_former_leader_writes_no_views() -> None:
+async def test_former_leader_writes_no_pool_status() -> None:
     """A late view would replace that of the new leader, which writes each view only once."""
     server, lead = Server(), Lead()
 
@@ -101,7 +101,7 @@ async def test_a_former_leader_writes_no_views() -> None:
         assert {name for _, name in server.asked} == {"node-0"}
 
 
-async def test_a_new_leader_writes_only_views_that_are_outdated() -> None:
+async def test_new_leader_writes_only_pool_objects_that_are_outdated() -> None:
     """A large cluster has thousands of views, and few of them change from one leader to the next."""
     old = dataclasses.replace(locks("changed"), message="old")
     server = Server(same=locks("same"), changed=old, deleted=locks("deleted"))
@@ -114,7 +114,7 @@ async def test_a_new_leader_writes_only_views_that_are_outdated() -> None:
     assert sorted(server.asked) == [("DELETE", "deleted"), ("GET", ""), ("PATCH", "changed")]
 
 
-async def test_a_new_leader_reads_the_views_of_a_large_cluster_in_pages() -> None:
+async def test_new_leader_lists_the_pool_objects_of_a_large_cluster_in_pages() -> None:
     every = [f"rack-{number}" for number in range(600)]
     server = Server(**{pool: locks(pool) for pool in every})
     async with running(server, Lead()) as views:
@@ -124,7 +124,7 @@ async def test_a_new_leader_reads_the_views_of_a_large_cluster_in_pages() -> Non
     assert server.asked == [("GET", ""), ("GET", "")]
 
 
-async def test_a_write_that_fails_in_the_next_term_brings_no_deleted_pool_back() -> None:
+async def test_failed_status_write_from_an_earlier_leader_term_does_not_recreate_a_deleted_pool() -> None:
     """The API server was away, so the lease was lost, and the pool was deleted before it was held again."""
     server = Server(deleted=locks("deleted"))
     async with running(server, Lead()) as views:
@@ -141,7 +141,9 @@ async def test_a_write_that_fails_in_the_next_term_brings_no_deleted_pool_back()
     assert server.asked == [("GET", ""), ("DELETE", "deleted")]
 
 
-async def test_views_of_many_pools_do_not_block_the_control_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_status_updates_of_many_pools_do_not_block_the_control_loop(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """One rule may concern every pool of the cluster, and change none of their views."""
     seen: list[int] = []
     turns = 0
@@ -186,7 +188,7 @@ class Restorer:
         self.ends.append(problem)
 
 
-async def test_last_settings_are_restored_once_and_before_any_write():
+async def test_last_device_settings_are_restored_once_and_before_any_pool_status_is_written():
     """The first list fails, so the state that waits to be written is from before the restore."""
     server, restorer = Server(kept=keeping("kept"), plain=locks("plain"), copy=keeping("copy")), Restorer()
     server.views["copy"]["metadata"]["name"] = "another"
@@ -205,7 +207,7 @@ async def test_last_settings_are_restored_once_and_before_any_write():
     assert server.asked == [("GET", "")] * 2
 
 
-async def test_only_another_last_setting_causes_a_write():
+async def test_pool_status_is_written_for_a_changed_last_setting_but_not_for_a_changed_retention():
     server = Server(kept=keeping("kept"))
     async with running(server, Lead()) as views:
         views.lead([pool_id("kept")])
@@ -224,7 +226,7 @@ async def test_only_another_last_setting_causes_a_write():
         ({}, False),
     ],
 )
-async def test_the_view_of_an_incomplete_pool_keeps_its_last_settings(changes, stays):
+async def test_status_of_an_incomplete_pool_keeps_the_last_settings_of_missing_devices(changes, stays):
     server = Server(kept=keeping("kept"))
     async with running(server, Lead()) as views:
         views.lead([pool_id("kept")])
@@ -259,7 +261,7 @@ def pool(**changes: Any) -> PoolLocks:
     return PoolLocks(**{**fields, **changes})
 
 
-def test_a_pool_view_shows_closed_devices_without_their_waiter() -> None:
+def test_pool_status_marks_closed_devices_without_naming_the_preemptor() -> None:
     devices = tuple(
         dataclasses.replace(device, closed_for=("secret", "waiter")) for device in pool().devices[:2]
     )
@@ -272,7 +274,7 @@ def test_a_pool_view_shows_closed_devices_without_their_waiter() -> None:
     assert "waiter" not in str(status)
 
 
-def test_a_pool_view() -> None:
+def test_pool_status_has_summary_counts_locks_and_free_capacity() -> None:
     status = statuses.pool_status(pool())
 
     assert status["summary"] == "eth2 subnet=a (20), eth10 Unreconstructable (1)"
@@ -287,7 +289,7 @@ def test_a_pool_view() -> None:
 
 
 @pytest.mark.parametrize("value", ["a", "\u20ac" * 10_000, "\0" * 10_000])
-def test_a_view_stays_below_the_limit_of_etcd(value: str) -> None:
+def test_pool_status_stays_below_the_size_limit_of_etcd(value: str) -> None:
     """Names and values are the tenants' to choose. The server adds to it who wrote which field."""
     held = tuple(Holder("n" * 63, "c" * 253, "u" * 36, "r" * 63, "s" * 36, (), ()) for _ in range(20))
     keys = tuple((f"key{number}", value) for number in range(8))
@@ -301,7 +303,7 @@ def test_a_view_stays_below_the_limit_of_etcd(value: str) -> None:
     assert list(status["devices"][0]["lock"]) == [f"key{number}" for number in range(8)]
 
 
-def test_view_names_are_dns_names_and_unique() -> None:
+def test_names_of_pool_objects_are_valid_dns_names_and_unique() -> None:
     names = {
         views.view_name(*ids)
         for ids in [
@@ -337,7 +339,7 @@ def test_a_condition_keeps_its_time_until_its_status_changes() -> None:
     assert kept[1]["observedGeneration"] == 4
 
 
-def test_the_condition_keeps_failing_extractors_until_a_claim_uses_them() -> None:
+def test_extractors_healthy_stays_false_until_a_claim_is_evaluated_or_the_slice_changes() -> None:
     """After a restart, pods that were placed elsewhere are not decided on again."""
 
     def healthy(

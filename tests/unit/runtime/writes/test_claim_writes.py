@@ -62,7 +62,7 @@ async def observe(tested: Controller, *raws: dict[str, Any]) -> None:
         await tested.deliver(next(kind for kind in FEEDS if kind.kind == raw["kind"]), [Upsert(raw)])
 
 
-async def test_a_new_pod_of_the_same_name_is_tried_during_the_write() -> None:
+async def test_recreated_pod_is_placed_while_the_claim_of_its_predecessor_is_being_written() -> None:
     """A pod of a StatefulSet is deleted and created again while the claim of the first is being written."""
     writer = Writer()
     async with running(writer, Engine(Options(fence_settle=0))) as tested:
@@ -84,7 +84,7 @@ async def test_a_pod_is_tried_again_if_its_write_fails() -> None:
         await until(lambda: writer.asked == ["claim", "claim"])
 
 
-async def test_each_start_counts_once_if_one_write_of_a_pod_is_repeated():
+async def test_warm_and_cold_device_starts_are_counted_once_when_a_write_is_retried():
     writer, metrics = Writer(), Metrics()
     world = World(*keeping("node-a"))
     use(world, "node-a/eth1", "A")
@@ -118,7 +118,7 @@ async def test_a_pod_deleted_during_a_failed_write_is_forgotten() -> None:
         )
 
 
-async def test_a_write_is_not_wanted_after_the_devices_were_given_back_to_kube_scheduler() -> None:
+async def test_pending_write_is_withdrawn_when_its_devices_return_to_kube_scheduler() -> None:
     """It may wait for many others, and kube-scheduler allocates the devices meanwhile."""
     writer = Writer()
     async with running(writer, Engine(Options(fence_settle=0))) as tested:
@@ -150,7 +150,7 @@ class Meanwhile(Engine):
 
 
 @pytest.mark.real_time
-async def test_a_write_is_dropped_if_the_one_that_it_needs_fails() -> None:
+async def test_write_is_dropped_when_the_allocation_that_it_depends_on_fails() -> None:
     """Two pods share a claim. The second decision relies on a write that has failed, which the engine does
     not know yet. The other claim of the second pod must not be written, because the shared claim may go to
     another node."""
@@ -171,7 +171,7 @@ async def test_a_write_is_dropped_if_the_one_that_it_needs_fails() -> None:
         assert writer.asked[1] == "shared"
 
 
-async def test_a_write_that_ends_late_leaves_a_later_write_of_its_claim_alone() -> None:
+async def test_late_result_of_an_old_write_does_not_affect_a_newer_write_of_the_same_claim() -> None:
     """A pod has two claims, and is deleted while the second is being written. The first is freed, and written
     for another pod."""
     writer = Writer()
@@ -189,7 +189,7 @@ async def test_a_write_that_ends_late_leaves_a_later_write_of_its_claim_alone() 
         assert await tested.ask(Engine.assumed) == ("uid-default-one",)
 
 
-async def test_an_unexpected_error_in_a_write_counts_as_a_lost_write() -> None:
+async def test_unexpected_exception_in_a_write_makes_its_outcome_unknown() -> None:
     class Broken(Writer):
         async def write(self, order: ClaimWrite, wanted: Callable[[], bool], priority: int = 0) -> Result:
             self.asked.append(order.name)

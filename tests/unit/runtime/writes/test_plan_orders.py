@@ -39,7 +39,7 @@ async def evict(writer, victims, dry_run="", leads=lambda: True):
     return {s.labels["outcome"]: s.value for s in counter.samples if s.name.endswith("_total") and s.value}
 
 
-async def test_all_dry_runs_come_first_and_are_no_evictions():
+async def test_eviction_dry_runs_are_sent_first_and_not_counted_as_evictions():
     writer = Writer()
     assert await evict(writer, "a", dry_run="abc") == {"evicted": 1}
     assert writer.asked == ["a?", "b?", "c?", "a"]
@@ -57,21 +57,21 @@ async def test_no_pod_is_evicted_after_a_refused_dry_run(error, outcome):
 
 
 @refusals
-async def test_a_refused_eviction_ends_the_round(error, outcome):
+async def test_refused_eviction_stops_the_remaining_evictions(error, outcome):
     writer = Writer({"b": error})
     assert await evict(writer, "abc") == {"evicted": 1, outcome: 1}
     assert writer.asked == ["a", "b"]
 
 
 @pytest.mark.parametrize("error", [ApiError(404, "NotFound", "gone"), ApiError(409, "Conflict", "other UID")])
-async def test_a_victim_that_is_gone_does_not_end_the_round(error):
+async def test_evictions_continue_when_a_victim_is_already_gone(error):
     writer = Writer({"a?": error, "a": error})
     assert await evict(writer, "ab", dry_run="ab") == {"evicted": 1}
     assert writer.asked[-1] == "b"
 
 
 @pytest.mark.parametrize("sent", range(4))
-async def test_a_deposed_leader_sends_no_further_request(sent):
+async def test_no_further_eviction_is_sent_after_leadership_is_lost(sent):
     writer = Writer()
     await evict(writer, "ab", dry_run="ab", leads=lambda: len(writer.asked) < sent)
     assert writer.asked == ["a?", "b?", "a", "b"][:sent]

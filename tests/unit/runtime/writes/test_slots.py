@@ -20,7 +20,7 @@ from sharing_affinity.runtime.writes.slots import Slots
 from sharing_affinity.runtime.writes.writer import Writer
 
 
-async def test_an_important_pod_overtakes_the_writes_of_its_namespace():
+async def test_write_for_a_high_priority_pod_overtakes_queued_writes_in_its_namespace():
     begun = []
 
     class Slow:
@@ -72,7 +72,7 @@ async def hold(slots, order, name, priority=None):
         await asyncio.sleep(1)
 
 
-async def test_other_requests_take_turns_with_allocations():
+async def test_queued_allocations_alternate_with_other_requests():
     slots, order = Slots(1), []
     wanted = {"first": 0, "low": -1, "a": 5, "b": 5, "high": 9, "release": None, "eviction": None}
     await asyncio.gather(*(hold(slots, order, *one) for one in wanted.items()))
@@ -80,7 +80,7 @@ async def test_other_requests_take_turns_with_allocations():
 
 
 @pytest.mark.parametrize("has_slot", [False, True])
-async def test_a_cancelled_request_loses_no_slot(has_slot):
+async def test_cancelled_request_does_not_leak_a_concurrency_slot(has_slot):
     slots, order = Slots(1), []
     async with slots.take():
         cancelled, other = (asyncio.create_task(hold(slots, order, name, 0)) for name in "ab")
@@ -94,7 +94,7 @@ async def test_a_cancelled_request_loses_no_slot(has_slot):
     assert order == ["b", "c", "d"]
 
 
-async def test_a_write_that_is_no_longer_wanted_does_not_wait_for_the_others():
+async def test_withdrawn_write_moves_ahead_in_the_queue():
     slots, order = Slots(1), []
     writes = asyncio.gather(*(hold(slots, order, name, 0) for name in "abcde"))
     await asyncio.sleep(0.5)

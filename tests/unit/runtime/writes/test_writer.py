@@ -52,7 +52,7 @@ def test_quantities_compare_by_value() -> None:
     assert missing_fields(ALLOCATION, answer) == []
 
 
-def test_fields_added_by_the_server_do_not_matter() -> None:
+def test_allocation_fields_added_by_the_api_server_are_ignored() -> None:
     answer = stored()
     answer["devices"]["results"][0]["adminAccess"] = False
 
@@ -60,14 +60,14 @@ def test_fields_added_by_the_server_do_not_matter() -> None:
 
 
 @pytest.mark.parametrize("field", ["shareID", "consumedCapacity"])
-def test_a_dropped_field_is_named(field: str) -> None:
+def test_allocation_field_dropped_by_the_api_server_is_reported(field: str) -> None:
     answer = stored()
     del answer["devices"]["results"][0][field]
 
     assert any(field in path for path in missing_fields(ALLOCATION, answer))
 
 
-def test_a_changed_amount_is_named() -> None:
+def test_consumed_capacity_changed_by_the_api_server_is_reported() -> None:
     answer = stored()
     answer["devices"]["results"][0]["consumedCapacity"]["slots"] = "2"
 
@@ -81,7 +81,7 @@ def test_a_null_lost_inside_opaque_parameters_is_noticed() -> None:
     assert missing_fields(ALLOCATION, answer) == ["allocation.devices.config[0].opaque.parameters"]
 
 
-def test_a_missing_timestamp_is_accepted_and_a_changed_one_is_not() -> None:
+def test_dropped_allocation_timestamp_is_accepted_but_a_changed_timestamp_is_reported() -> None:
     answer = stored()
     del answer["allocationTimestamp"]
     changed = {**stored(), "allocationTimestamp": "2026-11-30T08:00:01Z"}
@@ -91,14 +91,14 @@ def test_a_missing_timestamp_is_accepted_and_a_changed_one_is_not() -> None:
 
 
 @pytest.mark.parametrize("field", ["device", "pool", "shareID", "request"])
-def test_another_share_or_device_is_another_allocation(field: str) -> None:
+def test_allocations_differ_when_device_pool_share_or_request_differs(field: str) -> None:
     answer = stored()
     answer["devices"]["results"][0][field] = "other"
 
     assert not same_devices(ALLOCATION, answer)
 
 
-def test_a_missing_allocation_is_not_the_sent_one() -> None:
+def test_missing_allocation_does_not_match_the_allocation_that_was_sent() -> None:
     assert not same_devices(ALLOCATION, None)
 
 
@@ -118,7 +118,7 @@ def test_a_missing_allocation_is_not_the_sent_one() -> None:
         (ApiError(400, "BadRequest", "bad"), Outcome.REJECTED),
     ],
 )
-def test_errors_of_the_api_server_have_an_outcome(error: ApiError, outcome: Outcome) -> None:
+def test_api_server_errors_are_mapped_to_write_outcomes(error: ApiError, outcome: Outcome) -> None:
     assert classify(error)[0] is outcome
 
 

@@ -33,7 +33,7 @@ def test_a_client_accepts_the_certificate_until_it_expires() -> None:
         verify(made, make(HOSTS, NOW, LIFETIME).authorities, NOW)
 
 
-def test_the_old_certificate_stays_trusted() -> None:
+def test_previous_certificate_stays_trusted_after_one_renewal() -> None:
     old = make(HOSTS, NOW, LIFETIME)
     later = NOW + LIFETIME * 0.7
     new = make(HOSTS, later, LIFETIME, old)
@@ -74,7 +74,7 @@ def test_an_invalid_certificate_is_renewed() -> None:
     assert make(HOSTS, NOW, LIFETIME, Material(b"x", b"x", b"x")).authorities
 
 
-def test_a_secret_is_read_back() -> None:
+def test_certificate_round_trips_through_a_secret_and_a_damaged_secret_reads_as_none() -> None:
     made = make(HOSTS, NOW, LIFETIME)
     assert read({"data": data(made)}) == made
     assert read({}) is None

@@ -40,7 +40,7 @@ def said(new: dict[str, Any], *peers: MetadataSlice, old: dict[str, Any] | None 
     return list(map(str, judging.judge(new, old, peers, ENVIRONMENT)))
 
 
-def test_every_bad_field_is_named() -> None:
+def test_webhook_names_every_invalid_expression_of_a_slice() -> None:
     found = said(raw("a", {"x": "1", "y": "object.", "z": "object.z"}))
     assert [text.partition(": ")[0] for text in found] == [
         "spec.sharingAffinity[0].expression",
@@ -48,7 +48,7 @@ def test_every_bad_field_is_named() -> None:
     ]
 
 
-def test_a_conflict_names_both_slices_and_the_key() -> None:
+def test_duplicate_key_error_names_both_slices_and_the_key() -> None:
     assert said(raw("b", {"x": "''", "k": "''"}), peer("a", {"k": "''"})) == [
         'spec.sharingAffinity[1].name: Duplicate value: "k": pool p: '
         "sharing affinity key k is declared twice (slices a and b)"
@@ -56,7 +56,9 @@ def test_a_conflict_names_both_slices_and_the_key() -> None:
 
 
 @pytest.mark.parametrize("other", [peer("a", {"k": "''"}, generation=2), peer("b", {"k": "''"})])
-def test_other_generations_and_the_slice_itself_do_not_conflict(other: MetadataSlice) -> None:
+def test_key_is_no_duplicate_of_another_generation_or_of_the_stored_version_of_the_slice(
+    other: MetadataSlice,
+) -> None:
     assert said(raw("b", {"k": "''"}), other) == []
 
 
@@ -64,34 +66,34 @@ def test_a_conflict_between_other_slices_is_not_reported() -> None:
     assert said(raw("c", {"x": "''"}), peer("a", {"k": "''"}), peer("b", {"k": "''"})) == []
 
 
-def test_the_budget_is_shared_by_the_generation() -> None:
+def test_slices_of_one_pool_generation_share_the_cel_cost_budget() -> None:
     half = {f"k{n}": COSTLY for n in range(4)}
     assert said(raw("b", {"x": COSTLY}), peer("a", half)) == []
     (found,) = said(raw("b", {f"x{n}": COSTLY for n in range(4)}), peer("a", half))
     assert found.startswith("spec.sharingAffinity: Forbidden: pool p: the estimated cost is 1146992, over")
 
 
-def test_an_unbounded_estimate_is_reported_once() -> None:
+def test_expression_with_unbounded_cost_causes_exactly_one_error() -> None:
     text = "object.a.map(x, object.b.map(y, object.c.map(z, object.d.map(u, x)))).size() > 0 ? 'a' : ''"
     (found,) = said(raw("a", {"k": text}))
     assert "spec.sharingAffinity[0].expression: Forbidden: too complex, exceeds cost limit" in found
 
 
-def test_an_optional_number_is_refused_with_a_form_that_is_admitted() -> None:
+def test_error_for_an_optional_number_suggests_an_expression_that_is_accepted() -> None:
     (found,) = said(raw("a", {"vlan": "string(object.?vlan.orValue(0))"}))
     advised = yaml.safe_load(found.partition("so write: ")[2])
     assert advised == "string(object.?vlan.hasValue() ? object.vlan : 0)"
     assert said(raw("a", {"vlan": advised})) == []
 
 
-def test_only_a_change_of_spec_is_checked() -> None:
+def test_slice_update_is_validated_only_if_its_spec_changes() -> None:
     bad = raw("a", {"k": "nonsense("})
     relabelled = {**bad, "metadata": {**bad["metadata"], "finalizers": []}}
     assert said(relabelled, old=bad) == []
     assert said(bad, old=raw("a", {"k": "''"})) != []
 
 
-def test_the_message_is_worded_like_the_api_server() -> None:
+def test_rejection_message_has_the_format_of_the_api_server() -> None:
     findings = judging.judge(raw("a", {"x": "1", "y": "2"}), None, (), ENVIRONMENT)
     text = judging.message("a", findings)
     assert text.startswith(
@@ -105,7 +107,7 @@ def test_the_message_is_worded_like_the_api_server() -> None:
 
 
 @pytest.mark.real_time
-async def test_peers_follow_the_watch() -> None:
+async def test_index_of_slices_by_pool_follows_watch_events() -> None:
     peers = Peers()
     await peers.deliver(METADATA, [Upsert(raw("a", {"k": "''"})), Upsert(raw("b", {"l": "''"}))])
     assert {one.meta.name for one in peers.of("d", "p")} == {"a", "b"}
