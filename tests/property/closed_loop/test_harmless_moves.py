@@ -132,7 +132,7 @@ def test_the_old_device_does_not_stay_reserved_for_a_replacement_that_is_never_c
 @pytest.mark.parametrize("deleted", [False, True])
 def test_the_preemptor_waits_while_the_moved_workload_still_has_to_create_its_replacement(restart, deleted):
     cluster = pair(controller="StatefulSet")
-    waiters = start(cluster, WAITER)
+    preemptors = start(cluster, WAITER)
     cluster.end_pod("web-0")
     if deleted:
         cluster.retire(ask_of(cluster))
@@ -141,7 +141,7 @@ def test_the_preemptor_waits_while_the_moved_workload_still_has_to_create_its_re
     cluster.now += TICK
     cluster.run()
     assert (cluster.waiting(), phases(cluster.engine, cluster.now)) == (
-        ([], []) if deleted else (waiters, [Phase.OWED])
+        ([], []) if deleted else (preemptors, [Phase.OWED])
     )
 
 

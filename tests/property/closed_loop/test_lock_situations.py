@@ -103,10 +103,10 @@ def test_the_preemptor_gets_a_node_whose_device_is_locked_and_whose_cpu_is_full(
 
 
 @pytest.mark.parametrize(
-    ("filler", "waiter"), [({"priority": 1000}, {}), ({}, {"preempts": False})], ids=["equal", "Never"]
+    ("filler", "preemptor"), [({"priority": 1000}, {}), ({}, {"preempts": False})], ids=["equal", "Never"]
 )
-def test_no_pod_is_evicted_if_kube_scheduler_could_not_free_the_cpu(filler, waiter):
-    asks = Ask("holder", (Want("a"),), cpu=0), Ask("filler", cpu=7, **filler), IMPORTANT._replace(**waiter)
+def test_no_pod_is_evicted_if_kube_scheduler_could_not_free_the_cpu(filler, preemptor):
+    asks = Ask("holder", (Want("a"),), cpu=0), Ask("filler", cpu=7, **filler), IMPORTANT._replace(**preemptor)
     assert outcome(running(*asks)) == [["filler", "holder"], [], []]
 
 

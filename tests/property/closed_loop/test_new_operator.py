@@ -35,9 +35,9 @@ def test_the_cluster_model_allocates_generated_claims_early_and_marks_refused_po
     statuses = [event.raw.get("status") or {} for event, _ in cluster.journal if isinstance(event, Applied)]
     fields = [field for status in statuses for field in status]
     assert fields.index("allocation") < fields.index("resourceClaimStatuses")
-    (waiter,) = start(cluster, WAITER)
+    (pending,) = start(cluster, WAITER)
     cluster.wait(TICK)
-    assert cluster.objects["Pod", *cluster.key(waiter)]["status"]["conditions"] == [REFUSED]
+    assert cluster.objects["Pod", *cluster.key(pending)]["status"]["conditions"] == [REFUSED]
 
 
 @pytest.mark.parametrize("successor", ["run", "fail_over_to_standby", "start_new_process"])

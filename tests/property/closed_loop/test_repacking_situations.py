@@ -145,9 +145,9 @@ def test_repacking_does_not_move_a_pod_back_to_the_device_that_it_left():
     cluster.add_node("c")  # so the workload has two zones without the replica in zone b
     start(cluster, WEB, 4)
     start(cluster, WEB._replace(app="full", zone="c", stays=True, wants=(Want("a", 3),)))
-    start(cluster, waiter := WAITER._replace(zone="b"))
+    start(cluster, preemptor := WAITER._replace(zone="b"))
     assert outcome(cluster) == (1, [])
-    cluster.retire(waiter)
+    cluster.retire(preemptor)
     cluster.wait(2 * TICK)
     start(cluster, WEB._replace(app="anchor", zone="b", stays=True))
     start(cluster, WEB._replace(app="filler", zone="a", stays=True, wants=(Want("a", 3),)))
@@ -170,20 +170,20 @@ def test_a_node_is_added_for_a_pod_that_repacking_cannot_serve():
 
 def test_an_operator_without_repacking_ends_a_stored_plan_that_repacks():
     cluster = spread(WEB._replace(grace=25))
-    (waiter,) = start(cluster, WAITER)
+    (preemptor,) = start(cluster, WAITER)
     plain = Cluster(ONE_DEVICE, "evict")
     plain.show(*cluster.objects.values())
-    assert [plan.pod[1] for plan in plain.engine.plans()] == [waiter]
+    assert [plan.pod[1] for plan in plain.engine.plans()] == [preemptor]
     review = plain.engine.review_plans(cluster.now)
     assert (review.endings, plain.engine.plans()) == (("unfit",), ())
-    assert {order.pod[1] for order in review.orders} == {waiter}
+    assert {order.pod[1] for order in review.orders} == {preemptor}
     assert storing(review.orders[0].plan, "")["status"]["conditions"][0]["reason"] == "EvictedBefore"
 
 
 def test_repacking_is_reported_to_the_preemptor_the_victim_and_its_workload():
     cluster = spread(WEB._replace(grace=25))
-    (waiter,) = start(cluster, WAITER)
-    told = cluster.engine.explain(("default", waiter), cluster.now)
+    (preemptor,) = start(cluster, WAITER)
+    told = cluster.engine.explain(("default", preemptor), cluster.now)
     assert told.advice is None
     assert (told.outlook.cause, dict(told.outlook.names)["victims"]) == (Cause.AWAITS_MOVES, "2")
     (moving, workload, why), (evicted, victim, text) = cluster.events

@@ -71,7 +71,7 @@ def test_replicas_are_replaced_although_other_pods_wait_at_the_namespace_lock_li
             services[ask] = random.randint(2, 3)
             cluster.deploy(ask, services[ask])
             cluster.run()
-    waiters = {cluster.deploy(Ask(f"late{t}", (Want(t),), controller="", namespace=t))[0] for t in TEAMS}
+    pending = {cluster.deploy(Ask(f"late{t}", (Want(t),), controller="", namespace=t))[0] for t in TEAMS}
     for _ in range(3):
         cluster.wait(TICK)
         used = {cluster.node_of(pod) for ask in services for pod in running(cluster, ask)}
@@ -81,7 +81,7 @@ def test_replicas_are_replaced_although_other_pods_wait_at_the_namespace_lock_li
             cluster.fail_over()
         cluster.wait(120)
         assert {ask: len(running(cluster, ask)) for ask in services} == services
-        assert set(cluster.waiting()) == waiters
+        assert set(cluster.waiting()) == pending
         counted = {use.namespace: use.devices for use in cluster.engine.limit_uses(o.DRIVER, cluster.now)}
         assert counted == {team: tenancy.limit - cluster.scene().headroom(team) for team in TEAMS}
 

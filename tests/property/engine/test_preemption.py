@@ -48,15 +48,15 @@ def start(w, ask, **spec):
     return w.start(ask.name, ask.subnet, ask.priority, claim=claim, labels={"guard": ask.guard}, **spec)
 
 
-def fits(waiter, holders):
+def fits(preemptor, holders):
     """Check whether a node has enough devices for the preemptor beside these holders and their devices."""
 
     def has_room(device):
         here = [ask for ask, devices in holders.items() if device in devices]
-        same = all(ask.subnet == waiter.subnet for ask in here)
-        return same and waiter.slots + sum(ask.slots for ask in here) <= SLOTS
+        same = all(ask.subnet == preemptor.subnet for ask in here)
+        return same and preemptor.slots + sum(ask.slots for ask in here) <= SLOTS
 
-    return any(sum(map(has_room, devices)) >= waiter.count for devices in NODES.values())
+    return any(sum(map(has_room, devices)) >= preemptor.count for devices in NODES.values())
 
 
 def harm(victims):
@@ -66,12 +66,12 @@ def harm(victims):
     return top, sum(ask.priority + 2**31 for ask in victims), len(victims), -first
 
 
-def possible_victims(waiter, holders, allowed):
-    lower = [ask for ask in holders if ask.priority < waiter.priority]
+def possible_victims(preemptor, holders, allowed):
+    lower = [ask for ask in holders if ask.priority < preemptor.priority]
     for victims in (some for size in range(len(lower)) for some in combinations(lower, size + 1)):
         used = Counter(ask.guard for ask in victims if ask.guard)
         staying = {ask: devices for ask, devices in holders.items() if ask not in victims}
-        if all(count <= allowed[guard] for guard, count in used.items()) and fits(waiter, staying):
+        if all(count <= allowed[guard] for guard, count in used.items()) and fits(preemptor, staying):
             yield victims
 
 
@@ -86,12 +86,12 @@ def test_preemption_chooses_victims_as_well_as_a_brute_force_search(seeds):
             ask = draw(random, number, (0, 0, 1, 2, 5))
             if fits(ask, holders) and len(holders) < 9:
                 holders[ask] = tuple(start(w, ask))
-        waiter = draw(random, 99, (2, 5, 5))
-        if fits(waiter, holders):
+        preemptor = draw(random, 99, (2, 5, 5))
+        if fits(preemptor, holders):
             continue
-        start(w, waiter)
+        start(w, preemptor)
         victims = tuple(ask for ask in holders if ask.name in w.evicted)
-        possible = list(possible_victims(waiter, holders, allowed))
+        possible = list(possible_victims(preemptor, holders, allowed))
         assert bool(victims) == bool(possible), seed
         if victims:
             evicting += 1
@@ -99,7 +99,7 @@ def test_preemption_chooses_victims_as_well_as_a_brute_force_search(seeds):
             assert harm(victims) == min(map(harm, possible)), seed
             for victim in victims:
                 w.end(victim.name)
-            assert w.devices(waiter.name), seed
+            assert w.devices(preemptor.name), seed
     assert evicting >= 10
 
 
@@ -108,12 +108,12 @@ class Watched(Preempting):
 
     def obey(self, order):
         if isinstance(order, Evict):
-            waiter, victims = self.asks[order.pod[1]], [self.asks[victim.name] for victim in order.victims]
-            assert waiter.name not in self.served_by_eviction
-            self.served_by_eviction.add(waiter.name)
-            assert all(victim.priority < waiter.priority for victim in victims)
+            preemptor, victims = self.asks[order.pod[1]], [self.asks[victim.name] for victim in order.victims]
+            assert preemptor.name not in self.served_by_eviction
+            self.served_by_eviction.add(preemptor.name)
+            assert all(victim.priority < preemptor.priority for victim in victims)
             live = {a: self.devices(a.name) for a in self.asks.values() if a.name not in self.evicted}
-            assert fits(waiter, {ask: devices for ask, devices in live.items() if ask not in victims})
+            assert fits(preemptor, {ask: devices for ask, devices in live.items() if ask not in victims})
             for guard in filter(None, (victim.guard for victim in victims)):
                 assert self.allowed[guard] > 0
                 self.allowed[guard] -= 1

@@ -10,7 +10,7 @@ from harness.engine.rollouts import Rolling
 ALWAYS = {"rollouts", "giving way"}
 
 
-def features_called(world, holder="holder", waiter="waiter"):
+def features_called(world, holder="holder", pending="waiter"):
     """Simulate a pod that runs, one that waits, and the end of both."""
     called = set()
 
@@ -22,9 +22,9 @@ def features_called(world, holder="holder", waiter="waiter"):
     sys.setprofile(note)
     try:
         assert world.start(holder, "a")
-        assert not world.start(waiter, "w")
+        assert not world.start(pending, "w")
         world.end(holder)
-        world.end(waiter)
+        world.end(pending)
     finally:
         sys.setprofile(None)
     return called
