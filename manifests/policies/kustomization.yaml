@@ -12,3 +12,5 @@ resources:
   - removal.yaml
   - rules.yaml
   - strategy.yaml
+configurations:
+  - kustomizeconfig.yaml

@@ -18,7 +18,7 @@ from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.follow_ups import guarded, needs_guard
 from sharing_affinity.engine.gangs import Gangs, depends_on_gang
-from sharing_affinity.engine.placement.candidates.mixed_devices import may_be_mixed
+from sharing_affinity.engine.placement.candidates.mixed_devices import may_return
 from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.placer import DETAIL, Placer
 from sharing_affinity.engine.placement.refusals.corrections import corrected
@@ -51,7 +51,7 @@ class SchedulingCycle:
             return self._take_for_gang(turn, now, new_uuid)
         like = likeness(state, key), *[feature.cache_key(state.pods[key]) for feature in state.features]
         # The lock limit can depend on the workload, and so can the way back to a mixed device.
-        if key[0] in state.exemptions or (may_be_mixed(state) and state.ledger.has_several_values()):
+        if key[0] in state.exemptions or may_return(state, state.pods[key]):
             like = *like, workload_of(state.pods[key])
         standing = state.pending.standing(like)
         if (

@@ -70,6 +70,10 @@ LARGE_POD_MEMORY: Final = 25 * 3600.0
 That covers a nightly Job."""
 FAILURE_MEMORY: Final = 900.0
 """A device is avoided this long after pods have failed on it. That outlasts the longest back-off of a Job."""
+QUICK_REPLACEMENT: Final = 30.0
+"""A ReplicaSet creates the next pod within this time after a pod has ended."""
+SLOW_REPLACEMENT: Final = 900.0
+"""The same for other controllers. A Job backs off, and a StatefulSet waits until its earlier pods are ready."""
 
 # Reading controllers and templates, which are not watched
 WORKLOAD_READ_FRESH: Final = 5.0

@@ -164,7 +164,7 @@ def test_extractors_plan_and_apply_accept_a_sharing_affinity_driver_manifest(ope
     assert (code, "was allocated with subnet=a and would yield subnet=b" in told) == (1, True), told
     code, told = extractors("plan", {"sharingAffinity": [SUBNET]})
     assert (code, f"{site.namespace}/unused, request nic: yields no value" in told) == (1, True), told
-    assert extractors("plan", {"sharingAffinity": []})[0] == 1
+    assert extractors("plan", {"sharingAffinity": []})[0] == 0  # removing a key closes no device
     code, told = extractors("plan", {**CURED, "configPrecedence": "First"})
     assert (code, "driver.yaml:" in told, "must be one of Last" in told) == (2, True, True), told
 

@@ -9,6 +9,7 @@ from harness.builders.running import TIER
 from harness.control_plane.operator import command, eventually, running
 from harness.control_plane.priorities import cluster_with_priorities, contest
 from harness.control_plane.shop import Shop
+from harness.real_controllers.progress import is_available
 
 from e2e.api import STRATEGIC_PATCH
 from sharing_affinity.runtime.reporting.others_affected import RESTART_GAP
@@ -23,7 +24,7 @@ def plane():
         yield cluster, kubeconfig
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def leader(plane):
     with running(plane[1], "--fence-settle=0", "--cool-down=1") as process:
         yield process
@@ -50,6 +51,7 @@ def test_an_adoption_that_would_strand_a_workload_waits_for_the_annotation(shop)
     eventually("the reason", lambda: ready(shop)["reason"] == "AdoptionHeldBack")
     assert f"Deployment {shop.stage.namespace}/chat" in ready(shop)["message"]
     assert "give the extractor a default" in ready(shop)["message"]
+    assert "give the extractor a default" in command(shop.cluster.kubeconfig, "doctor", "-o=json").stdout
     shop.stage.starting = False
     shop.kubectl("delete", "pods", "--all")
     time.sleep(2 * RESTART_GAP)  # no event would show that the operator has checked again
@@ -69,6 +71,26 @@ def test_an_adoption_that_would_strand_a_workload_waits_for_the_annotation(shop)
     shop.kubectl("annotate", rule, "sharingaffinity.dev/unprotected=true")
     shop.kubectl("delete", rule, "--wait=false")
     shop.kubectl("wait", "--for=create", rule, "--timeout=1m")
+
+
+def test_two_drivers_of_one_claim_are_adopted_when_both_are_declared(shop):
+    stage, other = shop.stage, shop.stage.other
+    stage.publish(node := stage.node("m"), ["gpu0"], slots=4, extractors=None, fenced=False)
+    other.publish(node, ["eth0"], extractors=None, fenced=False, pool=f"nic-{node}")
+    spec = stage.claim_spec(None)
+    spec["devices"]["requests"].append({"name": "net", "exactly": {"deviceClassName": other.device_class}})
+    stage.template("both", spec)
+    shop.serve(
+        "Deployment", "train", 1, {"resourceClaims": [{"name": "nic", "resourceClaimTemplateName": "both"}]}
+    )
+    stage.declare(TIER)
+    eventually("the reason", lambda: ready(shop)["reason"] == "AdoptionHeldBack")
+    assert "for the other driver too" in ready(shop)["message"]
+
+    other.declare()
+    shop.kubectl("wait", "--for=condition=Ready", "sad", stage.driver, other.driver, "--timeout=1m")
+    shop.kubectl("rollout", "restart", "deployment/train")
+    shop.kubectl("rollout", "status", "deployment/train", "--timeout=1m")
 
 
 def test_pod_without_a_controller_does_not_block_an_adoption(shop):
@@ -96,9 +118,22 @@ def test_new_pod_avoids_a_device_on_which_two_pods_of_its_namespace_have_failed(
     assert devices == ["gpu0"] * 4 + ["gpu1"]
 
 
-def test_one_pod_on_a_locked_node_is_marked_not_safe_to_evict_until_cleanup(shop, leader):
-    """It stops the operator of the module, so it comes last."""
+def test_new_leader_lets_a_replacement_return_to_its_mixed_device(plane, shop, leader):
+    shop.serve("Deployment", "chat", 3)
+    shop.serve("Deployment", "reports", 1)
+    (old,) = shop.pods().values()
+    shop.stage.publish(old["spec"]["nodeName"], ["gpu0"], slots=4, extractors=None, fenced=False)
+    shop.stage.declare(TIER)
+    until_ready(shop)
+    with running(plane[1], "--fence-settle=0", wait=False) as standby:
+        eventually("the standby", lambda: standby.get("/readyz")[0] == 200)
+        leader.stop()
+        shop.kubectl("delete", "pod", old["metadata"]["name"])
+        shop.kubectl("rollout", "status", "deployment/reports", "--timeout=1m")
+        assert sum(map(is_available, shop.pods().values())) == 1
 
+
+def test_one_pod_on_a_locked_node_is_marked_not_safe_to_evict_until_cleanup(shop, leader):
     def values():
         annotations = [pod["metadata"].get("annotations", {}) for pod in shop.pods("chat").values()]
         return sorted(one.get(SAFE_TO_EVICT) for one in annotations)

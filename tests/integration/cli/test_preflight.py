@@ -90,7 +90,7 @@ def wrong(cluster: Cluster, check: str, *flags: str) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("resource", "little", "enough"), [("pods", "3", "4"), ("limits.memory", "1Gi", "1536Mi")]
+    ("resource", "little", "enough"), [("pods", "3", "4"), ("limits.memory", "1Gi", "2560Mi")]
 )
 def test_preflight_reports_a_quota_that_is_too_small_for_all_replicas(
     control_plane: Cluster, namespace: str, resource: str, little: str, enough: str

@@ -185,17 +185,18 @@ def test_the_manuals_order_of_uninstalling_mixes_nothing(own_control_plane, tmp_
         definitions.text,
     )
 
-    def warned():
-        return [WARNING in shell(site.cluster, f"{step.strip()} --dry-run=server") for step in removals]
+    def refused():
+        answers = [shell(site.cluster, f"{step.strip()} --dry-run=server || true") for step in removals]
+        return [f"First run `kubectl delete sharingaffinitydriver {site.driver}`" in one for one in answers]
 
     with running(install(site.cluster), *FLAGS):
         contend(site)
         shell(site.cluster, "kubectl apply --server-side -k manifests/operator")
-        eventually("warnings while the driver is adopted", lambda: all(warned()))
+        eventually("refusals while the driver is adopted", lambda: all(refused()))
         reader.follow(close)
         assert WARNING in shell(site.cluster, shlex.join(turn_off.argv))
         eventually("the rule to go", lambda: rule(site) is None)
-        eventually("no warning without an adopted driver", lambda: not any(warned()))
+        eventually("no refusal without an adopted driver", lambda: not any(refused()))
     shell(site.cluster, "kubectl delete --wait=false -k manifests/overlays/local")
     eventually("cleanup", lambda: command(site.cluster.kubeconfig, "cleanup", "--yes").returncode == 0)
     site.run("late", "subnet-c")

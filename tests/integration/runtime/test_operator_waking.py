@@ -13,6 +13,7 @@ from sharing_affinity.api.stored.marks import GUARD, WAKING_LABEL, WAKING_NODE
 
 pytestmark = pytest.mark.integration
 
+KEEPS_NODE = "sharingaffinity.dev/keeps-node"
 FLAGS = ("--fence-settle", "0", "--exclusion", "3600", *SERVED)
 MAIN = {"name": "main", "image": "none"}
 CPU = {"containers": [{**MAIN, "resources": {"requests": {"cpu": "40"}}}]}
@@ -158,10 +159,15 @@ def test_pod_that_needs_no_preemption_costs_only_two_api_writes(site, proxy, thr
     with running(through, *FLAGS):
         preemptor(site, "high")
         site.until_bound("high")
+        eventually(
+            "its node to be kept", lambda: KEEPS_NODE in site.get_pod("high")["metadata"]["annotations"]
+        )
         site.until_later_turn()
 
     sent = [(method, path) for _, method, path, _ in proxy.log if site.namespace in path]
-    assert [method for method, path in sent if not re.search("turn-|/events", path)] == ["PATCH", "PUT"]
+    *for_the_claim, for_the_node = [one for one in sent if not re.search("turn-|/events", one[1])]
+    assert [method for method, _ in for_the_claim] == ["PATCH", "PUT"]
+    assert "/pods/high/status" in for_the_node[1]
     assert site.events("high") == []
 
 

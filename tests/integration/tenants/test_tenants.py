@@ -110,6 +110,7 @@ def test_mistakes_are_explained_and_corrected_with_the_role_edit(teams):
         neighbour.run("payroll", "red")
         start(neighbour, "payroll")
         eventually("the end of its condition", lambda: not neighbour.condition_of("payroll"))
+        eventually("its node to be kept", lambda: neighbour.get_pod("payroll")["metadata"]["annotations"])
         before = theirs()
         for name, (wrong, says, right) in mistakes.items():
             alice.template(name, wrong)

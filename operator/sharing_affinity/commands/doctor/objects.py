@@ -67,6 +67,9 @@ def _declared(status: DriverStatus, raw: Json) -> Iterator[CheckResult]:
     served = not status.fenced and all(c["reason"] != reasons.DriverReason.RULES_NOT_SERVED for c in stored)
     false = [c for c in driver_view(status, rules_served=served)["conditions"] if c["status"] == "False"]
     false = [c for c in false if c["type"] != reasons.PODS_SEPARATED]  # no fault; the catalog reports it
+    held_back = [c for c in stored if c["reason"] == reasons.DriverReason.HELD_BACK]
+    if held_back and not status.has_rule:
+        false = held_back  # that is why the devices are not fenced
     # Only the operator has tried the extractors on pending claims.
     false += [c for c in stored if c["type"] == reasons.EXTRACTORS_HEALTHY]
     what = f"{names.DRIVER_KIND} {status.name}"

@@ -130,12 +130,21 @@ class Run:
         told: set[str] = set()
         async for _ in polls(SCHEDULING):
             drivers = (await snapshot.get(self._client, DRIVERS.path) or {}).get("items") or ()
+            drivers = [raw for raw in drivers if self._scope.driver in ("", raw["metadata"]["name"])]
             names = {raw["metadata"]["name"] for raw in drivers if _is_settling(raw)}
-            if not (names := {name for name in names if self._scope.driver in ("", name)}):
+            if not names:
+                self._tell_held_back(drivers)
                 return
             for name in sorted(names - told):
                 self._tell(f"waiting for SharingAffinityDriver {name} to be Ready")
             told |= names
+
+    def _tell_held_back(self, drivers: Iterable[JSON]) -> None:
+        for raw in drivers:
+            for condition in (raw.get("status") or {}).get("conditions") or ():
+                if condition["type"] == READY and condition.get("reason") == DriverReason.HELD_BACK:
+                    name = raw["metadata"]["name"]
+                    self._tell(f"driver {name} is not adopted yet, so its pods stay: {condition['message']}")
 
     async def _plan(self, most: float) -> tuple[RebalancePlan, list[Move]]:
         """Plan at most ``most`` moves, and return the plan and the moves that can begin now."""

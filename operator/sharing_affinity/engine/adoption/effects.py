@@ -68,6 +68,9 @@ _REMEDIES: Final[Mapping[Cause | Variant | None, str]] = {
         "correct the config of the claim; only if the driver accepts it, correct the extractor, for example "
         "with field: NAME in place of the expression"
     ),
+    Cause.MIXED_CLAIM: (
+        "create a SharingAffinityDriver with an empty list for the other driver too, or split the claim in two"
+    ),
     Cause.NOT_ACCEPTED: "add the value to spec.acceptedValues, or have its owner change it",
     Cause.LOCKED: "it shares a device with other settings today; add devices, or use fewer settings",
     Variant.LABEL_NOT_ACCEPTED: "add the label's value or the key's default to spec.acceptedValues, or have "

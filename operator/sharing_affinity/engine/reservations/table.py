@@ -47,13 +47,6 @@ class Place(NamedTuple):
         return f"a pod of {workload_of(self.pod)} moves to it"
 
 
-class Departure(NamedTuple):
-    """A pod that has left a device, and the pods that it has shared the device with."""
-
-    pod: Pod
-    neighbours: tuple[Pod, ...]
-
-
 class Reservation:
     """Devices that are reserved for ``owner``, a pod or a workload.
 
@@ -90,10 +83,6 @@ class Reservation:
 
     def shares(self, view: View, device: DeviceId) -> Sequence[Hold]:
         """Return the reserved shares of a device. There are none if the view's pod outranks the owner."""
-        return ()
-
-    def departures(self) -> Sequence[Departure]:
-        """Return the pods that have left, and whose device shares are reserved for their replacements."""
         return ()
 
     def awaits_job_of(self, pod: Pod, now: float) -> bool:

@@ -49,6 +49,7 @@ from sharing_affinity.engine.reservations.exemptions import Exemptions
 from sharing_affinity.engine.reservations.table import Table
 from sharing_affinity.engine.state.assumptions import Assumptions, ClaimKey
 from sharing_affinity.engine.state.claims import ClaimTracker
+from sharing_affinity.engine.state.departures import Departures
 from sharing_affinity.engine.state.devices.device_index import DeviceIndex
 from sharing_affinity.engine.state.devices.extractor_health import ExtractorHealth
 from sharing_affinity.engine.state.devices.fill import Fill
@@ -145,6 +146,7 @@ class ClusterState:
         self.failures = Failures()
 
         self.workload_objects = objects.WorkloadObjects(self.pods, weakly(self._owners_read))
+        self.departures = Departures(self.workload_objects.pods_of)
         self._owners, self._pods_seen = self.workload_objects.owners, -inf
         self.exemptions = Exemptions(
             self.nodes,
@@ -248,6 +250,11 @@ class ClusterState:
         Each guard costs kube-scheduler a write.
         """
         return bool(self.surroundings.priority_classes) or self._pods.is_scheduler_behind(now)
+
+    def has_keys_from_pods(self) -> bool:
+        """Check whether any driver has a key from a pod label, or `shareWithin`."""
+        drivers = self.pool_cache.drivers.values()
+        return bool(self.pool_cache.key_labels) or any(driver.by_namespace for driver in drivers)
 
     def soon(self, now: float) -> float:
         """Return the time by which all current cool-downs are over, and all newly fenced devices can be
@@ -366,6 +373,7 @@ class ClusterState:
                 feature.claim_releasing(claim, now)
             for pod in self.users_of(key):  # this event may come before that of the pod
                 self.failures.may_have_ended(pod, self._affinity_devices_of(pod))
+                self._note_departure(pod, now)
             if self.last_settings.by_pool:
                 self._note_settings(claim, now)
 
@@ -426,6 +434,7 @@ class ClusterState:
         self.workload_objects.follow(before, pod)
         if before is not None and before.node_name and before.claims:
             self._follow_failures(before, pod, now)
+        self._follow_departures(before, pod, now)
         if self.pool_cache.key_labels and _as_user(before) != _as_user(pod):
             claims = (claim for one in (before, pod) if one for claim in self.claims_of(one))
             changes |= self._claims.users_changed(claims)
@@ -441,6 +450,23 @@ class ClusterState:
             if (more := feature.pod_changed(before, pod, now)) is not None:
                 changes |= more
         return changes
+
+    def _follow_departures(self, before: Pod | None, pod: Pod | None, now: float) -> None:
+        if before is not None and (pod is None or pod.meta.uid != before.meta.uid):
+            self._note_departure(before, now)
+            self.departures.follow(before, None, (), now)
+            before = None
+        if pod is None:
+            return
+        if pod.meta.deleting or pod.finished:
+            self._note_departure(pod, now)
+        elif self.departures:
+            self.departures.follow(before, pod, self.devices_of(pod), now)
+
+    def _note_departure(self, pod: Pod, now: float) -> None:
+        if pod.node_name and pod.claims and self.has_keys_from_pods():
+            for device in self._affinity_devices_of(pod):
+                self.departures.add(pod, device, self.pools[device[:2]], self.pods_on(device), now)
 
     def _follow_failures(self, before: Pod, pod: Pod | None, now: float) -> None:
         if pod is None:

@@ -83,6 +83,35 @@ def test_a_workload_that_has_found_another_place_does_not_mix_its_old_device_aga
     assert not world.replica("chat-3")
 
 
+def test_pods_return_to_their_mixed_device_after_a_long_drain():
+    world = shared()
+    world.show(o.node(unschedulable=True))
+    world.delete("chat-0")
+    world.delete("batch-0")
+    assert not world.replica("chat-1") + world.replica("batch-1")
+    world.wait(3600)
+    world.show(o.node())
+    world.wait(12)
+    assert world.devices("chat-1") == world.devices("batch-1") == ["gpu0"]
+
+
+def test_next_pod_of_a_job_returns_to_the_mixed_device_after_the_longest_back_off():
+    world = Mixed()
+    job = {"owner": "Job/train", "labels": {LABEL: "batch"}}
+    assert world.replica("chat-0") == world.start("train-0", None, **job) == ["gpu0"]
+    world.require()
+    world.delete("train-0")
+    world.wait(360)
+    assert world.start("train-1", None, **job) == ["gpu0"]
+
+
+def test_later_scale_up_does_not_mix_a_device_that_the_workload_has_left():
+    world = shared()
+    world.delete("chat-0")
+    world.wait(3600)
+    assert not world.replica("chat-1")
+
+
 def test_surge_pod_joins_the_mixed_device_of_its_workload_but_another_workload_cannot():
     world = shared(slots="4")
     assert not world.replica("other-0", "chat")

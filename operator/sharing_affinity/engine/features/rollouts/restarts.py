@@ -36,10 +36,9 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.rollouts.course import waits
-from sharing_affinity.engine.features.rollouts.departures import departure, predecessor
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.exemptions import KEPT
-from sharing_affinity.engine.reservations.table import Departure, Reservation, Table
+from sharing_affinity.engine.reservations.table import Reservation, Table
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.types import Changes, PodKey, Reason
 from sharing_affinity.engine.workloads.job_owners import job_of
@@ -49,12 +48,8 @@ from sharing_affinity.engine.workloads.objects import Revision, revision_of, ser
 class Share(NamedTuple):
     """The part of a device that one claim of an old pod has held."""
 
-    departure: Departure
+    pod_uid: str
     holds: tuple[Hold, ...]
-
-    @property
-    def pod_uid(self) -> str:
-        return self.departure.pod.meta.uid
 
 
 @dataclass(slots=True)
@@ -89,14 +84,9 @@ class KeptDevice(Reservation):
         self.progress, self.left_at, self.grown_at = progress, -inf, -inf
         """``left_at``: when a pod last began to end or was gone. ``grown_at``: when a share was added."""
         self.left: dict[str, Share] = {}
-        self.replaced: set[str] = set()
-        """The UIDs of the old pods whose replacements have got other devices."""
         self._may_return = bool(pod.top) and owner.kind == "StatefulSet"
         self.job_pod = pod if job_of(pod) else None
         """The first of the old pods, if they belong to Jobs."""
-
-    def departures(self) -> Sequence[Departure]:
-        return [share.departure for share in self.left.values() if share.pod_uid not in self.replaced]
 
     def awaits_job_of(self, pod: Pod, now: float) -> bool:
         if self.job_pod is None or self.owner.kind == "Job":
@@ -369,7 +359,7 @@ class Restarts:
                     if kept.job_pod is None:
                         state.workload_objects.controller(workload, kept.grown_at)  # to be read in time
                     holds = tuple(hold for one, hold in held if one == device)
-                    kept.left[claim.meta.uid] = Share(departure(state, pod, device), holds)
+                    kept.left[claim.meta.uid] = Share(pod.meta.uid, holds)
                     kept.left_at = now
                     concerned.update(one.owner for one in _kept_on(self._table, device))
         for owner in concerned & self._progress.keys():
@@ -401,8 +391,6 @@ class Restarts:
     def _hand_on(self, pod: Pod, workload: Ref, now: float) -> None:
         """Give a new pod an old pod's reserved share. If that ends the restart, free the other shares."""
         state, own = self._state, self.by_workload[workload]
-        if own.keys().isdisjoint(state.devices_of(pod)):
-            _note_replaced(pod, own.values())
         for device in state.devices_of(pod):
             if (kept := own.get(device)) is not None:
                 del kept.left[min(kept.left, key=lambda uid: bool(state.ledger.devices_of(uid)))]
@@ -520,14 +508,6 @@ class Restarts:
             del self.by_workload[kept.owner][kept.devices[0]]
             if not self.by_workload[kept.owner]:
                 del self.by_workload[kept.owner], self._progress[kept.owner]
-
-
-def _note_replaced(pod: Pod, reservations: Collection[KeptDevice]) -> None:
-    """Record that one old pod is replaced, because the new ``pod`` has got devices that were not reserved."""
-    if old := predecessor(pod, [one for kept in reservations for one in kept.departures()]):
-        for kept in reservations:
-            if any(share.pod_uid == old.meta.uid for share in kept.left.values()):
-                kept.replaced.add(old.meta.uid)
 
 
 def _kept_on(table: Table, device: DeviceId) -> list[KeptDevice]:

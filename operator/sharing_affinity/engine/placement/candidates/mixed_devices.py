@@ -4,7 +4,7 @@ A key from a pod label, or `shareWithin`, can be required while pods with differ
 that device took no pod, each of their workloads would lose a replica at its next restart. So a pod may get it
 
 1. if a pod of its workload with equal values is on it; or
-2. if such a pod has just left it and has no successor yet, and no value has come to the device since.
+2. if such a pod has left it and has no replacement yet, and no value has come to the device since.
 
 Either way, no values meet that have not shared the device before. Keys from configs are compared as always,
 because the device has only one setting.
@@ -16,32 +16,19 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
-from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import workload_of
-from sharing_affinity.api.extractors import LabelExtractor
-from sharing_affinity.api.keys import NAMESPACE_KEY
-from sharing_affinity.engine.reservations.table import Departure
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.state.departures import Departure, values_of
 from sharing_affinity.engine.state.what_if import WhatIf
 
 
-def values_of(pod: Pod, pool: Pool) -> dict[str, str]:
-    """Return a pod's values for the required keys that come from its labels or namespace.
-
-    The driver does not see these keys.
-    """
-    values = {one.name: one.value(pod.labels) for one in pool.extractors if isinstance(one, LabelExtractor)}
-    if pool.by_namespace:
-        values[NAMESPACE_KEY] = pod.meta.namespace
-    return values
-
-
-def may_be_mixed(state: ClusterState) -> bool:
-    """Check whether any driver has a key from a pod label, or shares devices only within a namespace."""
-    drivers = state.pool_cache.drivers.values()
-    return bool(state.pool_cache.key_labels) or any(driver.by_namespace for driver in drivers)
+def may_return(state: ClusterState, pod: Pod) -> bool:
+    """Check quickly whether there can be a device that a pod may get in spite of its lock."""
+    if not state.has_keys_from_pods():
+        return False
+    return state.ledger.has_several_values() or bool(state.departures.of(workload_of(pod)))
 
 
 def devices_to_return_to(state: ClusterState, view: View) -> dict[DeviceId, str]:
@@ -50,20 +37,16 @@ def devices_to_return_to(state: ClusterState, view: View) -> dict[DeviceId, str]
     Returns the node of each device.
     """
     pod, workload = view.pod, workload_of(view.pod)
-    if workload is None or not may_be_mixed(state):
+    if workload is None or not may_return(state, pod):
         return {}
     found = {}
     for device in state.ledger.with_several_values():
         for other in state.pods_on(device):
             if other.node_name and workload_of(other) == workload and _are_alike(state, device, pod, other):
                 found[device] = other.node_name
-    for device in sorted(view.own_devices()):
-        own = view.own(device)
-        if not own:
-            continue
-        for departure in own.departures():
-            if _are_alike(state, device, pod, departure.pod) and _was_mixed_alike(state, device, departure):
-                found[device] = departure.pod.node_name
+    for departure in state.departures.of(workload):
+        if _are_alike(state, departure.device, pod, departure.pod) and _was_mixed_alike(state, departure):
+            found[departure.device] = departure.pod.node_name
     return found
 
 
@@ -72,16 +55,12 @@ def _are_alike(state: ClusterState, device: DeviceId, pod: Pod, other: Pod) -> b
     return pool is not None and values_of(pod, pool) == values_of(other, pool)
 
 
-def _was_mixed_alike(state: ClusterState, device: DeviceId, departure: Departure) -> bool:
-    """Check that a device still has pods with other key values than a pod that has left the device.
-
-    Each of these values must have been on the device when that pod left.
-    """
-    pool = state.pools[device[:2]]
+def _was_mixed_alike(state: ClusterState, departure: Departure) -> bool:
+    """Check that a device has other values than a pod that has left it, but only those of its neighbours."""
+    pool = state.pools[departure.device[:2]]
     own = values_of(departure.pod, pool)
-    others = [values for pod in state.pods_on(device) if (values := values_of(pod, pool)) != own]
-    before = [values_of(pod, pool) for pod in departure.neighbours]
-    return bool(others) and all(values in before for values in others)
+    others = [pod for pod in state.pods_on(departure.device) if values_of(pod, pool) != own]
+    return bool(others) and all(departure.has_shared_with(pod, pool) for pod in others)
 
 
 def open_to(pod: Pod, devices: Iterable[DeviceId], state: ClusterState, world: WhatIf) -> None:

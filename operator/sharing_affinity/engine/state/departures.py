@@ -1,0 +1,145 @@
+"""Remembers the pods that have left a mixed device, until their workloads have replaced them.
+
+The replacement may return to that device (:mod:`mixed_devices`). A workload's departures are kept while one
+of its pods has no node, and for a short time after one has ended, in which the controller creates the next.
+So a later scale-up does not mix the device again.
+
+Every replica of the operator follows the pods, so a new leader knows the same departures. A new process knows
+only those of pods that are still ending.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.affinity.pools import Pool
+from sharing_affinity.api import Pod
+from sharing_affinity.api.apps.controllers import Ref, workload_of
+from sharing_affinity.api.extractors import LabelExtractor
+from sharing_affinity.api.keys import NAMESPACE_KEY
+from sharing_affinity.engine import durations
+
+_WORKLOADS: Final = 1024
+"""The maximum number of workloads with departures. The oldest entries are dropped first."""
+
+
+def values_of(pod: Pod, pool: Pool) -> dict[str, str]:
+    """Return the values of a pod for the required keys that the driver does not see."""
+    values = {one.name: one.value(pod.labels) for one in pool.extractors if isinstance(one, LabelExtractor)}
+    if pool.by_namespace:
+        values[NAMESPACE_KEY] = pod.meta.namespace
+    return values
+
+
+class Departure(NamedTuple):
+    """A pod that has left a device, and one pod for each other value that it has shared the device with."""
+
+    pod: Pod
+    device: DeviceId
+    neighbours: tuple[Pod, ...]
+
+    def has_shared_with(self, other: Pod, pool: Pool) -> bool:
+        """Check whether the values of another pod were on the device when the pod left."""
+        values = values_of(other, pool)
+        return any(values_of(one, pool) == values for one in self.neighbours)
+
+
+@dataclass(slots=True)
+class _Record:
+    until: float
+    """When the departures are forgotten, unless a pod of the workload ends or has no node by then."""
+    departures: dict[tuple[str, DeviceId], Departure] = field(default_factory=dict)
+    replaced: set[str] = field(default_factory=set)
+    """The UIDs of the pods that are still ending, and whose replacements have a node."""
+
+
+class Departures:
+    """The departures of all workloads. ``pods_of`` lists the unfinished pods of a workload."""
+
+    def __init__(self, pods_of: Callable[[Ref], list[Pod]]) -> None:
+        self._pods_of = pods_of
+        self._records: dict[Ref, _Record] = {}
+
+    def __len__(self) -> int:
+        return len(self._records)
+
+    def of(self, workload: Ref | None) -> list[Departure]:
+        """List the departures of a workload that no new pod has followed yet."""
+        record = self._records.get(workload) if workload else None
+        if record is None:
+            return []
+        return [one for one in record.departures.values() if one.pod.meta.uid not in record.replaced]
+
+    def add(self, pod: Pod, device: DeviceId, pool: Pool, holders: Iterable[Pod], now: float) -> None:
+        """Note that a pod leaves a device, if other values are on it or have just left it."""
+        workload = workload_of(pod)
+        if workload is None or pod.owner.startswith("Deployment/"):  # a moved pod is replaced already
+            return
+        self._expire(now)
+        others = list(holders)
+        for earlier in self._from(device):
+            if earlier.pod.meta.uid == pod.meta.uid:
+                others += earlier.neighbours
+            elif earlier.has_shared_with(pod, pool):
+                others.append(earlier.pod)
+        by_values = {tuple(values_of(one, pool).items()): one for one in others}
+        by_values.pop(tuple(values_of(pod, pool).items()), None)
+        if not by_values:
+            return
+        record = self._records.setdefault(workload, _Record(now))
+        record.until = now + _time_to_replace(workload)
+        record.departures[pod.meta.uid, device] = Departure(pod, device, tuple(by_values.values()))
+        if len(self._records) > _WORKLOADS:
+            del self._records[next(iter(self._records))]
+
+    def _from(self, device: DeviceId) -> list[Departure]:
+        return [one for workload in self._records for one in self.of(workload) if one.device == device]
+
+    def follow(self, before: Pod | None, pod: Pod | None, devices: Iterable[DeviceId], now: float) -> None:
+        """Update the departures of a workload after one of its pods came, went, or got these devices."""
+        either = pod or before
+        workload = workload_of(either) if either else None
+        if either is None or workload is None or (record := self._records.get(workload)) is None:
+            return
+        if before is None and self._is_over(workload, now, apart_from=either):
+            del self._records[workload]
+        elif pod is None:
+            if now < record.until or not either.node_name or either.meta.deleting:
+                record.until = now + _time_to_replace(workload)
+        elif pod.node_name and not (before and before.node_name):
+            record.until = now + _time_to_replace(workload)
+            self._note_replaced(workload, pod, set(devices))
+
+    def _note_replaced(self, workload: Ref, pod: Pod, devices: set[DeviceId]) -> None:
+        """End the departure that a new pod follows. A StatefulSet keeps the name, a DaemonSet the node."""
+
+        def unlikeness(one: Departure) -> tuple[bool, bool, bool]:
+            return one.device not in devices, one.pod.key != pod.key, one.pod.node_name != pod.node_name
+
+        record = self._records[workload]
+        if departures := self.of(workload):
+            record.replaced.add(min(departures, key=unlikeness).pod.meta.uid)
+        gone = record.replaced - {one.meta.uid for one in self._pods_of(workload)}
+        record.departures = {key: one for key, one in record.departures.items() if key[0] not in gone}
+        record.replaced -= gone
+        if not record.departures:
+            del self._records[workload]
+
+    def _is_over(self, workload: Ref, now: float, apart_from: Pod | None = None) -> bool:
+        if now < self._records[workload].until:
+            return False
+        others = (pod for pod in self._pods_of(workload) if pod is not apart_from)
+        return all(pod.node_name and not pod.meta.deleting for pod in others)
+
+    def _expire(self, now: float) -> None:
+        for workload in [one for one in self._records if self._is_over(one, now)]:
+            del self._records[workload]
+
+
+def _time_to_replace(workload: Ref) -> float:
+    if workload.kind in ("Deployment", "ReplicaSet"):
+        return durations.QUICK_REPLACEMENT
+    return durations.SLOW_REPLACEMENT
