@@ -24,6 +24,7 @@ from sharing_affinity.api.names import NODE_GROUP_KIND
 from sharing_affinity.engine import audit, durations
 from sharing_affinity.engine.audit import STEP
 from sharing_affinity.engine.cycle import SchedulingCycle, found_no_node
+from sharing_affinity.engine.deallocations import Deallocations
 from sharing_affinity.engine.evaluations import Evaluations, at_once, final_answer
 from sharing_affinity.engine.features.advice import advice
 from sharing_affinity.engine.features.drains import Drains, DrainSearch
@@ -50,7 +51,6 @@ from sharing_affinity.engine.placement.ranking.scores import ranked_nodes
 from sharing_affinity.engine.placement.refusals.hidden import hidden_device
 from sharing_affinity.engine.queue.debts import SHORT
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
-from sharing_affinity.engine.releases import Deallocations
 from sharing_affinity.engine.reports import capacity, device_users, lock_table, mixed_keys
 from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.reports.reservations import Reserved, reservations
@@ -123,7 +123,7 @@ class Engine:
         self.unfinished_moves = UnfinishedMoves(handle)
         self.failures = self._state.failures
         self.kept_nodes = KeptNodes(handle, self._node_groups)
-        self._releases = Deallocations(self._state, self._placer.misfit)
+        self._deallocations = Deallocations(self._state, self._placer.misfit)
         self._note = self._state.note
 
     @property
@@ -474,17 +474,17 @@ class Engine:
         """Return the node that the claims of a pod select, if all of them are allocated; otherwise empty."""
         return self._state.pinned_if_whole(pod)
 
-    def releases(self, now: float) -> tuple[Deallocation, ...]:
+    def deallocations(self, now: float) -> tuple[Deallocation, ...]:
         """Return the next steps to deallocate unused claims. Call this after changes, and regularly."""
-        others = self._releases.due(now, lambda pod: self.decide(pod, now, any_share))
-        return (*self.urgent_releases(now), *others)
+        others = self._deallocations.due(now, lambda pod: self.decide(pod, now, any_share))
+        return (*self.urgent_deallocations(now), *others)
 
-    def urgent_releases(self, now: float) -> tuple[Deallocation, ...]:
+    def urgent_deallocations(self, now: float) -> tuple[Deallocation, ...]:
         """Return only the deallocations that a pod of higher priority waits for.
 
-        This is the quick part of :meth:`releases`.
+        This is the quick part of :meth:`deallocations`.
         """
-        return tuple(self._giving_way.releases(now))
+        return tuple(self._giving_way.deallocations(now))
 
     def follow_ups(self, now: float) -> tuple[FollowUp, ...]:
         """Return the requests that are due to get pods with allocated claims bound to their nodes.

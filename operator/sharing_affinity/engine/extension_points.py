@@ -23,7 +23,7 @@ class Feature:
         """
         return None
 
-    def claim_releasing(self, claim: Claim, now: float) -> None:
+    def claim_deallocating(self, claim: Claim, now: float) -> None:
         """Handle a ResourceClaim that was deallocated or deleted, before the cache frees its devices."""
 
     def new_leader(self, now: float) -> None:

@@ -486,14 +486,14 @@ class Controller:
             )
             interval = BURST_DEALLOCATIONS if orders.burst else DEALLOCATIONS
             if now >= self._deallocations.due(SEARCHES_SHARE, interval):
-                result.deallocations = self._deallocations.spend(now, engine.releases)
+                result.deallocations = self._deallocations.spend(now, engine.deallocations)
             if now >= self._follow_ups.due(SEARCHES_SHARE, FOLLOW_UPS):
                 result.follow_ups = self._follow_ups.spend(now, engine.follow_ups)
             result.next_at = self._plan_turns.judge(engine, now, busy=orders.burst or bool(result.remaining))
         if orders.report:
             self._report(result, orders.shown, now if decides else None)
         if decides:
-            result.deallocations += engine.urgent_releases(now)
+            result.deallocations += engine.urgent_deallocations(now)
             result.remaining = engine.extract(0)
         result.decided_requests = [
             request for request, pod in orders.delayed.items() if engine.is_decided(*pod)

@@ -445,7 +445,7 @@ class Cluster(Paced, Autoscaled):
                 self.show(workloads.budget(ask, self.allowed(ask)))
 
     def release_claims(self):
-        for release in self.engine.releases(self.now):
+        for release in self.engine.deallocations(self.now):
             status = self.status_of(release.name)
             self.log.append(("release", release.name))
             self.set_status(

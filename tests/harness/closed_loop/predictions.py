@@ -190,7 +190,7 @@ def of_questions(cluster):
             engine.scale_up_at_once(now),
             [(one.device.id, one.moves) for one in engine.drains(now).drains],
             [(one.device.id, one.moves) for one in engine.drains(now, repacking=True).drains],
-            engine.releases(now),
+            engine.deallocations(now),
         )
 
     def state():

@@ -66,7 +66,7 @@ class Lagging:
 
     def turn(self, obey=True):
         more = super().turn(obey)
-        releases = self.engine.releases(self.now) if self.releasing else ()
+        releases = self.engine.deallocations(self.now) if self.releasing else ()
         for release in releases:
             self._release(release)
         for uid in (withdrawn := self.engine.withdrawn()):

@@ -343,7 +343,7 @@ def test_an_internal_error_ends_the_repacking_plan_and_the_replica_still_returns
     cluster = pair(controller="StatefulSet", grace=25)
     start(cluster, WAITER._replace(controller="Deployment"))
     cluster.cordon(TARGET)
-    monkeypatch.setattr(Moving, "rehearse", broken)
+    monkeypatch.setattr(Moving, "simulate_moves", broken)
     cluster.fail_over()
     (error,) = PlanTurns(lambda: 0.0).take(cluster.engine, cluster.now).errors
     assert (type(error), cluster.engine.plans()) == (KeyError, ())

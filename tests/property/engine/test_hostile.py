@@ -116,7 +116,7 @@ def test_an_invalid_object_raises_no_error_and_does_not_affect_other_pods(data: 
     w.extract()
     for key in w.engine.pods():
         w.engine.decide(key, w.now, w.new_uuid)
-    w.engine.releases(w.now)
+    w.engine.deallocations(w.now)
     w.engine.lock_table()
     memory.misplaced(w.engine)
     memory.rebuild(w.engine)

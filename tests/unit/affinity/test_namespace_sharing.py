@@ -173,7 +173,7 @@ def test_turning_it_on_closes_a_shared_device_without_an_alarm_until_one_namespa
         assert w.start(f"new-{namespace}", "A", namespace=namespace) == []
     w.wait(60)
     assert (w.engine.mixed_devices(), w.events, unhealthy(w)) == ((), [], ["PodsSeparated"])
-    assert not w.engine.releases(w.now)
+    assert not w.engine.deallocations(w.now)
     status = pool_status(*w.engine.lock_table())
     assert (status["counts"]["locked"], status["counts"]["blocked"]) == (1, 0)
     assert "takes no other workload" in status["devices"][0]["message"]

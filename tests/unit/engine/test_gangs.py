@@ -51,7 +51,7 @@ def refuse(w, *names):
 
 
 def released(w):
-    return [release.name for release in w.engine.releases(w.now)]
+    return [release.name for release in w.engine.deallocations(w.now)]
 
 
 def test_explain_and_decide_agree_on_how_many_gang_members_fit_on_shared_devices():

@@ -108,7 +108,7 @@ def test_a_running_pod_above_a_size_limit_keeps_its_device_and_lock(compiled):
     w.show(o.node("m", unschedulable=True))
     assert (w.place("same", "a"), w.place("other", "b")) == (["gpu0"], ["gpu1"])
     assert w.locks()["gpu0"] == "subnet=a"
-    assert (w.engine.releases(w.now + 3600), compiled) == ((), [])
+    assert (w.engine.deallocations(w.now + 3600), compiled) == ((), [])
 
 
 def test_preflight_fails_for_a_running_workload_above_a_size_limit(compiled):

@@ -23,9 +23,9 @@ class Counting(Engine):
         self.turns += 1
         return super().settle()
 
-    def releases(self, now):
+    def deallocations(self, now):
         self.searches += 1
-        return super().releases(now)
+        return super().deallocations(now)
 
 
 class SlowWriter:

@@ -155,10 +155,10 @@ async def test_slow_searches_for_unused_allocations_take_only_a_tenth_of_the_tim
     class Searching(Engine):
         searches = ()
 
-        def releases(self, now: float) -> tuple[Deallocation, ...]:
+        def deallocations(self, now: float) -> tuple[Deallocation, ...]:
             self.searches += (now,)
             spend(0.2)
-            return super().releases(now)
+            return super().deallocations(now)
 
     engine = Searching(Options())
     tested = controller(engine, lead=Lead(leading=True))

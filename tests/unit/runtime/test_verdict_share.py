@@ -11,13 +11,13 @@ from harness.runtime.controllers import Lead, controller, until
 from harness.runtime.virtual_time import now, spend
 
 from sharing_affinity.engine import Engine
-from sharing_affinity.engine.features.rollouts.play import Play
+from sharing_affinity.engine.features.rollouts.forecast import Forecast
 from sharing_affinity.engine.features.rollouts.verdict import Verdict
 from sharing_affinity.runtime.plan_turns import BESIDE_RETRIES_SHARE, VERDICTS_SHARE
 from sharing_affinity.runtime.reporting.metrics import Metrics
 
 STEP = 0.1
-"""Seconds for a decision or a rehearsal in a process that gets a tenth of a core."""
+"""Seconds for a decision or a simulation in a process that gets a tenth of a core."""
 NAMES = ("web", "api", "db")
 
 
@@ -52,7 +52,7 @@ async def test_checks_for_stalled_rollouts_get_their_share_of_the_engine_time(mo
     world.now += 2
     world.extract()
     world.engine.work(world.now, world.new_uuid)
-    simulations = slow_down(monkeypatch, Play, "rehearsal")
+    simulations = slow_down(monkeypatch, Forecast, "simulation")
     decisions = slow_down(monkeypatch, Engine, "decide") if disturb else []
     tested, began = leading(world, conditions=conditions), now()
 

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from sharing_affinity.commands.drain.holders import Holder, User
-from sharing_affinity.engine.releases import is_own
+from sharing_affinity.engine.deallocations import is_own
 
 
 @dataclass(frozen=True, slots=True)

@@ -370,7 +370,7 @@ class ClusterState:
     def _before_deallocation(self, key: ClaimKey, now: float) -> None:
         if (claim := self.claims.get(key)) is not None and claim.allocation is not None:
             for feature in self.features:
-                feature.claim_releasing(claim, now)
+                feature.claim_deallocating(claim, now)
             for pod in self.users_of(key):  # this event may come before that of the pod
                 self.failures.may_have_ended(pod, self._affinity_devices_of(pod))
                 self._note_departure(pod, now)

@@ -4,7 +4,7 @@ kube-controller-manager first creates the claim of a template, and then writes i
 ``status.resourceClaimStatuses``. kube-scheduler waits for that name. The operator takes it from the claim's
 owner and annotation, as kube-controller-manager does after a restart, and so it gets a head start.
 
-The status always wins. If it names another claim, :mod:`releases` frees the early allocation.
+The status always wins. If it names another claim, :mod:`deallocations` frees the early allocation.
 """
 
 from __future__ import annotations

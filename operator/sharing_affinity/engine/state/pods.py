@@ -46,8 +46,8 @@ class PodTracker:
         self.extended: dict[str, str] = {}
         """Extended resources that DeviceClasses map to devices, with the class."""
         self.idle: dict[ClaimKey, float] = {}
-        """Allocated claims without a running pod, for :mod:`releases`. The value is the time since which no
-        pod has reserved the claim, or infinity while one has."""
+        """Allocated claims without a running pod, for :mod:`deallocations`. The value is the time since
+        which no pod has reserved the claim, or infinity while one has."""
         self.tried: dict[PodKey, bool] = {}
         """Pods that kube-scheduler refused after their claims were allocated, and whether it could have
         chosen their node at that time."""

@@ -9,7 +9,7 @@ its node until kube-scheduler has refused each of its waiting pods, or for `LONG
 is proof while its cause lasts, because a pod is in one scheduling cycle at a time.
 One cool-down has to pass as well, because kube-scheduler may see changes late.
 
-For that time, the operator keeps the allocation (:mod:`releases`), and a guard keeps kube-scheduler from
+For that time, the operator keeps the allocation (:mod:`deallocations`), and a guard keeps kube-scheduler from
 clearing it for one of several pods (:mod:`follow_ups`). A claim that was deallocated for a pod of higher
 priority can only return to its node. If it changes its node without a refusal, it is not revocable there
 (`needs_guard`).

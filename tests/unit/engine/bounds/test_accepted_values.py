@@ -29,7 +29,7 @@ def test_running_pod_keeps_its_lock_but_no_pod_joins_once_the_value_is_not_accep
     w.apply(bounded(accepted=["new"]))
     assert w.locks() == w.restarted().locks() == {"eth0": "subnet=old"}
     assert not w.start("second", "old")
-    assert (w.events, [*w.engine.releases(w.now)]) == ([], [])
+    assert (w.events, [*w.engine.deallocations(w.now)]) == ([], [])
 
 
 def test_pod_is_refused_if_the_default_of_a_key_is_not_an_accepted_value():

@@ -153,7 +153,7 @@ def test_lowering_the_lock_limit_evicts_no_pod_and_removing_it_requeues_pending_
     assert not w.start("waiter", "d")
     assert f"available: {count} node(s): the pod {LIMIT}" in w.answers["waiter"].message
     w.wait(60)
-    assert (len(w.held()), w.evicted, w.events, [*w.engine.releases(w.now)]) == (3, [], [], [])
+    assert (len(w.held()), w.evicted, w.events, [*w.engine.deallocations(w.now)]) == (3, [], [], [])
     w.gone("SharingAffinityDriver", o.DRIVER)
     w.wait(12)
     assert w.devices("waiter")

@@ -82,17 +82,17 @@ def test_a_generated_claim_is_deallocated_if_the_pod_status_names_another_claim(
     world = nics(pod(), claim("one"))
     world.write(world.assume_for("web"))
     world.show(claim("two"))
-    assert world.engine.releases(world.now) == ()
+    assert world.engine.deallocations(world.now) == ()
     world.show(pod(nic="two"))
     world = world.restarted() if restart else world
     assert chosen(world) == ["two"]
-    (release,) = world.engine.releases(world.now)
+    (release,) = world.engine.deallocations(world.now)
     assert (release.name, release.pods) == ("one", {"uid-web": "web"})
 
     early = world.objects["ResourceClaim", "default", "one"]
     world.show(early | {"status": {"allocation": early["status"]["allocation"]}})
-    assert world.engine.releases(world.now) == ()
-    assert [step.name for step in world.engine.releases(world.now + world.options.cool_down)] == ["one"]
+    assert world.engine.deallocations(world.now) == ()
+    assert [step.name for step in world.engine.deallocations(world.now + world.options.cool_down)] == ["one"]
 
 
 @pytest.mark.parametrize("order", list(permutations([("Pod", "web"), ("ResourceClaim", "one")])))

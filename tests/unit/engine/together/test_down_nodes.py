@@ -116,11 +116,11 @@ def test_an_allocation_for_a_down_node_is_freed_although_the_pod_tolerates_no_ex
     usual = [{"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute"}]
     world.show(o.claim("new", "A"), o.pod("new", tolerations=usual))
     world.write(world.assume_for("new"))
-    assert not world.engine.releases(world.now)
+    assert not world.engine.deallocations(world.now)
     set_taints(world, "node-a", taints())
     refusal = {"type": "PodScheduled", "status": "False", "message": "0/1 nodes are available"}
     world.show({**world.objects["Pod", "default", "new"], "status": {"conditions": [refusal]}})
-    assert [one.reason for one in world.engine.releases(world.now)] == ["node node-a is down"]
+    assert [one.reason for one in world.engine.deallocations(world.now)] == ["node node-a is down"]
 
 
 def test_pool_status_shows_no_free_capacity_while_its_node_is_down():

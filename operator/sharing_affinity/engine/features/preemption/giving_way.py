@@ -122,7 +122,7 @@ class GivingWay(Feature):
             self._queued[pod.key] = {}, {}
             heapq.heappush(self._order, rank(pod))
 
-    def claim_releasing(self, claim: Claim, now: float) -> None:
+    def claim_deallocating(self, claim: Claim, now: float) -> None:
         state, uid = self._state, claim.meta.uid
         if is_only_guard(claim.reserved_for) and claim.record and claim.record.released_from is not None:
             message = f"claim {claim.meta.name} was deallocated before the pod had a node: {_WHY}"
@@ -215,7 +215,7 @@ class GivingWay(Feature):
         self._state.reservations.add(precedence)
         self._state.revocable.cancel_writes(claim for claim, _ in held)
 
-    def releases(self, now: float) -> list[Deallocation]:
+    def deallocations(self, now: float) -> list[Deallocation]:
         """List the claims to deallocate. Each request is repeated until the watch shows its effect."""
         if not self.by_pod:
             return []

@@ -42,8 +42,8 @@ class Repacking(Preemption):
         for plan in self.plans.active:
             with suppress(Exception):  # the first review meets the same error, and ends the plan
                 if plan.pod and (node := self._state.nodes.get(plan.content.node)):
-                    rehearse = partial(Moving(self.admission, plan, now).rehearse, node=node)
-                    ask = partial(self._state.placer.attempt, plan.pod, now, rehearse, soon=True)
+                    simulate = partial(Moving(self.admission, plan, now).simulate_moves, node=node)
+                    ask = partial(self._state.placer.attempt, plan.pod, now, simulate, soon=True)
                     final_answer(ask, self._state.evaluations.run)
 
     def cache_key(self, pod: Pod) -> Hashable:

@@ -114,7 +114,7 @@ class Moving(Execution):
 
         Raises `NotReady`.
         """
-        outcome = self.rehearse(attempt, node)
+        outcome = self.simulate_moves(attempt, node)
         if {pod.meta.uid for pod in self._victims} != self._plan.remaining():
             return "the holders have changed"
         if self.phase is not Phase.DUE:
@@ -130,7 +130,7 @@ class Moving(Execution):
             raise NotReady(())
         return problem
 
-    def rehearse(self, attempt: Attempt, node: Node) -> Outcome | str | None:
+    def simulate_moves(self, attempt: Attempt, node: Node) -> Outcome | str | None:
         """Simulate the remaining moves again, and store the new places of the replacements in the plan.
 
         Returns the outcome for the preemptor, or `NO_ROOM` if a replacement has no place.

@@ -5,5 +5,5 @@ device.
 
 :mod:`stalls` observes the workloads with pending pods. :mod:`verdict` says whether a rollout is the reason,
 from the status of each rollout (:mod:`course`). It suggests only those :mod:`remedies` with which the rollout
-finishes in a forecast (:mod:`play`). All of these try out changes in a :mod:`simulation`.
+finishes in a forecast (:mod:`forecast`). All of these try out changes in a :mod:`simulation`.
 """

@@ -12,7 +12,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.engine.features.rollouts.clean_devices import CleanDevices
 from sharing_affinity.engine.features.rollouts.cordons import Uncordoned
-from sharing_affinity.engine.features.rollouts.play import ANY_NODE, Adjustment, SimulatedRollout
+from sharing_affinity.engine.features.rollouts.forecast import ANY_NODE, Adjustment, SimulatedRollout
 from sharing_affinity.engine.features.rollouts.simulation import RolloutSimulation
 
 

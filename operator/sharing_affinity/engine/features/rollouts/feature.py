@@ -35,7 +35,7 @@ class Rollouts(Feature):
         self.costs.follow(before, pod)
         self.stalls.follow(before, pod, now)
 
-    def claim_releasing(self, claim: Claim, now: float) -> None:
+    def claim_deallocating(self, claim: Claim, now: float) -> None:
         self.restarts.deallocating(claim, now)
 
     def new_leader(self, now: float) -> None:

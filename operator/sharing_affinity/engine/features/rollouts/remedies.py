@@ -1,6 +1,6 @@
 """Finds the *remedies* of a stalled rollout: the changes that would let the rollout finish.
 
-A remedy is suggested only if the rollout finishes with it in a forecast (:mod:`play`).
+A remedy is suggested only if the rollout finishes with it in a forecast (:mod:`forecast`).
 
 The stopped rollouts of a namespace whose old pods share devices are *sharers*. Often they are deployed
 together, and none can finish alone. Their remedies finish all of them.
@@ -43,7 +43,7 @@ from sharing_affinity.engine.features.rollouts.clean_devices import (
 )
 from sharing_affinity.engine.features.rollouts.course import Course, Rollout
 from sharing_affinity.engine.features.rollouts.daemon_sets import DaemonSetRemedies
-from sharing_affinity.engine.features.rollouts.play import Play
+from sharing_affinity.engine.features.rollouts.forecast import Forecast
 from sharing_affinity.engine.features.rollouts.simulation import STEP, RolloutSimulation
 from sharing_affinity.engine.features.rollouts.wording import Remedy
 from sharing_affinity.engine.handle import Handle
@@ -76,7 +76,7 @@ class Remedies:
         simulated = list({one.workload: one for one in simulated}.values())[:MAX_SIMULATED]
         self._together = [own, *(one for one in simulated if one in self.sharers)]
         self._rivals = [one for one in simulated if one not in self.sharers]
-        self._forecasts: list[Play] = []
+        self._forecasts: list[Forecast] = []
         self._outranked = False
 
     @property
@@ -116,8 +116,8 @@ class Remedies:
             yield from self._end_pods(self._forecast(self._together, rivals, by_device), found)
         return found
 
-    def _forecast(self, rollouts: Sequence[Rollout], rivals: Sequence[Rollout], by_device: bool) -> Play:
-        forecast = Play(self._state, rollouts, rivals, self._now, by_device=by_device)
+    def _forecast(self, rollouts: Sequence[Rollout], rivals: Sequence[Rollout], by_device: bool) -> Forecast:
+        forecast = Forecast(self._state, rollouts, rivals, self._now, by_device=by_device)
         self._forecasts.append(forecast)
         if len(rollouts) > 1 and self._values_differ:
             # Each gets its shares back, and the first to return locks the device against the others.
@@ -173,7 +173,7 @@ class Remedies:
         )
         return next((one for one in like if one.own), None)
 
-    def _uncordon(self, forecast: Play, found: _Found) -> Steps[None]:
+    def _uncordon(self, forecast: Forecast, found: _Found) -> Steps[None]:
         # Devices on which a namespace is exempt from its lock limit would count again.
         if self._own.workload.namespace not in self._state.reservations.exemptions:
             adjustment = NoCordon(self._pending_rivals)
@@ -182,14 +182,14 @@ class Remedies:
             ):
                 found.remedies.append(Remedy(text))
 
-    def _add_devices(self, forecast: Play, found: _Found) -> Steps[None]:
+    def _add_devices(self, forecast: Forecast, found: _Found) -> Steps[None]:
         yield
         if (clean := self._clean) is None or (need := clean.own) is None:
             return
         state, adjustment = self._state, MoreDevices(clean, self._pending_pod)
         if not (yield from forecast.finishes(adjustment)) or not adjustment.locked:
             return
-        with forecast.rehearsal() as simulation:
+        with forecast.simulation() as simulation:
             has_room = yield from simulation.has_room(self._models, adjustment.pods)
         if self._pending_pod.spread:
             text, found.devices = self._in_each_domain(clean, adjustment)
@@ -257,7 +257,7 @@ class Remedies:
             self._outranked = bool((yield from simulation.served(waiting, unreserved=True)))
         return self._outranked
 
-    def _end_pods(self, forecast: Play, found: _Found) -> Steps[bool]:
+    def _end_pods(self, forecast: Forecast, found: _Found) -> Steps[bool]:
         adjustment = MoreUnavailable()
         if (yield from self._is_outranked(forecast.rollouts)):
             return False

@@ -301,7 +301,7 @@ def test_new_leader_finishes_deallocating_unbound_victims():
     world.queue("low", 4)
     world.releasing = False
     assert not world.start("urgent", "w", 100)
-    for release in world.engine.releases(world.now)[:2]:
+    for release in world.engine.deallocations(world.now)[:2]:
         world._release(release)
     world.fail_over()
     world.releasing = True

@@ -151,7 +151,7 @@ class _Run:
         return old.pop().pod
 
 
-class Play:
+class Forecast:
     """A forecast of whether ``rollouts`` finish. ``rivals`` only compete for the room that is not reserved.
 
     With ``by_device``, all old pods are assumed to opt in to deletion costs by device. Methods raise the
@@ -176,7 +176,7 @@ class Play:
         self._orders: dict[Ref, list[Old]] = {}
 
     @contextmanager
-    def rehearsal(self) -> Iterator[RolloutSimulation]:
+    def simulation(self) -> Iterator[RolloutSimulation]:
         first, *others = (one.pending_pods[0] for one in self._all)
         with RolloutSimulation(self._state, first, self._now, others) as simulation:
             simulation.closed.update(self.closed)
@@ -204,7 +204,7 @@ class Play:
 
         Returns whether the adjustment has grown, or None if it cannot grow enough.
         """
-        with self.rehearsal() as simulation:
+        with self.simulation() as simulation:
             parts = [
                 SimulatedRollout(
                     one, self._in_order(simulation, one), one.missing, one.unavailable, one.in_batches

@@ -18,7 +18,7 @@ JSON = dict[str, Any]
 
 
 def reasons(w: World) -> list[str]:
-    return [release.reason for release in w.engine.releases(w.now)]
+    return [release.reason for release in w.engine.deallocations(w.now)]
 
 
 def placed(**options: Any) -> World:
@@ -266,21 +266,21 @@ def test_one_allocation_is_freed_for_each_waiting_pod() -> None:
     w.show(*(raw for name in ("x", "y") for raw in (o.claim(name, "B"), o.pod(name))))
     w.turns()
     w.now += 121.0
-    begun = w.engine.releases(w.now)
+    begun = w.engine.deallocations(w.now)
     assert len(begun) == 2
 
     for release in begun:
         unreserve(w, release.name)
     assert reasons(w) == []
     w.now += 30.0
-    assert [release.name for release in w.engine.releases(w.now)] == [release.name for release in begun]
+    assert [release.name for release in w.engine.deallocations(w.now)] == [release.name for release in begun]
 
 
 def test_the_allocation_is_cleared_one_cool_down_after_reserved_for() -> None:
     w = placed(cool_down=30.0)
     w.gone("Node", "node-a")
     tried(w)
-    (first,) = w.engine.releases(w.now)
+    (first,) = w.engine.deallocations(w.now)
     assert first.pods == {"uid-pod": "pod"} or list(first.pods.values()) == ["pod"]
     unreserve(w)
     assert reasons(w) == []
