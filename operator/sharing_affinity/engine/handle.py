@@ -24,9 +24,9 @@ from sharing_affinity.engine.relocation import Relocation, evictable_pods, find_
 from sharing_affinity.engine.reports.mixing import mixed_values
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.lasting import outlast
-from sharing_affinity.engine.state.never_started import starts_no_pod
 from sharing_affinity.engine.state.revocable import RevocableClaims
 from sharing_affinity.engine.state.stuck import is_stuck, stuck_on, stuck_users
+from sharing_affinity.engine.state.unstartable_devices import starts_no_pod
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import Notice, NotServed, Options, PodKey, PoolId, Unplaced
 

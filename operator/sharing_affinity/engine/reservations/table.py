@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple, Protocol
 
 from sharing_affinity.affinity.locks import DeviceId, Hold, Ledger
 from sharing_affinity.affinity.pools import Pool
@@ -31,9 +31,6 @@ from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.reservations.exemptions import Exemptions
 from sharing_affinity.engine.types import PodKey, PoolId
 
-if TYPE_CHECKING:
-    from sharing_affinity.engine.reservations.view import View
-
 
 class Place(NamedTuple):
     """Room on a node, and shares of its devices, for a pod like ``pod`` that is yet to come."""
@@ -45,6 +42,18 @@ class Place(NamedTuple):
     @property
     def reason(self) -> str:
         return f"a pod of {workload_of(self.pod)} moves to it"
+
+
+class PodView(Protocol):
+    """The part of a `View` that a reservation reads: which pod asks for devices, and when."""
+
+    table: Table
+    pod: Pod
+    now: float
+
+    @property
+    def workload(self) -> Ref | None: ...
+    def own(self, device: DeviceId) -> Reservation | None: ...
 
 
 class Reservation:
@@ -77,11 +86,11 @@ class Reservation:
         """Return the reason to show to a pod that the reservation keeps off a device."""
         raise NotImplementedError
 
-    def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
+    def closes(self, view: PodView, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         """Check whether the pod of a view, which asks for ``keys``, may not use a device at all."""
         return False
 
-    def shares(self, view: View, device: DeviceId) -> Sequence[Hold]:
+    def shares(self, view: PodView, device: DeviceId) -> Sequence[Hold]:
         """Return the reserved shares of a device. There are none if the view's pod outranks the owner."""
         return ()
 
@@ -89,7 +98,7 @@ class Reservation:
         """Check whether the reservation's owner is the controller of a pod's Job."""
         return False
 
-    def counts_for(self, view: View) -> bool:
+    def counts_for(self, view: PodView) -> bool:
         """Check whether the reserved devices count against the lock limit for the view's pod.
 
         That pod is another pod in the namespace of the reservation's owner.

@@ -21,8 +21,7 @@ from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
 from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
 from sharing_affinity.engine.reservations.exemptions import KEPT
-from sharing_affinity.engine.reservations.table import Reservation
-from sharing_affinity.engine.reservations.view import View
+from sharing_affinity.engine.reservations.table import PodView, Reservation
 from sharing_affinity.engine.types import Changes, PodKey
 
 _Holds = tuple[tuple[DeviceId, Hold], ...]
@@ -42,10 +41,10 @@ class KeptShares(Reservation):
     def finding(self) -> Finding:
         return awaited_by(self.owner)
 
-    def counts_for(self, view: View) -> bool:
+    def counts_for(self, view: PodView) -> bool:
         return self._rank < rank(view.pod)
 
-    def shares(self, view: View, device: DeviceId) -> Sequence[Hold]:
+    def shares(self, view: PodView, device: DeviceId) -> Sequence[Hold]:
         """Return the capacity of a device that is reserved against a pod further back in the queue.
 
         Nothing is reserved if the device is now in use with another setting.

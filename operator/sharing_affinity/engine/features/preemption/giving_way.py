@@ -43,8 +43,7 @@ from sharing_affinity.engine.features.preemption.victims import Option, Progress
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.queue.backoff import Backoff
-from sharing_affinity.engine.reservations.table import Reservation
-from sharing_affinity.engine.reservations.view import View
+from sharing_affinity.engine.reservations.table import PodView, Reservation
 from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.types import Changes, Deallocation, PodKey, Reason, Unplaced
 
@@ -79,10 +78,10 @@ class Precedence(Reservation):
     def finding(self) -> Finding:
         return awaited_by(self.owner)
 
-    def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
+    def closes(self, view: PodView, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         return self.counts_for(view)
 
-    def counts_for(self, view: View) -> bool:
+    def counts_for(self, view: PodView) -> bool:
         return view.pod.priority < self.priority
 
 

@@ -45,8 +45,7 @@ from sharing_affinity.engine.features.preemption.services import Services
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.hints import plan_ended
 from sharing_affinity.engine.queue.backoff import Backoff
-from sharing_affinity.engine.reservations.table import Reservation
-from sharing_affinity.engine.reservations.view import View
+from sharing_affinity.engine.reservations.table import PodView, Reservation
 from sharing_affinity.engine.types import Changes, LockPreemption, PodKey, makes_plans
 from sharing_affinity.engine.workloads.job_owners import job_of
 
@@ -124,7 +123,7 @@ class Plan(Reservation):
     def finding(self) -> Finding:
         return awaited_by(self.owner)
 
-    def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
+    def closes(self, view: PodView, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         state, pod = self.plans.state, view.pod
         if pod.key == self.pod or self.yields(pod) or state.is_served(self.preemptor):
             return False
@@ -156,7 +155,7 @@ class Plan(Reservation):
         found.discard(None)
         return bool(found) and owners.of(pod, now).ref in found
 
-    def counts_for(self, view: View) -> bool:
+    def counts_for(self, view: PodView) -> bool:
         outranks = bool(self.victims) and self.priority >= view.pod.priority
         return (
             outranks

@@ -34,8 +34,7 @@ from sharing_affinity.engine.features.repacking.phases import Phase
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.hints import plan_ended, room_left
 from sharing_affinity.engine.relocation import NewPlace
-from sharing_affinity.engine.reservations.table import Place, Reservation
-from sharing_affinity.engine.reservations.view import View
+from sharing_affinity.engine.reservations.table import Place, PodView, Reservation
 from sharing_affinity.engine.types import Changes, PodKey
 from sharing_affinity.engine.workloads.reader import Lineage, Replicas
 
@@ -116,7 +115,7 @@ class RepackPlan(Plan):
             bool(self.sent_at > NEVER or self.owed()) and not self.has_devices()
         )
 
-    def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
+    def closes(self, view: PodView, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         if view.pod.key == self.pod:
             return self.phase(view.now) is not Phase.DONE
         if self.owes():
@@ -176,7 +175,7 @@ class MovedWorkload(Reservation):
     def finding(self) -> Finding:
         return Cause.KEPT_FOR_SUCCESSORS(values=f"a pod of {self.owner} returns to it if its move fails")
 
-    def counts_for(self, view: View) -> bool:
+    def counts_for(self, view: PodView) -> bool:
         return view.workload != self.owner and self._is_owed()
 
     def is_active(self, now: float, cache: dict[Hashable, bool]) -> bool:

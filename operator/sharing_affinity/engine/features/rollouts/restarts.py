@@ -38,8 +38,7 @@ from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.rollouts.course import waits
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.exemptions import KEPT
-from sharing_affinity.engine.reservations.table import Reservation, Table
-from sharing_affinity.engine.reservations.view import View
+from sharing_affinity.engine.reservations.table import PodView, Reservation, Table
 from sharing_affinity.engine.types import Changes, PodKey, Reason
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import Revision, revision_of, service_of
@@ -153,10 +152,10 @@ class KeptDevice(Reservation):
             return bool(controller.replicas) and all(pod.node_name != self._node for pod in served)
         return len(served) < max(controller.replicas, len(live)) or len(set(map(revision_of, live))) > 1
 
-    def _outranks(self, view: View) -> bool:
+    def _outranks(self, view: PodView) -> bool:
         return self.owner != view.workload and self.priority >= view.pod.priority
 
-    def closes(self, view: View, device: DeviceId, keys: Collection[KeyMap]) -> bool:
+    def closes(self, view: PodView, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         holders = {hold.uid for hold in view.table.ledger.occupancy(device).holds}
         leaving = (one.left for one in _kept_on(view.table, device))
         if not self._outranks(view) or holders.difference(*leaving):
@@ -166,7 +165,7 @@ class KeptDevice(Reservation):
         has_other_keys = any(hold.keys not in keys for share in self.left.values() for hold in share.holds)
         return own.priority < self.priority and not holders and has_other_keys
 
-    def shares(self, view: View, device: DeviceId) -> Sequence[Hold]:
+    def shares(self, view: PodView, device: DeviceId) -> Sequence[Hold]:
         ledger = view.table.ledger
         if not (occupancy := ledger.occupancy(device)).holds or self.priority < view.pod.priority:
             return ()
@@ -180,7 +179,7 @@ class KeptDevice(Reservation):
         pods = (pod for pod in self._state.users_of((hold.namespace, hold.claim)) if not pod.node_name)
         return any(service_of(pod) == self.owner or self.awaits_job_of(pod, now) for pod in pods)
 
-    def counts_for(self, view: View) -> bool:
+    def counts_for(self, view: PodView) -> bool:
         """Check whether this reserved device counts against the lock limit for the pod of ``view``.
 
         If the device is also reserved for the pod's own workload, it counts only with a higher priority.

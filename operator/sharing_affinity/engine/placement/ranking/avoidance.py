@@ -1,6 +1,6 @@
 """Keeps pods off a device on which no pod starts, or on which the pods of their namespace keep failing.
 
-`engine/state/never_started.py` and `engine/state/failures.py` find these devices.
+`engine/state/unstartable_devices.py` and `engine/state/failures.py` find these devices.
 
 1. A decision is made as usual, and only the devices of its winner are checked. So other decisions pay little.
 2. If one of them is such a device, the decision is repeated with all such devices closed.
@@ -26,7 +26,7 @@ from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking import packing
 from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.state.devices.node_index import is_used_up
-from sharing_affinity.engine.state.never_started import starts_no_pod
+from sharing_affinity.engine.state.unstartable_devices import starts_no_pod
 
 _TRIES: Final = 3
 """If pods with one setting fail on this many devices, the setting is suspected, and not the devices."""

@@ -7,7 +7,7 @@ from harness.engine.worlds import devices
 
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine.placement.ranking import avoidance, node_choice
-from sharing_affinity.engine.state.never_started import starts_no_pod
+from sharing_affinity.engine.state.unstartable_devices import starts_no_pod
 
 GRACE = 120
 
