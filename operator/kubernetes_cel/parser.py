@@ -232,14 +232,14 @@ class _Builder:
 
     # -- operators
 
-    def _ternary(self, children: list[Any]) -> _Build:
+    def build_ternary(self, children: list[Any]) -> _Build:
         condition = yield children[0]
         node = self._at(children[1])
         yes = yield children[2]
         no = yield children[3]
         return Call(node, "_?_:_", None, [condition, yes, no])
 
-    def _logical(self, children: list[Any]) -> _Build:
+    def build_logical(self, children: list[Any]) -> _Build:
         terms: list[Expr] = []
         ids: list[int] = []
         for child in children:
@@ -249,13 +249,13 @@ class _Builder:
                 terms.append((yield child))
         return _balanced(_OPERATORS[children[1].value], terms, ids, 0, len(ids) - 1)
 
-    def _binary(self, children: list[Any]) -> _Build:
+    def build_binary(self, children: list[Any]) -> _Build:
         left = yield children[0]
         node = self._at(children[1])
         right = yield children[2]
         return Call(node, _OPERATORS[children[1].value], None, [left, right])
 
-    def _unary(self, children: list[Any]) -> _Build:
+    def build_unary(self, children: list[Any]) -> _Build:
         signs = children[:-1]
         operand = yield children[-1]
         if len(signs) % 2 == 0:
@@ -264,7 +264,7 @@ class _Builder:
 
     # -- members
 
-    def _select(self, children: list[Any]) -> _Build:
+    def build_select(self, children: list[Any]) -> _Build:
         operand = yield children[0]
         token = children[-1]
         field = token.value[1:-1] if token.type == "ESC_IDENT" else token.value
@@ -273,20 +273,20 @@ class _Builder:
             return Call(node, "_?._", None, [operand, Literal(self._at(token), field)])
         return Select(node, operand, field)
 
-    def _index(self, children: list[Any]) -> _Build:
+    def build_index(self, children: list[Any]) -> _Build:
         operand = yield children[0]
         node = self._at(children[1])
         index = yield children[-1]
         return Call(node, "_[?_]" if len(children) == 4 else "_[_]", None, [operand, index])
 
-    def _member_call(self, children: list[Any]) -> _Build:
+    def build_member_call(self, children: list[Any]) -> _Build:
         target = yield children[0]
         function = children[2].value
         node = self._at(children[3])
         args = yield from self._arguments(children[4:])
         return self._expand(node, function, target, args)
 
-    def _call(self, children: list[Any]) -> _Build:
+    def build_call(self, children: list[Any]) -> _Build:
         tokens = [child for child in children if isinstance(child, Token)]
         function = self._name(tokens[:-1])
         node = self._at(tokens[-1])
@@ -314,7 +314,7 @@ class _Builder:
 
     # -- aggregates
 
-    def _list(self, children: list[Any]) -> _Build:
+    def build_list(self, children: list[Any]) -> _Build:
         node = self._at(children[0])
         elements: list[Expr] = []
         optional: set[int] = set()
@@ -326,7 +326,7 @@ class _Builder:
                 elements.append((yield child))
         return ListLiteral(node, elements, frozenset(optional))
 
-    def _map(self, children: list[Any]) -> _Build:
+    def build_map(self, children: list[Any]) -> _Build:
         node = self._at(children[0])
         entries: list[Entry] = []
         if len(children) > 1:
@@ -339,7 +339,7 @@ class _Builder:
                 entries.append(Entry(entry, key, value, optional))
         return MapLiteral(node, entries)
 
-    def _struct(self, children: list[Any]) -> _Build:
+    def build_struct(self, children: list[Any]) -> _Build:
         name = self._dotted(children[0])
         if name is None:
             raise self._fail(children[1].start_pos or 0, "Syntax error: unexpected '{'")
@@ -385,15 +385,15 @@ def _balanced(function: str, terms: list[Expr], ids: list[int], low: int, high: 
 
 
 _RULES: Final[dict[str, Callable[[_Builder, list[Any]], _Build]]] = {
-    "ternary": _Builder._ternary,
-    "logical": _Builder._logical,
-    "binary": _Builder._binary,
-    "unary_op": _Builder._unary,
-    "select": _Builder._select,
-    "member_call": _Builder._member_call,
-    "index": _Builder._index,
-    "struct_lit": _Builder._struct,
-    "call": _Builder._call,
-    "list_lit": _Builder._list,
-    "map_lit": _Builder._map,
+    "ternary": _Builder.build_ternary,
+    "logical": _Builder.build_logical,
+    "binary": _Builder.build_binary,
+    "unary_op": _Builder.build_unary,
+    "select": _Builder.build_select,
+    "member_call": _Builder.build_member_call,
+    "index": _Builder.build_index,
+    "struct_lit": _Builder.build_struct,
+    "call": _Builder.build_call,
+    "list_lit": _Builder.build_list,
+    "map_lit": _Builder.build_map,
 }

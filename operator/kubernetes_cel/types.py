@@ -29,7 +29,7 @@ class Type:
     (`google.protobuf.Int32Value`): equal to the type they wrap, as upstream has it, and null fits them, too.
     """
 
-    __slots__ = ("_text", "generic", "kind", "name", "nullable", "params")
+    __slots__ = ("generic", "kind", "name", "nullable", "params", "text")
 
     def __init__(
         self, kind: str, name: str, params: tuple[Type, ...] = (), *, nullable: bool = False
@@ -39,16 +39,16 @@ class Type:
         self.params = params
         self.nullable = nullable
         self.generic: bool = kind == TYPE_PARAM or any(p.generic for p in params)
-        self._text: str = f"{kind} {name}({','.join([p._text for p in params])})"
+        self.text: str = f"{kind} {name}({','.join([p.text for p in params])})"
 
     def __eq__(self, other: object) -> bool:
-        return self is other or (isinstance(other, Type) and self._text == other._text)
+        return self is other or (isinstance(other, Type) and self.text == other.text)
 
     def __hash__(self) -> int:
-        return hash(self._text)
+        return hash(self.text)
 
     def __repr__(self) -> str:
-        return f"Type({self._text})"
+        return f"Type({self.text})"
 
     def __str__(self) -> str:
         """As upstream prints declared types: `list(string)`, `google.protobuf.Timestamp`, `<T>`."""

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.affinity.locks import Ledger
 from sharing_affinity.affinity.pools import PoolId
 from sharing_affinity.allocator.model import NodeError, Problem, Solution
-from sharing_affinity.allocator.search import Path, Paused, Search, go_on
+from sharing_affinity.allocator.search import Path, Paused, Search
 
 TURN: Final = 4000
 """The steps of one turn. They take about a tenth of a second."""
@@ -61,7 +61,7 @@ class Progress:
                     raise earlier.result.with_traceback(None)
                 return earlier.result
         weight, steps, probes = step_weight(problem), search.steps, search.probes
-        go_on(search, earlier.path if earlier else (), max(self._left // weight, _SHORT))
+        search.resume(earlier.path if earlier else (), max(self._left // weight, _SHORT))
         try:
             solution = search.run()
         except Paused as paused:

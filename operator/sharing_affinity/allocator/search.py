@@ -52,7 +52,7 @@ Path = tuple[tuple[str, int], ...]
 
 
 class Paused(Exception):  # noqa: N818 - no error
-    """The search has had the steps that `go_on` allowed."""
+    """The search has had the steps that `Search.resume` allowed."""
 
     def __init__(self, path: Path) -> None:
         super().__init__()
@@ -94,6 +94,12 @@ class Search:
         self.probes = 0
         self._path: list[tuple[str, int]] = []
         self._last_step = problem.max_steps
+
+    def resume(self, path: Path, steps: int) -> None:
+        """Let this new search begin where one of the same problem has paused, and pause after ``steps``."""
+        self._path = list(path)
+        self._last_step = min(self.steps + steps, self._problem.max_steps)
+        self.steps -= len(path)  # these are taken again
 
     def run(self) -> Solution | None:
         """The first solution, or ``None``. Raises :class:`NodeError` and :class:`Abort`."""
@@ -286,11 +292,11 @@ class Search:
         problem = self._problem
         if self._pruner is None:
             self._pruner = Pruner(problem)
-            self._hopeless = self._pruner.is_hopeless(Search(problem, self._ledger)._count(0))
+            self._hopeless = self._pruner.is_hopeless(Search(problem, self._ledger).count_from(0))
         # Pruning has a budget of its own, so that it never takes steps from the search.
         if self._hopeless or self.probes * _STEPS_PER_PROBE > problem.max_steps:
             return self._hopeless
-        count = self._count(leaf.claim)
+        count = self.count_from(leaf.claim)
         dead_end = self._pruner.is_dead_end(count, request, leaf, devices, rest)
         cost = count.probes + _PRUNE_AFTER
         self.probes += cost
@@ -299,7 +305,7 @@ class Search:
             self._prune_at = self.steps + cost * _STEPS_PER_PROBE
         return dead_end
 
-    def _count(self, first: int) -> Count:
+    def count_from(self, first: int) -> Count:
         return Count(self._problem, partial(self._seats, first), self._attributes)
 
     def _seats(self, first: int, leaf: Leaf, candidate: Candidate) -> int:
@@ -477,13 +483,6 @@ class Search:
             if left < (drawn.nano if drawn is not None else 0):
                 return False
         return True
-
-
-def go_on(search: Search, path: Path, steps: int) -> None:
-    """Let a new search begin where one of the same problem has paused, and pause after some more steps."""
-    search._path = list(path)
-    search._last_step = min(search.steps + steps, search._problem.max_steps)
-    search.steps -= len(path)  # these are taken again
 
 
 def _sum(first: Mapping[str, Quantity], second: Mapping[str, Quantity]) -> dict[str, Quantity]:

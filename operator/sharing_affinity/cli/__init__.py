@@ -75,6 +75,11 @@ class Parser(BooleanParser):
                 None if what == "command" else action, f'unknown {what} "{value}"{hint}'
             )
 
+    def reject_unknown(self, words: Sequence[str]) -> NoReturn:
+        """Exit with an error about unknown arguments, and suggest a flag that is like the first one."""
+        hint = suggestion(words[0].partition("=")[0], list(self._option_string_actions))
+        self.error(f"unknown argument {' '.join(words)}{hint}")
+
     def error(self, message: str) -> NoReturn:
         self.exit(BAD_INPUT, f"{self.prog}: {message}\nFor help run '{self.prog} --help'.\n")
 
@@ -92,6 +97,9 @@ class _Program(Parser):
     def add_parser(self, name: str, **options: Any) -> argparse.ArgumentParser:
         self.summaries[name] = options["help"]
         return self._commands.add_parser(name, **options)
+
+    def command(self, name: str) -> Parser:
+        return self._commands.choices[name]
 
     def format_help(self) -> str:
         return _help.overview(self, self.summaries)
@@ -111,7 +119,7 @@ def subcommands() -> Iterator[tuple[str, Subcommand]]:
             yield info.name.replace("_", "-"), cast(Subcommand, module)
 
 
-def make_parser() -> tuple[argparse.ArgumentParser, dict[str, Subcommand]]:
+def make_parser() -> tuple[_Program, dict[str, Subcommand]]:
     """The parser of the whole command line, and the subcommands it knows."""
     plugin = os.path.basename(sys.argv[0]).startswith("kubectl")  # noqa: PTH119 - pathlib is slow to import
     parser = _Program(
@@ -181,10 +189,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     arrange = getattr(known.get(words[0]), "arrange", None)
     args, more = parser.parse_known_args([words[0], *arrange(words[1:])] if arrange is not None else words)
     if more and (not isinstance(vars(args).get("target"), list) or any(w.startswith("-") for w in more)):
-        (commands,) = (a for a in parser._actions if isinstance(a, argparse._SubParsersAction))
-        command = commands.choices[args.command]
-        hint = suggestion(more[0].partition("=")[0], list(command._option_string_actions))
-        command.error(f"unknown argument {' '.join(more)}{hint}")
+        parser.command(args.command).reject_unknown(more)
     if more:  # names after options, as in ``pod -n default NAME``
         args.target += more
     code = GOOD

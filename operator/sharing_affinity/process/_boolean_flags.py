@@ -23,6 +23,12 @@ OPTIONAL_VALUE: Final[dict[str, Any]] = {"type": truth, "nargs": "?", "const": T
 """Arguments of ``add_argument`` for a flag whose value may also be the next word."""
 
 
+def _is_switch(action: argparse.Action) -> bool:
+    """Check whether a flag was added with ``store_true`` or `BooleanOptionalAction`."""
+    stores_true = action.nargs == 0 and action.const is True
+    return stores_true or isinstance(action, argparse.BooleanOptionalAction)
+
+
 class BooleanParser(argparse.ArgumentParser):
     """Takes all three forms for every boolean flag. The last mention of a flag counts."""
 
@@ -33,7 +39,7 @@ class BooleanParser(argparse.ArgumentParser):
         for word, following in zip_longest(given, given[1:], fillvalue=""):
             flag, has_value, value = word.partition("=")
             action = self._option_string_actions.get(flag)
-            if isinstance(action, argparse._StoreTrueAction | argparse.BooleanOptionalAction):
+            if action is not None and _is_switch(action):
                 try:
                     is_set = truth(value) if has_value else True
                 except argparse.ArgumentTypeError as error:

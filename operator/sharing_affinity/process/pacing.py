@@ -61,11 +61,15 @@ class Pacer:
     async def wait(self) -> None:
         """Wait until the next request may be sent."""
         now = self._clock()
-        if self._first is not None and self._first._bucket.take_spare(now):
+        if self._first is not None and self._first.take_spare(now):
             return
         delay = self._bucket.reserve(now)
         if delay > 0:
             await asyncio.sleep(delay)
+
+    def take_spare(self, now: float) -> bool:
+        """Take a token for another pacer, if half of the burst remains."""
+        return self._bucket.take_spare(now)
 
     def overtake(self) -> None:
         """Count a request that is sent at once. Later requests wait for it."""

@@ -53,7 +53,11 @@ class WhatIf:
         """
         undo, self._undo = self._undo, []
         if outer is not None:
-            outer._undo += undo
+            outer.adopt(undo)
+
+    def adopt(self, undo: list[Callable[[], object]]) -> None:
+        """Take over the steps that undo the changes of an inner simulation."""
+        self._undo += undo
 
     def count(self, pod: Pod, node: str) -> str:
         """Simulate that a pod uses the resources of ``node``, or of no node. Returns its previous node."""

@@ -65,10 +65,10 @@ class Tier:
     Iteration also skips the nodes that ``sieve`` rejects for having too few usable devices.
     """
 
-    __slots__ = ("_only", "lists", "sieve")
+    __slots__ = ("lists", "only", "sieve")
 
     def __init__(self, lists: Sequence[Fitting | Sequence[str]], only: Collection[str] | None) -> None:
-        self.lists, self._only = lists, only
+        self.lists, self.only = lists, only
         self.sieve: Sieve | None = None
 
     def __len__(self) -> int:
@@ -80,7 +80,7 @@ class Tier:
         return self.kept(merge(*self.lists))
 
     def __contains__(self, name: str) -> bool:
-        if self._only is None or name in self._only:
+        if self.only is None or name in self.only:
             for names in self.lists:
                 if (
                     names.nodes.has_room(name, names.wanted)
@@ -92,15 +92,15 @@ class Tier:
 
     def names(self, start: int, avoided: Iterable[Collection[str]] = ()) -> Iterator[str]:
         """Iterate over the node names from index ``start``, wrap around once, and skip ``avoided`` nodes."""
-        if self._only is not None and len(self._only) <= _FEW:
-            return self.kept(rotated(sorted(self._only), start), avoided)
+        if self.only is not None and len(self.only) <= _FEW:
+            return self.kept(rotated(sorted(self.only), start), avoided)
         lists = (n.from_position(start) if isinstance(n, Fitting) else rotated(n, start) for n in self.lists)
         return self.kept(chain.from_iterable(lists), avoided)
 
     def tightest(self, start: int) -> Iterator[str]:
         """Iterate over node names, least free device capacity first. Filter the result with `kept`."""
-        if self._only is not None and len(self._only) <= _FEW:
-            return iter(sorted(self._only))
+        if self.only is not None and len(self.only) <= _FEW:
+            return iter(sorted(self.only))
         lists = (n.tightest(start) if isinstance(n, Fitting) else rotated(n, start) for n in self.lists)
         return chain.from_iterable(lists)
 
@@ -134,7 +134,7 @@ class Narrowed(Tier):
     __slots__ = ("_passes",)
 
     def __init__(self, tier: Tier, passes: Callable[[str], bool]) -> None:
-        super().__init__(tier.lists, tier._only)
+        super().__init__(tier.lists, tier.only)
         self.sieve, self._passes = tier.sieve, passes
 
     def __contains__(self, name: str) -> bool:

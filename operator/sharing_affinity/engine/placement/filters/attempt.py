@@ -67,7 +67,10 @@ class Attempt(NodeFit):
         )
         self.headroom = headroom_of(state, pod_claims, self.view) if state.lock_limits else None
         self._only_limited = False
-        self._budget, self._comparisons = Budget(len(state.nodes), pod_claims.progress), comparisons(pod)
+        self.search_budget, self._comparisons = (
+            Budget(len(state.nodes), pod_claims.progress),
+            comparisons(pod),
+        )
         self.verdicts: dict[str, NodeVerdict] = {}
         self.retry: list[float] = []
         self.crowded: dict[str, Node] = {}
@@ -99,7 +102,7 @@ class Attempt(NodeFit):
     def packing(self) -> Attempt:
         """Begin a new attempt as if no driver had `allocationPolicy: Spread`, with shorter searches."""
         other = self.again()
-        other._budget = TrialBudget(len(self.state.nodes))
+        other.search_budget = TrialBudget(len(self.state.nodes))
         other.packs, other.ordinary = True, self.ordinary
         return other
 
@@ -151,7 +154,7 @@ class Attempt(NodeFit):
         ours = ours._replace(headroom=lambda driver: limits.get(driver, inf))
         extended = ordinary.for_resources(state, self.pod, node)
         others = ordinary_problem(state, (*claims.others, *extended), node)
-        return not search or all(self._budget.search(problem, Ledger()) for problem in (ours, others))
+        return not search or all(self.search_budget.search(problem, Ledger()) for problem in (ours, others))
 
     def _backoff_reason(self, node: Node) -> Finding | None:
         """Return why the pod temporarily cannot use a node, such as a cool-down, or None."""
@@ -192,7 +195,7 @@ class Attempt(NodeFit):
         Returns None, and records the reason, if the node has too few. With ``idle`` and ``further`` (see
         `Problem`), the search takes the least used devices.
         """
-        state, before = self.state, self._budget.tried
+        state, before = self.state, self.search_budget.tried
         try:
             if self.pod_claims.others or self.mapped:
                 self._search_ordinary(node)
@@ -212,7 +215,7 @@ class Attempt(NodeFit):
             self.verdicts[node.name] = NodeVerdict(node.name, error.finding)
             return None
         finally:
-            self.pod_claims.cost += debts.DEVICE * (self._budget.tried - before)
+            self.pod_claims.cost += debts.DEVICE * (self.search_budget.tried - before)
 
     def matching_devices(self, node: Node) -> Iterable[DeviceId]:
         """Find the devices of a node that match the pod's requests, whether they are free or not."""
@@ -223,7 +226,7 @@ class Attempt(NodeFit):
         return has_spare_devices(self.state, self.pod_claims)
 
     def _solve(self, node: Node, problem: Problem) -> Solution | None:
-        solution = self._budget.search(problem, self.state.ledger)
+        solution = self.search_budget.search(problem, self.state.ledger)
         headroom = self.headroom.on(node) if self.headroom is not None else None
         self._only_limited = bool(
             solution and solution.new_locks and headroom and headroom.is_exceeded_by(solution)
@@ -232,7 +235,7 @@ class Attempt(NodeFit):
             return solution
         with suppress(NodeError):  # also if the search is given up, the limit is the reason
             if not headroom.rules_out(problem):
-                return self._budget.search(problem._replace(headroom=headroom.left), self.state.ledger)
+                return self.search_budget.search(problem._replace(headroom=headroom.left), self.state.ledger)
         return None
 
     def _refuse(self, node: Node, problem: Problem, reserved: Mapping[DeviceId, Finding]) -> Solution | None:
@@ -247,7 +250,7 @@ class Attempt(NodeFit):
     def _search_ordinary(self, node: Node) -> None:
         others = self.pod_claims.others
         claims = (*others, *ordinary.for_resources(self.state, self.pod, node))
-        solution, rivals = ordinary.foresee(self.state, claims, node, self._budget)
+        solution, rivals = ordinary.foresee(self.state, claims, node, self.search_budget)
         if solution is None:
             self.full |= rivals
             who = ", ".join(claim.meta.name for claim in claims)

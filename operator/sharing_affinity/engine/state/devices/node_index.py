@@ -119,10 +119,11 @@ class NodeRooms:
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, NodeRooms) or self._names != other._names:
             return False
-        return all(
-            len(r) == len(other._rooms[n]) and all(x in other._rooms[n] for x in r)
-            for n, r in self._rooms.items()
-        )
+        for name, rooms in self._rooms.items():
+            others = other._rooms[name]
+            if len(rooms) != len(others) or any(room not in others for room in rooms):
+                return False
+        return True
 
     __hash__ = None  # type: ignore[assignment]
 
