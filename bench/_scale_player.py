@@ -22,6 +22,8 @@ import structlog
 import uvloop
 
 import sharing_affinity.runtime.app.kopf_app  # noqa: F401 - for its memory
+from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
+from sharing_affinity.engine.reports.lock_table import driver_statuses
 from sharing_affinity.engine.types import LockPreemption, Options
 from sharing_affinity.kube import client, kinds
 from sharing_affinity.kube.errors import ApiError
@@ -210,7 +212,7 @@ async def measure(played: Played, stalls: Steps, planners: Steps) -> None:
     # The audit expects the claims of the files.
     played.play([line.replace("ADDED", "DELETED") for line in played.events("first")])
     await until(lambda: played.replayed and not loop.reporting._pools)
-    (status,) = await loop.ask(lambda engine: engine.driver_statuses(loop.now()))
+    (status,) = await loop.ask(lambda engine: driver_statuses(state_of(engine), loop.now()))
     gc.collect()
     await others.show(status.name, status.uid, status.generation + 1)
     garbage = gc.collect()
@@ -263,6 +265,11 @@ def _peak() -> float:
     return int(status["VmHWM"].split()[0]) / 1024
 
 
+def state_of(engine: Any) -> Any:
+    """Return the engine's cluster state, which is private in the checkout of 0.7.0."""
+    return engine.state if hasattr(engine, "state") else engine._state
+
+
 def main(folder: Path) -> None:
     played, stalls, planners = Played(folder), Steps(), Steps()
     engine = vars(controller)["Engine"]
@@ -283,8 +290,8 @@ def main(folder: Path) -> None:
             engine,
             plan=planners.timed(engine.plan),
             review_plans=planners.timed(engine.review_plans),
-            scale_up=planners.timed_generator(engine.scale_up),
         ),
+        patch.object(NodePlanner, "plan", planners.timed_generator(NodePlanner.plan)),
         patch.object(replica, "Login", lambda *_: None),
         patch.object(replica.preflight, "check", served),
         patch.object(replica.record_policy, "check", nothing),

@@ -93,7 +93,7 @@ def plans(args: argparse.Namespace, values: int) -> Iterator[str]:
         pass
     for name in f"{values} values", f"{values} values, woken":
         times = [time.process_time()]
-        plan = finish(engine.scale_up(1.0), lambda times=times: times.append(time.process_time()))
+        plan = finish(engine.node_planner.plan(1.0), lambda times=times: times.append(time.process_time()))
         spent = time.process_time() - times[0]
         longest = max(after - before for before, after in itertools.pairwise(times))
         show(name, {"CPU": spent, "longest step": longest, "nodes": plan.nodes.total()})

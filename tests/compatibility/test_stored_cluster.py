@@ -15,6 +15,7 @@ from sharing_affinity.api.stored import marks
 from sharing_affinity.engine import Applied, Engine
 from sharing_affinity.engine.reports import fenced_drivers
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
+from sharing_affinity.engine.reports.inventory import classes_and_pools, inventory
 
 FILE = Path(__file__).parent / "stored/0569c6c/cluster.json"
 OBJECTS = json.loads(FILE.read_text())["items"]
@@ -38,8 +39,10 @@ def test_the_parameter_of_the_policies_would_be_written_alike():
     for raw in OBJECTS:
         if raw["kind"] != "ResourceClaimTemplate":
             engine.observe(Applied(raw))
-    classes, pools = engine.published()
-    drivers = fenced_drivers.find(fenced_drivers.Declarations.of(engine.inventory()), pools, [SELF_TAINTING])
+    classes, pools = classes_and_pools(engine.state)
+    drivers = fenced_drivers.find(
+        fenced_drivers.Declarations.of(inventory(engine.state)), pools, [SELF_TAINTING]
+    )
     new = policy_parameter.encode(FencedClasses().find(classes, pools), drivers)["metadata"]
     assert policy_parameter.fenced_drivers(old) == {ADOPTED, SELF_TAINTING}
     assert new["ownerReferences"] == old["metadata"]["ownerReferences"][:-1]

@@ -10,6 +10,7 @@ from harness.engine import memory
 from harness.engine.worlds import World, devices, nics
 
 from sharing_affinity.engine import DeviceState, NotServed, Placed, Reason
+from sharing_affinity.engine.reports.lock_table import lock_table
 
 JSON = dict[str, Any]
 
@@ -202,7 +203,7 @@ def test_pools_without_extractors_are_left_to_kube_scheduler() -> None:
         decision = w.try_place(name, subnet)
         assert isinstance(decision, NotServed)
         assert decision.message == ""
-    assert w.engine.lock_table() == ()
+    assert lock_table(w.engine.state) == ()
 
 
 @pytest.mark.parametrize("subnet", ["B", None], ids=["with-config", "without-config"])

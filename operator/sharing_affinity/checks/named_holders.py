@@ -13,6 +13,9 @@ from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.keys import render, some
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import DeviceLock, Engine
+from sharing_affinity.engine.reports.capacity import device_uses
+from sharing_affinity.engine.reports.lock_table import affinity_pools
+from sharing_affinity.engine.state.stuck import stuck_on
 
 JSON = dict[str, Any]
 StuckHolders = Mapping[DeviceId, Sequence[JSON]]
@@ -39,17 +42,17 @@ def named_first(device: DeviceLock) -> int:
 
 def stuck(engine: Engine, now: float, shift: float = 0.0, *, sees_all_pods: bool = True) -> StuckHolders:
     """Find the stuck holders of all affinity pools. ``shift`` is `Simulation.shift`."""
-    held = (use.id for use in engine.device_uses(engine.affinity_pools()) if use.occupancy.holds)
-    found = stuck_on(engine, held, now, shift)
+    held = (use.id for use in device_uses(engine.state, affinity_pools(engine.state)) if use.occupancy.holds)
+    found = stuck_entries(engine, held, now, shift)
     if sees_all_pods:
         return found
     # A pod that the caller may not see is not gone.
     return {d: seen for d, entries in found.items() if (seen := [one for one in entries if one["pod"]])}
 
 
-def stuck_on(engine: Engine, devices: Iterable[DeviceId], now: float, shift: float) -> StuckHolders:
+def stuck_entries(engine: Engine, devices: Iterable[DeviceId], now: float, shift: float) -> StuckHolders:
     found: dict[DeviceId, list[JSON]] = {}
-    for device, (claim, pod, node, node_down, due) in engine.stuck_holders(now, devices):
+    for device, (claim, pod, node, node_down, due) in stuck_on(engine.state, devices, now):
         entry = {
             "namespace": claim[0],
             "claim": claim[1],

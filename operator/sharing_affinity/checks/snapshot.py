@@ -26,6 +26,8 @@ from sharing_affinity.api.dra.claim_templates import TEMPLATE, parse_template
 from sharing_affinity.api.parsing.raw_objects import is_custom_workload, valid, values_at
 from sharing_affinity.checks.keys.samples import Samples, collect
 from sharing_affinity.engine import Applied, Engine, Options, PoolLocks
+from sharing_affinity.engine.reports.inventory import classes_and_pools, inventory
+from sharing_affinity.engine.reports.lock_table import affinity_pools, driver_statuses, lock_table
 from sharing_affinity.engine.workloads.objects import WorkloadObjects
 from sharing_affinity.engine.workloads.reader import Workloads
 
@@ -60,14 +62,14 @@ class Snapshot:
         self, engine: Engine, objects: Iterable[Json], lacks: Collection[str] = (), now: float = 0.0
     ) -> None:
         self.engine, self.lacks, self.now = engine, frozenset(lacks), now
-        self.inventory = engine.inventory()
-        classes, self.pools = engine.published()
+        self.inventory = inventory(engine.state)
+        classes, self.pools = classes_and_pools(engine.state)
         self.classes = {one.meta.name: one for one in classes}
         views: dict[str, Any] = dict(self.inventory.setting)
         self.slices: Sequence[ResourceSlice] = views["ResourceSlice"]
         self.metadata: Sequence[MetadataSlice] = views[names.SLICE_KIND]
         self.rules: Sequence[TaintRule] = views["DeviceTaintRule"]
-        self.statuses = {one.name: one for one in engine.driver_statuses(now)}
+        self.statuses = {one.name: one for one in driver_statuses(engine.state, now)}
         self.objects: dict[str, list[Json]] = defaultdict(list)
         for raw in objects:
             if is_custom_workload(raw):
@@ -91,8 +93,11 @@ class Snapshot:
     @cached_property
     def locks(self) -> dict[str, tuple[PoolLocks, ...]]:
         """The lock table of each driver."""
-        pools = self.engine.affinity_pools()
-        return {name: self.engine.lock_table(one for one in pools if one[0] == name) for name in self.drivers}
+        pools = affinity_pools(self.engine.state)
+        return {
+            name: lock_table(self.engine.state, (one for one in pools if one[0] == name))
+            for name in self.drivers
+        }
 
     # --- which driver gives what ---
 

@@ -7,6 +7,8 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from sharing_affinity.engine.reports.capacity import device_uses
+from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.process.command_errors import GOOD
 
 if TYPE_CHECKING:
@@ -84,7 +86,7 @@ def _of_files(args: argparse.Namespace) -> dict[str, Any]:
     simulation = simulate.load_files(args, simulate.options_of(args))
     foresight.check_stored(simulation)
     engine = offline.run(simulation).engine
-    report = capacity.report(simulation, engine.device_uses(engine.affinity_pools()))
+    report = capacity.report(simulation, tuple(device_uses(engine.state, affinity_pools(engine.state))))
     warn((*controller_manager.stalled(simulation), *workloads.missing(simulation)))
     return {**report, "unseen": []}
 
@@ -112,7 +114,7 @@ def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
     warn([simulation.outage.sentence] if simulation.outage else [])
     engine = simulation.engine
     # Before the decisions: they may never come true, if no operator leads.
-    devices = engine.device_uses(engine.affinity_pools())
+    devices = tuple(device_uses(engine.state, affinity_pools(engine.state)))
     if simulation.unseen & {partial_view.SETTINGS, *partial_view.for_placing(*simulation.pods.values())}:
         warn([f"waiting pods and drains are left out; they need ClusterRole {_access.ADMIN_ROLE}"])
         return {**capacity.devices_only(simulation, devices), "unseen": unseen}

@@ -12,6 +12,12 @@ import sys
 import time
 from typing import TYPE_CHECKING, Any
 
+from sharing_affinity.engine.idle_devices import why_idle
+from sharing_affinity.engine.reports.capacity import device_uses
+from sharing_affinity.engine.reports.device_users import pool_users
+from sharing_affinity.engine.reports.inventory import inventory
+from sharing_affinity.engine.reports.lock_table import affinity_pools
+from sharing_affinity.engine.reports.reservations import reserved_devices
 from sharing_affinity.process.command_errors import GOOD, CommandError, suggestion
 
 if TYPE_CHECKING:
@@ -109,11 +115,13 @@ def _from_files(args: argparse.Namespace) -> None:
     engine = simulation.engine
     engine.settle()
     view = LockView(
-        engine.pool_users(args.driver, args.label_columns),
-        unstarted_holders.among(simulation, engine.device_uses(engine.affinity_pools())),
-        engine.reservations(simulation.now),
+        pool_users(engine.state, args.driver, tuple(args.label_columns)),
+        unstarted_holders.among(simulation, tuple(device_uses(engine.state, affinity_pools(engine.state)))),
+        reserved_devices(engine.state, simulation.now),
         named_holders.stuck(engine, simulation.now, simulation.shift),
-        engine.why_idle(simulation.now) if args.output not in _DATA else {},
+        why_idle(engine.state, engine.placer, engine.extract, simulation.now)
+        if args.output not in _DATA
+        else {},
     )
     _select(view, engine, args)
     unplaced = sum(bool(pod.claims) and not simulation.settled_on(pod) for pod in simulation.pods.values())
@@ -192,7 +200,7 @@ def _select(view: LockView, engine: Engine, args: argparse.Namespace) -> None:
 def _drivers(engine: Engine) -> list[str]:
     from sharing_affinity.api import ResourceSlice
 
-    slices = dict(engine.inventory().setting)["ResourceSlice"]
+    slices = dict(inventory(engine.state).setting)["ResourceSlice"]
     return sorted({one.driver for one in slices if isinstance(one, ResourceSlice)})
 
 

@@ -8,17 +8,22 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 from sharing_affinity.api.findings import Actor, Cause, Variant
 from sharing_affinity.commands.cluster import unstarted_holders
 from sharing_affinity.engine import Placed, PodKey
-from sharing_affinity.engine.features.drains import Drain
+from sharing_affinity.engine.evaluations import at_once
+from sharing_affinity.engine.features.drains import Drain, DrainSearch
+from sharing_affinity.engine.placement.ranking.room import pods_short_of_room
 from sharing_affinity.engine.reports.capacity import (
     Availability,
     DeviceUse,
     Obstacle,
     Use,
     by_lock,
+    limit_uses,
     reported_as,
     tally,
 )
-from sharing_affinity.engine.reports.waiting import OUTAGES, Category, Waiting
+from sharing_affinity.engine.reports.inventory import inventory
+from sharing_affinity.engine.reports.lock_table import affinity_pools
+from sharing_affinity.engine.reports.waiting import OUTAGES, Category, Waiting, waiting_pods
 from sharing_affinity.simulator.preemption import pod_fields
 from sharing_affinity.simulator.simulation import JSON, Simulation
 
@@ -29,13 +34,13 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     The simulation must already have a decision for each pending pod.
     """
     engine, now = simulation.engine, simulation.now
-    waiting = [*engine.waiting_pods(), *_misfits(simulation)]
-    plan = engine.scale_up_at_once(now)
+    waiting = [*waiting_pods(engine.state), *_misfits(simulation)]
+    plan = at_once(engine.node_planner.plan(now))
     served = Counter(plan.served.values())
-    search = engine.drains(now)
-    repacking = engine.drains(now, repacking=True)
+    search = DrainSearch(engine.preemption.plans, now, repacking=False).run()
+    repacking = DrainSearch(engine.preemption.plans, now, repacking=True).run()
     names = (
-        {driver for driver, _ in engine.affinity_pools()}
+        {driver for driver, _ in affinity_pools(engine.state)}
         | {group.driver for group in waiting}
         | plan.nodes.keys()
     )
@@ -43,7 +48,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     for name in sorted(names, key=lambda name: (not name, name)):
         own = [device for device in devices if device.id[0] == name]
         emptied, drains = ([d for d in one.drains if d.device.id[0] == name] for one in (repacking, search))
-        spreads = any(pool.spreads for pool in engine.driver_pools(name))
+        spreads = any(pool.spreads for pool in engine.state.pool_cache.published_by(name))
         if spreads and not any(group.driver == name for group in waiting):  # both would crowd the pods
             has_clean = any(device.availability is Availability.CLEAN for device in own)
             emptied, drains = [], [] if has_clean else drains
@@ -72,7 +77,7 @@ def devices_only(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     """Build the report of ``capacity`` with only the devices, and no decisions on pending pods or drains."""
     empty = {"waiting": [], "scaleUp": {"nodes": 0, "pods": 0}, "drains": [], "repacking": _won(0, 0)}
     drivers = []
-    for name in sorted({driver for driver, _ in simulation.engine.affinity_pools()}):
+    for name in sorted({driver for driver, _ in affinity_pools(simulation.engine.state)}):
         own = [device for device in devices if device.id[0] == name]
         drivers.append({"driver": name, **_devices(own), **_never_started(simulation, own), **empty})
     return {"drivers": drivers, "fittingPods": 0, "drainsComplete": False, "devicesOnly": True}
@@ -90,10 +95,10 @@ def _short_of_room(simulation: Simulation, driver: str) -> JSON:
     its setting.
     """
     engine = simulation.engine
-    if not any(pool.keeps_setting for pool in engine.driver_pools(driver)):
+    if not any(pool.keeps_setting for pool in engine.state.pool_cache.published_by(driver)):
         return {}
-    options = engine.inventory().options
-    pods = engine.pods_short_of_room(driver) if options.scoring and options.packing else []
+    options = inventory(engine.state).options
+    pods = pods_short_of_room(engine.state, driver) if options.scoring and options.packing else []
     return {"shortOfRoom": [*map(pod_fields, pods)]} if pods else {}
 
 
@@ -113,7 +118,7 @@ def _driver_of(simulation: Simulation, key: PodKey, drivers: Container[str]) -> 
 
 def _misfits(simulation: Simulation) -> Iterator[Waiting]:
     """Yield the pending pods whose claims are allocated on a node on which the pod does not fit."""
-    ours = {driver for driver, _ in simulation.engine.affinity_pools()}
+    ours = {driver for driver, _ in affinity_pools(simulation.engine.state)}
     for key, finding in simulation.misfits.items():
         if driver := _driver_of(simulation, key, ours):
             is_shortage = finding.cause.actor is Actor.NOBODY or finding.cause in OUTAGES
@@ -193,9 +198,9 @@ def _bounds(simulation: Simulation, driver: str, devices: Sequence[DeviceUse]) -
     The namespaces that are closest to their lock limit come first.
     """
     found: JSON = {}
-    declared = simulation.engine.inventory().drivers.get(driver)
+    declared = inventory(simulation.engine.state).drivers.get(driver)
     if declared is not None and declared.lock_limits:
-        uses = simulation.engine.limit_uses(driver, simulation.now)
+        uses = limit_uses(simulation.engine.state, driver, simulation.now)
         found["lockLimits"] = [
             {"namespace": use.namespace, "devices": use.devices, "limit": use.limit}
             for use in sorted(uses, key=lambda use: use.limit - use.devices)

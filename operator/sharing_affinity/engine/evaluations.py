@@ -11,6 +11,7 @@ from math import inf
 from typing import TypeVar, cast
 
 from sharing_affinity.engine.hints import evaluated
+from sharing_affinity.engine.queue.debts import SHORT
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.devices.device_index import DeviceIndex, NotReady, Signature
@@ -59,6 +60,14 @@ class Evaluations:
         if not (state.device_index.busy or state.extractions.busy):
             return state.scarcity.debt
         return min(self._debt(state.device_index), self._debt(state.extractions))
+
+    def pods_go_first(self, now: float) -> bool:
+        """Check whether the next pending pod should go before the next CEL evaluation.
+
+        That is so if the pod's namespace has used less work (:mod:`debts`) than that of the evaluation.
+        """
+        debt, state = self.least_debt() - SHORT, self._state
+        return 0 < debt < inf and state.pending.least_debt(now, state.debts.of_pods) < debt
 
     def _is_turn_of_index(self) -> bool:
         index, extractions = self._debt(self._state.device_index), self._debt(self._state.extractions)

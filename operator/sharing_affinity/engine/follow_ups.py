@@ -42,6 +42,7 @@ from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored.marks import GUARD
 from sharing_affinity.engine import durations, hints
+from sharing_affinity.engine.audit import newly_misplaced
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.state.revocable import LONGEST
@@ -70,6 +71,11 @@ class FollowUps:
         return bool(self._tries or state.asleep or state.marked or state.guarded or state.node_backoff.told)
 
     def due(self, now: float) -> tuple[FollowUp, ...]:
+        """Return the requests that are due to get pods with allocated claims bound to their nodes.
+
+        Also queues an Event for each pod that was bound to another node than that of its claims.
+        """
+        self._state.notices.extend(newly_misplaced(self._state, now))
         found = []
         before, self._tries = self._tries, {}
         for step, delay in (*self._wakes(), *self._marks(), *self._guards(now), *self._moves(now)):
@@ -87,7 +93,10 @@ class FollowUps:
         return tuple(found)
 
     def checked(self, check: FollowUp) -> None:
-        """End the cool-down of a claim after its `Step.CHECK` has passed. See :meth:`Engine.checked`."""
+        """End the cool-down of a deallocated claim, so that the claim may be allocated on another node.
+
+        Call this when the API server shows the pod of a `Step.CHECK` without a node and without a nomination.
+        """
         state = self._state
         claim = state.claims.get((check.namespace, check.claim))
         cleared = state.node_backoff.cleared.get(claim.meta.uid) if claim is not None else None

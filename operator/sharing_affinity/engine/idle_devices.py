@@ -6,7 +6,7 @@ badly distributed, and the driver's devices get no reason. So the answer comes f
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from enum import IntEnum, auto
@@ -19,6 +19,7 @@ from sharing_affinity.allocator import Abort, NodeError, device_use
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.api.core.storage import NO_STORAGE
+from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.placement.candidates.node_order import choose
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
@@ -54,6 +55,17 @@ class IdleReason(NamedTuple):
     why: Why
     pod: PodKey = ("", "")
     """The pending pod."""
+
+
+def why_idle(
+    state: ClusterState, placer: Placer, evaluate: Callable[[int], int], now: float
+) -> dict[DeviceId, IdleReason]:
+    """Say why `allocationPolicy: Spread` leaves devices idle while pods share.
+
+    ``evaluate`` is `Engine.extract`.
+    """
+    placer.read_pending_pods(evaluate)
+    return final_answer(partial(idle_reasons, state, placer, now), evaluate)
 
 
 def idle_reasons(state: ClusterState, placer: Placer, now: float) -> dict[DeviceId, IdleReason]:

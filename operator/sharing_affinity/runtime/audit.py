@@ -19,8 +19,8 @@ from typing import Any, Final
 import structlog
 
 from sharing_affinity.api import Node
-from sharing_affinity.engine import Engine
-from sharing_affinity.engine.audit import misplaced_steps
+from sharing_affinity.engine.audit import audit, misplaced_steps
+from sharing_affinity.engine.reports.inventory import inventory
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError, RestoredError
 from sharing_affinity.kube.kinds import CLAIMS
@@ -101,7 +101,7 @@ async def once(client: Client, claims: Reflector, controller: Controller) -> tup
     if differences is None:
         return None
     if not controller.blind():
-        known = await controller.ask_later(Engine.inventory)
+        known = await controller.ask_later(lambda engine: inventory(engine.state))
         nodes = (node for node in dict(known.setting)["Node"] if isinstance(node, Node))
         steps = misplaced_steps(nodes, known.claims, known.pods)
         controller.tell(chain.from_iterable(await controller.in_steps(steps)))
@@ -131,7 +131,7 @@ async def _differences(client: Client, claims: Reflector, controller: Controller
 async def compare(controller: Controller, items: Iterable[dict[str, Any]], version: str) -> tuple[str, ...]:
     """Return the differences between the engine and a list of claims. Runs in steps between decisions."""
     steps: Iterator[tuple[str, ...]] = await controller.ask(
-        lambda engine: engine.audit_steps(_typed(items), version, STEP)
+        lambda engine: audit(engine.state, _typed(items), version, STEP)
     )
     return tuple(chain.from_iterable(await controller.in_steps(steps)))
 

@@ -48,6 +48,7 @@ from sharing_affinity.engine import (
     Placed,
 )
 from sharing_affinity.engine.gangs import is_of_gang
+from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.engine.types import FollowUp, Review
 from sharing_affinity.kube.kinds import PODS, Kind
 from sharing_affinity.kube.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
@@ -286,7 +287,7 @@ class Controller:
         """Rebuild the holders of all devices from the claims, in steps. No decision is made meanwhile."""
         self._rebuilding = True
         try:
-            steps: Iterator[Changes] = await self.ask(lambda engine: engine.rebuild_steps())
+            steps: Iterator[Changes] = await self.ask(lambda engine: engine.state.rederive_steps())
             while (changes := await self.ask(lambda _: next(steps, None))) is not None:
                 self.reporting.changed(changes)
         finally:
@@ -335,7 +336,7 @@ class Controller:
 
     async def show_all(self) -> None:
         """Restore deleted SharingAffinityPools and slice conditions, if this replica is the leader."""
-        pools = await self.ask_later(Engine.affinity_pools)
+        pools = await self.ask_later(lambda engine: affinity_pools(engine.state))
         if self._leads():
             self.reporting.show_all(pools)
 
@@ -471,13 +472,13 @@ class Controller:
                 break
         now, began = self._wall(), self._clock()
         if orders.evaluate:
-            before, until = engine.extractions.evaluations, began + SLICE
+            before, until = engine.state.extractions.evaluations, began + SLICE
             result.remaining = engine.extract(0)
             while result.remaining and self._clock() < until:
-                if orders.decide and engine.pods_go_first(now):
+                if orders.decide and engine.handle.evaluations.pods_go_first(now):
                     break
                 result.remaining = engine.extract(1)
-            result.evaluations = engine.extractions.evaluations - before
+            result.evaluations = engine.state.extractions.evaluations - before
         if decides := orders.decide and result.handled == len(items):
             # A large selector may take half a second. Decisions get as much time as evaluations.
             until = self._clock() + max(SLICE, self._clock() - began)
@@ -488,7 +489,7 @@ class Controller:
             if now >= self._deallocations.due(SEARCHES_SHARE, interval):
                 result.deallocations = self._deallocations.spend(now, engine.deallocations)
             if now >= self._follow_ups.due(SEARCHES_SHARE, FOLLOW_UPS):
-                result.follow_ups = self._follow_ups.spend(now, engine.follow_ups)
+                result.follow_ups = self._follow_ups.spend(now, engine.follow_ups.due)
             result.next_at = self._plan_turns.judge(engine, now, busy=orders.burst or bool(result.remaining))
         if orders.report:
             self._report(result, orders.shown, now if decides else None)
@@ -496,24 +497,24 @@ class Controller:
             result.deallocations += engine.urgent_deallocations(now)
             result.remaining = engine.extract(0)
         result.decided_requests = [
-            request for request, pod in orders.delayed.items() if engine.is_decided(*pod)
+            request for request, pod in orders.delayed.items() if engine.state.is_decided(*pod)
         ]
         self._delays.follow(engine, result.decided, deciding=orders.decide)
-        is_due = orders.decide and engine.next_at() <= now
+        is_due = orders.decide and engine.state.pending.next_at() <= now
         self.spare_time.behind = is_due or result.handled < len(items) or bool(result.remaining)
         result.postponed = bool(self._later) or not orders.report
-        wanted = engine.workloads.objects.wanted
+        wanted = engine.state.workload_objects.wanted
         if not orders.decide:
             wanted.clear()  # nobody reads them
         # A standby follows the owners too, so that it has the same reservations as the leader.
-        result.wants_workloads = bool(wanted or engine.workloads.objects.owners.wanted)
-        result.wants_costs = orders.decide and bool(engine.workloads.objects.lacking_costs)
-        result.wants_templates = bool(engine.workloads.objects.template_users)
-        result.changes, result.notices = engine.settle(), engine.notices()
-        result.withdrawn = engine.withdrawn()
+        result.wants_workloads = bool(wanted or engine.state.workload_objects.owners.wanted)
+        result.wants_costs = orders.decide and bool(engine.state.workload_objects.lacking_costs)
+        result.wants_templates = bool(engine.state.workload_objects.template_users)
+        result.changes, result.notices = engine.settle(), engine.state.pop_notices()
+        result.withdrawn = engine.state.pop_withdrawn()
         plans_at = self._plan_turns.next_at if orders.report else float("inf")
-        result.next_at = min(result.next_at, engine.next_at(), plans_at)
-        if engine.expects_follow_ups():
+        result.next_at = min(result.next_at, engine.state.pending.next_at(), plans_at)
+        if engine.follow_ups.expected:
             result.next_at = min(result.next_at, self._follow_ups.due(SEARCHES_SHARE, FOLLOW_UPS))
         return result
 

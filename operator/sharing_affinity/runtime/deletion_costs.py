@@ -36,14 +36,14 @@ async def run(client: Client, controller: Controller, pacer: Pacer) -> None:
         await controller.wants_costs.wait()
         await asyncio.sleep(GATHER)
         resting = {owner: until for owner, until in resting.items() if controller.now() < until}
-        for owner in await controller.ask(lambda engine: tuple(engine.workloads.objects.lacking_costs)):
+        for owner in await controller.ask(lambda engine: tuple(engine.state.workload_objects.lacking_costs)):
             if owner not in resting and not await _write_all(client, controller, pacer, owner):
                 resting[owner] = controller.now() + RETRY
 
 
 async def _write_all(client: Client, controller: Controller, pacer: Pacer, owner: str) -> bool:
     failures: dict[str, str] = {}
-    for pod, cost in await controller.ask(lambda engine: engine.missing_costs(owner)):
+    for pod, cost in await controller.ask(lambda engine: engine.rollouts.costs.missing(owner)):
         await pacer.wait()
         if not controller.wants_costs.is_set():
             break

@@ -34,7 +34,7 @@ async def run(client: Client, controller: Controller, lead: Lead, pacer: Pacer) 
         await controller.revisions.wait(seen, (PODS.kind, CLAIMS.kind))
         seen = controller.revisions.latest
         while lead.leading and not controller.blind():
-            ended = await controller.ask_later(lambda engine: engine.failures.next_to_read())
+            ended = await controller.ask_later(lambda engine: engine.state.failures.next_to_read())
             if ended is None:
                 break
             await pacer.wait()
@@ -53,7 +53,7 @@ async def _read(client: Client, controller: Controller, ended: EndedPod) -> None
         return
     has_failed, now = phases == ["Failed"], controller.now()
     await controller.ask(
-        lambda engine: engine.failures.note(namespace, ended.devices, now, has_failed=has_failed)
+        lambda engine: engine.state.failures.note(namespace, ended.devices, now, has_failed=has_failed)
     )
     if has_failed:
         log.info("pod failed", pod=f"{namespace}/{name}", devices=["/".join(one) for one in ended.devices])

@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from sharing_affinity.engine import Engine, Notice
+from sharing_affinity.engine import Notice
+from sharing_affinity.engine.reports.mixed_keys import mixed_devices
 from sharing_affinity.kube.kinds import CLAIMS
 from sharing_affinity.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.controller import Controller
@@ -34,7 +35,10 @@ async def run(controller: Controller, lead: Lead, metrics: Metrics) -> None:
             metrics.mixed_devices.set(0)
         # While claims are listed again, the engine has former and present holders side by side.
         elif not controller.blind():
-            found, now = await controller.ask_later(Engine.mixed_devices), controller.now()
+            found, now = (
+                await controller.ask_later(lambda engine: mixed_devices(engine.state)),
+                controller.now(),
+            )
             metrics.mixed_devices.set(len(found))
             reported = {notice: at for notice, at in reported.items() if now - at < REPEAT}
             new = {notice: now for device in found for notice in device.notices if notice not in reported}

@@ -58,7 +58,7 @@ class PlanTurns:
 
         Returns the review, if one ran.
         """
-        behind, review = engine.next_at() <= now, None
+        behind, review = engine.state.pending.next_at() <= now, None
         planning_share = BEHIND_SHARE if behind else PLANNING_SHARE
         if now >= self._planning.due(planning_share):
             until = self._clock() + SLICE
@@ -70,7 +70,7 @@ class PlanTurns:
             review = self._reviews.spend(now, partial(self._contained, engine.review_plans)) or Review()
             if self._errors:
                 review, self._errors = replace(review, errors=tuple(self._errors)), []
-        self.next_at = self._reviews.due(share, REVIEWS) if engine.expects_plans() else float("inf")
+        self.next_at = self._reviews.due(share, REVIEWS) if engine.state.has_busy_feature() else float("inf")
         if self._is_cut_short:
             self.next_at = min(self.next_at, self._planning.due(planning_share))
         return review
@@ -80,16 +80,16 @@ class PlanTurns:
 
         ``busy``: many writes or some evaluations are in progress.
         """
-        if (owed_at := engine.judge_rollouts_at()) > now:
+        if (owed_at := engine.rollouts.stalls.owed_at()) > now:
             return owed_at
         share = VERDICTS_SHARE if busy else 1.0
-        if not busy and engine.next_at() <= now:
-            share = VERDICTS_SHARE if engine.undecided() else BESIDE_RETRIES_SHARE
+        if not busy and engine.state.pending.next_at() <= now:
+            share = VERDICTS_SHARE if any(engine.state.pending.unanswered()) else BESIDE_RETRIES_SHARE
         if now >= self._verdicts.due(share):
             until = self._clock() + SLICE
-            judge = partial(engine.judge_rollouts, more=lambda: self._clock() < until)
+            judge = partial(engine.rollouts.stalls.review, more=lambda: self._clock() < until, only_owed=True)
             self._verdicts.spend(now, partial(self._contained, judge))
-        return max(engine.judge_rollouts_at(), self._verdicts.due(share))
+        return max(engine.rollouts.stalls.owed_at(), self._verdicts.due(share))
 
     def _contained(self, work: Callable[[float], T], now: float) -> T | None:
         """Return the result of ``work``. If it raises an error, log and keep the error, and return None.

@@ -15,6 +15,7 @@ from sharing_affinity.api.core.pods import PodClaim
 from sharing_affinity.api.sharing import extended_resources
 from sharing_affinity.api.stored import marks
 from sharing_affinity.engine import Applied, Gone, Placed, PodKey
+from sharing_affinity.engine.reports.inventory import classes_and_pools
 from sharing_affinity.simulator.api_server.inventory import EPOCH
 from sharing_affinity.simulator.files import claim_templates
 from sharing_affinity.simulator.simulation import JSON, Rollout, Simulation
@@ -59,7 +60,7 @@ def _template(simulation: Simulation, namespace: str, name: str) -> JSON | None:
     stored = simulation.templates.get((namespace, name))
     if extended_resources.shape_of(name) is None or (stored and not extended_resources.is_own(stored)):
         return stored
-    classes = extended_resources.converting(simulation.engine.published()[0])
+    classes = extended_resources.converting(classes_and_pools(simulation.engine.state)[0])
     return extended_resources.template_named(namespace, name, classes) or stored
 
 
@@ -123,7 +124,7 @@ def _rival(simulation: Simulation, rollout: Rollout) -> str:
     made = [simulation.every_pod[key] for key in rollout.made]
     gone = [*rollout.plan.old, *rollout.plan.surplus]
     old, new = ({entry.template for pod in pods for entry in pod.claims} for pods in (gone, made))
-    if not rollout.plan.replaces or old == new or not (plans := simulation.engine.plans()):
+    if not rollout.plan.replaces or old == new or not (plans := simulation.engine.preemption.described()):
         return ""
     placed = (one for key in rollout.made if isinstance(one := simulation.decisions.get(key), Placed))
     used = {(r.driver, r.pool, r.device) for one in placed for w in one.writes for r in w.record.results}

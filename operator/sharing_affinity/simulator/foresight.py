@@ -13,14 +13,14 @@ from sharing_affinity.simulator.simulation import Simulation
 def plan_all(simulation: Simulation) -> None:
     """Make the plans for the given state alone: no pending pod gets its devices."""
     engine, now = simulation.engine, simulation.now
-    if not makes_plans(engine.options):
+    if not makes_plans(engine.state.options):
         return
     check_stored(simulation)
-    for key in engine.pods():
+    for key in engine.state.pending.in_order():
         offline.decide(engine, key, now - offline.EPOCH)
     # Only its turn in the queue offers a refused pod for a plan.
     while engine.work(now, any_share):
         pass
-    for uid in engine.assumed():
+    for uid in tuple(engine.state.assumed):
         engine.forget(uid)
     final_answer(lambda: engine.plan(now), engine.extract)

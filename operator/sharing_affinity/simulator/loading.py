@@ -26,6 +26,7 @@ from sharing_affinity.api.parsing.raw_objects import is_custom_workload
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.checks.snapshot import WORKLOADS
 from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.engine.reports.lock_table import affinity_pools, driver_statuses, slice_status
 from sharing_affinity.engine.state.never_started import is_overdue
 from sharing_affinity.engine.types import makes_plans, uses_evictions
 from sharing_affinity.simulator import (
@@ -133,7 +134,7 @@ class _Loader:
         self._shift_ends(now)
         self._prepare_preemption(now)
         self._stop_start_times(now)
-        plans = workloads.plans(inventory, self._defaults, self._engine.options.kubernetes_version)
+        plans = workloads.plans(inventory, self._defaults, self._engine.state.options.kubernetes_version)
         if inventory.problems:
             raise InputError(dict.fromkeys((*inventory.problems, *inventory.misplaced)))
         self._show_workloads(plans)
@@ -198,10 +199,10 @@ class _Loader:
         self._claims = [preemption.ending(claim, shift) for claim in self._claims]
 
     def _prepare_preemption(self, now: float) -> None:
-        if makes_plans(self._engine.options):
+        if makes_plans(self._engine.state.options):
             now = now or self._inventory.later()
             self._pods = [preemption.moved(pod, now, EPOCH) for pod in self._pods]
-        if uses_evictions(self._engine.options):
+        if uses_evictions(self._engine.state.options):
             for raw in budgets.with_status(self._inventory, self._pods):
                 self._engine.observe(Applied(raw), EPOCH)
 
@@ -210,7 +211,7 @@ class _Loader:
         for index, pod in enumerate(self._pods):
             if pod.starting_since is not None:
                 now = now or self._inventory.later()
-                overdue = is_overdue(pod, now, self._engine.options.grace)
+                overdue = is_overdue(pod, now, self._engine.state.options.grace)
                 since = EPOCH - (now - pod.starting_since) if overdue else None
                 self._pods[index] = replace(pod, starting_since=since)
 
@@ -300,21 +301,21 @@ class _Loader:
     def _fence(self) -> None:
         """Act on the SharingAffinityDrivers as the operator does, and note all extractors that it refuses."""
         inventory, engine = self._inventory, self._engine
-        for status in engine.driver_statuses(EPOCH):
+        for status in driver_statuses(engine.state, EPOCH):
             document = inventory.objects[names.DRIVER_KIND, "", status.name]
             if not status.accepted:
                 self._refuse(document, status.accepted_message)
             elif not status.fenced:
                 engine.observe(Applied(fence_of(status.name, status.uid)), EPOCH)
         for document in inventory.of_kind(names.SLICE_KIND):
-            found = engine.slice_status(document.raw["metadata"]["name"])
+            found = slice_status(engine.state, document.raw["metadata"]["name"])
             if found is not None and not found.accepted:
                 self._refuse(document, found.accepted_message)
 
     def _assume_native_feature(self) -> None:
         """Let the engine stand in for kube-scheduler in the native pools of the files."""
         slices = [d for d in self._inventory.of_kind("ResourceSlice") if d.origin and has_native_field(d.raw)]
-        fenced = set(self._engine.affinity_pools()) if slices else set()
+        fenced = set(affinity_pools(self._engine.state)) if slices else set()
         for document in slices:
             spec = document.raw["spec"]
             if (pool := (spec["driver"], spec["pool"]["name"])) not in fenced:

@@ -74,10 +74,19 @@ def run(simulation: Simulation) -> Simulation:
 
 def play(simulation: Simulation) -> None:
     """Decide, and take the steps of controllers and of repacking, until nothing changes."""
-    engine = simulation.engine
     settle(simulation)
-    while rollout_steps.roll(simulation) or repacking.play(simulation, settle) or engine.stop_keeping():
+    while rollout_steps.roll(simulation) or repacking.play(simulation, settle) or _stop_keeping(simulation):
         settle(simulation)
+
+
+def _stop_keeping(simulation: Simulation) -> bool:
+    """End all reservations of devices for restarting workloads. Returns whether there were any.
+
+    They would never expire, because the time of a simulation does not advance.
+    """
+    if was_keeping := simulation.engine.rollouts.restarts.release_all():
+        simulation.engine.state.pending.renew()
+    return was_keeping
 
 
 def _name_remedies(simulation: Simulation, rollout: Rollout) -> None:
@@ -125,7 +134,7 @@ def _try_orders(simulation: Simulation) -> None:
 
 def check_stored(simulation: Simulation) -> None:
     """Check the stored plans as the leader has. Otherwise equal pods would get a second one."""
-    engine, plans = simulation.engine, simulation.engine.plans()
+    engine, plans = simulation.engine, simulation.engine.preemption.described()
     for plan in plans:
         decide(engine, plan.pod, simulation.now - EPOCH)  # evaluates what the check needs
     for _ in plans:  # a review checks only some of them
@@ -151,7 +160,7 @@ def settle(simulation: Simulation) -> None:
             has_news = True
         elif (followers := pod_affinity.refused(simulation)) and has_news:
             has_news = False
-            engine.renew()
+            engine.state.pending.renew()
         elif not pod_affinity.bind_awaited(simulation, followers):
             return
 
@@ -165,7 +174,7 @@ def decide(engine: Engine, key: PodKey, after: float = 0.0) -> Decision:
 
 def claim_keys(engine: Engine, key: PodKey) -> tuple[RequestKeys, ...]:
     """What the pod's claims yield. Extractors run also for pools that no node in reach of the pod has."""
-    return final_answer(lambda: engine.claim_keys(key), engine.extract)
+    return final_answer(lambda: engine.placer.reader.keys_of_pod(key), engine.extract)
 
 
 def _derive_ids(placed: Placed) -> Placed:
@@ -231,16 +240,18 @@ def schedule(simulation: Simulation, keys: Iterable[PodKey]) -> bool:
     """
     engine, joined = simulation.engine, simulation.joined
     before = len(joined)
-    pods = [simulation.pods[key] for key in keys if key in simulation.pods and engine.pinned_node(key)]
+    pods = [
+        simulation.pods[key] for key in keys if key in simulation.pods and engine.state.pinned_if_whole(key)
+    ]
     for pod in sorted(pods, key=lambda pod: (-pod.priority, pod.meta.created, pod.key)):
         if pod.key in joined or pod.gates or isinstance(simulation.decisions.get(pod.key), Placed):
             continue
-        if (misfit := final_answer(partial(engine.misfit, pod.key), engine.extract)) is not None:
+        if (misfit := final_answer(partial(engine.placer.misfit, pod.key), engine.extract)) is not None:
             simulation.misfits[pod.key] = misfit
             continue
         simulation.misfits.pop(pod.key, None)
         joined.add(pod.key)
-        engine.take("Pod", replace(pod, nominated_node=engine.pinned_node(pod.key)), simulation.now)
+        engine.take("Pod", replace(pod, nominated_node=engine.state.pinned_if_whole(pod.key)), simulation.now)
     return len(joined) > before
 
 

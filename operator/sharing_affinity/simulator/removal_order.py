@@ -22,6 +22,7 @@ from itertools import groupby
 from math import inf
 
 from sharing_affinity.api import Pod
+from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.engine.workloads.removal_order import health, removal_key
 from sharing_affinity.simulator.simulation import Rollout, Simulation
 
@@ -88,7 +89,7 @@ class _Chance:
     ) -> None:
         self._barred_nodes, self._lucky = barred_nodes, lucky
         claims = {pod.key: [(pod.meta.namespace, entry.claim) for entry in pod.claims] for pod in pods}
-        own, pools = set().union(*claims.values()), set(simulation.engine.affinity_pools())
+        own, pools = set().union(*claims.values()), set(affinity_pools(simulation.engine.state))
         staying = set(_shared_devices(simulation, simulation.claims.keys() - own))
         self._devices = {
             key: sorted(d for d in set(_shared_devices(simulation, names)) - staying if d[:2] in pools)

@@ -24,7 +24,7 @@ from sharing_affinity.simulator.simulation import JSON, Simulation
 def play(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:
     """Repack until no plan can take a step. ``settle`` decides on pending pods. Returns whether any moved."""
     engine, before, changed = simulation.engine, len(simulation.moves), False
-    if not engine.options.repack:
+    if not engine.state.options.repack:
         return False
     _end_victims(simulation)
     while True:
@@ -35,16 +35,18 @@ def play(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:
             if not changed:
                 break
             changed = False
-            engine.renew()  # the operator tries its refused pods again after a while
+            engine.state.pending.renew()  # the operator tries its refused pods again after a while
     return len(simulation.moves) > before
 
 
 def _end_victims(simulation: Simulation) -> None:
     """Finish the moves that are under way in the input."""
     pods = simulation.every_pod
-    for plan in (plan for plan in simulation.engine.plans() if plan.repacks):
+    for plan in (plan for plan in simulation.engine.preemption.described() if plan.repacks):
         for victim in (pods[key] for key in plan.victims if pods[key].meta.deleting):
-            replicas = (lineage := lineage_of(victim)) and simulation.engine.workloads.replicas(lineage, 0)
+            replicas = (lineage := lineage_of(victim)) and simulation.engine.state.workloads().replicas(
+                lineage, 0
+            )
             if replicas and len(replicas.live) < replicas.wanted:
                 _move(simulation, victim, plan.pod)
             else:
@@ -74,7 +76,7 @@ def _update(simulation: Simulation, pod: Pod) -> None:
 def _review(simulation: Simulation) -> bool:
     """Send the requests of the plans that repack. Returns whether anything has changed."""
     engine, pods = simulation.engine, simulation.every_pod
-    if not (repacking := {plan.pod for plan in engine.plans() if plan.repacks}):
+    if not (repacking := {plan.pod for plan in engine.preemption.described() if plan.repacks}):
         return False
     review = engine.review_plans(simulation.now)
     orders = [order for order in review.orders if order.pod in repacking]
@@ -84,11 +86,13 @@ def _review(simulation: Simulation) -> bool:
         elif isinstance(order, Evict):
             for victim in order.victims:
                 _move(simulation, pods[victim.namespace, victim.name], order.pod)
-    return bool(orders or review.endings or engine.extract(0) or engine.next_at() <= simulation.now)
+    return bool(
+        orders or review.endings or engine.extract(0) or engine.state.pending.next_at() <= simulation.now
+    )
 
 
 def _move(simulation: Simulation, pod: Pod, waiter: PodKey) -> None:
-    new = simulation.engine.workloads.successor(pod)
+    new = simulation.engine.state.workloads().successor(pod)
     before = {entry.claim: simulation.claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims}
     _update(simulation, replace(pod, meta=replace(pod.meta, deleting=True), evicted=True))
     controller_manager.delete(simulation, pod)

@@ -10,6 +10,8 @@ from typing import Any
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine import Decision, DeviceState, Engine, Placed, PodKey, Reason
+from sharing_affinity.engine.reports.inventory import classes_and_pools
+from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.simulator import mixing, preemption
 from sharing_affinity.simulator.api_server.inventory import EPOCH
@@ -144,13 +146,13 @@ class Simulation:
 
     def keeps_settings(self) -> bool:
         """Whether any pool keeps its setting."""
-        return any(pool.keeps_setting for pool in self.engine.published()[1])
+        return any(pool.keeps_setting for pool in classes_and_pools(self.engine.state)[1])
 
     def as_json(self) -> JSON:
         """The output of ``simulate -o json``."""
         pods = {key: self._pod(key) for key in sorted(self.pods)}
         devices = {(row["driver"], row["pool"], row["device"]): row for row in device_rows(self.engine)}
-        for plan in self.engine.plans():
+        for plan in self.engine.preemption.described():
             # A plan ends when its pod is bound, and a simulation binds no pod.
             if plan.pod in pods and pods[plan.pod]["node"] is None:
                 pods[plan.pod]["plan"] = preemption.plan_fields(plan)
@@ -168,7 +170,7 @@ class Simulation:
                 for key in sorted(self.claims)
             ],
             "devices": list(devices.values()),
-            **({"moves": self.moves} if self.engine.options.repack else {}),
+            **({"moves": self.moves} if self.engine.state.options.repack else {}),
             **({"starts": starts} if self.keeps_settings() else {}),
         }
 
@@ -202,7 +204,7 @@ class Simulation:
         claims = (self.claims.get((pod.meta.namespace, e.claim)) for e in pod.claims if not e.not_needed)
         if pod.node_name and all(claim and (claim.get("status") or {}).get("allocation") for claim in claims):
             return pod.node_name
-        return self.engine.pinned_node(pod.key) or None
+        return self.engine.state.pinned_if_whole(pod.key) or None
 
 
 def elsewhere(node: str) -> str:
@@ -212,7 +214,7 @@ def elsewhere(node: str) -> str:
 def device_rows(engine: Engine) -> list[JSON]:
     """All devices of affinity pools, with state and lock."""
     rows = []
-    for pool in engine.lock_table():
+    for pool in lock_table(engine.state):
         for device in pool.devices:
             # A held device without its pool accepts no new claims, like an Unreconstructable one.
             known = device.state is not DeviceState.UNKNOWN

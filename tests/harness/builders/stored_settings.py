@@ -2,6 +2,7 @@
 
 from harness.builders import objects as o
 from harness.engine.worlds import World
+from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.runtime.reporting.statuses import pool_status
 from sharing_affinity.runtime.reporting.views import view_name
 
@@ -37,5 +38,5 @@ def views_of(world):
             "spec": {"driver": locks.driver, "pool": locks.pool},
             "status": pool_status(locks),
         }
-        for locks in world.engine.lock_table()
+        for locks in lock_table(world.engine.state)
     ]

@@ -10,6 +10,7 @@ from harness.closed_loop import workloads
 from harness.engine.node_groups import Scaling, node_group
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.sharing.placeholders import NAMESPACE, WISH_LABEL
+from sharing_affinity.engine.features.node_groups.fleet import fleet_of
 
 TIMEOUT = 60
 CUTOFF = -10
@@ -64,7 +65,7 @@ class Autoscaled(Scaling):
         """Steer, bind the ask pods or add their nodes, and remove the nodes that nothing keeps."""
         self.round(plan := self.plan())
         before = Purchase(zones=frozenset(self.scene().zones.values()), entries=len(self.log))
-        for pod in self.engine.fleet("nics", NAMESPACE).asks:
+        for pod in fleet_of(self.engine.handle, self.engine.node_groups, "nics", NAMESPACE, 0.0).asks:
             if not pod.node_name and (zones := zones_of(pod.node_affinity)):
                 if not (node := self._node_for(pod, zones)):
                     node = self._buy(pod, zones[0], plan, before)

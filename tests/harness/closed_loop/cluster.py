@@ -317,7 +317,7 @@ class Cluster(Paced, Autoscaled):
         self.extract()
         self.count_budgets()
         self.schedule()
-        evicting = {plan.pod[1]: plan for plan in self.engine.plans() if plan.evicts}
+        evicting = {plan.pod[1]: plan for plan in self.engine.preemption.described() if plan.evicts}
         self.postponed = False
         self.take_planning_steps(self._note_plans)
         review = self.take_review()
@@ -334,17 +334,17 @@ class Cluster(Paced, Autoscaled):
         for name in (one.pod[1] for one in placed if not one.victims):
             if name in self.waiting() and not self.asks_of[name].gang:
                 self.log.append(("refuse", name))
-        for notice in self.engine.notices():
+        for notice in self.engine.state.pop_notices():
             self.events.append((notice.reason, notice.name, notice.message))
             if "may evict again" in notice.message:
                 self._note_failure(evicting[notice.name])
-        is_due = self.postponed or self.engine.next_at() <= self.now
+        is_due = self.postponed or self.engine.state.pending.next_at() <= self.now
         return orders or decided or bound or self.engine.extract(0) or is_due
 
     def until_plans_are_stored(self):
         """Give a busy operator the turns in which it stores its new plans for evictions."""
         for _ in range(4):
-            if all(self._is_stored(plan) for plan in self.engine.plans() if plan.evicts):
+            if all(self._is_stored(plan) for plan in self.engine.preemption.described() if plan.evicts):
                 return
             self.turn()
 
@@ -376,7 +376,7 @@ class Cluster(Paced, Autoscaled):
             raise Broken("no device is locked beyond a lock limit", self.log[-1])
 
     def _note_plans(self):
-        for plan in self.engine.plans():
+        for plan in self.engine.preemption.described():
             if ("close", plan.pod[1], plan.since) not in self.log:
                 self.log.append(("close", plan.pod[1], plan.since))
                 self.on_plan(self, plan)
@@ -393,7 +393,7 @@ class Cluster(Paced, Autoscaled):
         """
         priority = self.asks_of[plan.pod[1]].priority
         there = {entry[1] for entry in self.log if entry[0] in ("allocate", "bind") and entry[2] == plan.node}
-        there |= {other.pod[1] for other in self.engine.plans() if other.node == plan.node}
+        there |= {other.pod[1] for other in self.engine.preemption.described() if other.node == plan.node}
         since = self.log[self.log.index(("close", plan.pod[1], plan.since)) :]
         cleared = {entry[1].rpartition("-")[0] for entry in since if entry[0] == "clear"}
         higher = (pod for pod in there if self.born[pod][1] > priority)

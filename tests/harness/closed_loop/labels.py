@@ -39,7 +39,7 @@ class Labelling(Restarting):
 
 def _could_join(cluster, pod):
     scene = predictions.with_coming_pods(cluster, pod)
-    closed = {device[1:] for plan in cluster.engine.plans() for device in plan.devices}
+    closed = {device[1:] for plan in cluster.engine.preemption.described() for device in plan.devices}
     return not scene.asks[pod].gang and any(
         scene.fits([pod], node, [device])
         for node, device in scene.locked() - closed

@@ -82,7 +82,7 @@ AT_REST = (of_steering, of_added_nodes, of_waiting_pods)
 def of_scale_up(cluster):
     """Each planned node holds its pods, and no node can be spared. With the nodes, all of these pods run."""
     for _ in range(100):  # a plan leaves out the pods that a slow operator has not answered yet
-        if not cluster.engine.undecided() or not cluster.turn():
+        if not tuple(cluster.engine.state.pending.unanswered()) or not cluster.turn():
             break
     scene, needs = cluster.scene(), cluster.plan().groups["nics"]
     # Of a kind of node that the group has not had, the plan asks for one, and promises nothing.

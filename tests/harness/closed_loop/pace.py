@@ -6,6 +6,7 @@ slice, and then rest in proportion to their share.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import NamedTuple
 
 from sharing_affinity.engine.types import Review
@@ -40,15 +41,19 @@ class Paced:
 
     def take_planning_steps(self, after_step):
         engine = self.engine
-        if self._is_behind() and engine.judge_rollouts_at() <= self.now:
-            share = plan_turns.VERDICTS_SHARE if engine.undecided() else plan_turns.BESIDE_RETRIES_SHARE
-            self._slice(engine.judge_rollouts, share, 1.0)
+        if self._is_behind() and engine.rollouts.stalls.owed_at() <= self.now:
+            share = (
+                plan_turns.VERDICTS_SHARE
+                if tuple(engine.state.pending.unanswered())
+                else plan_turns.BESIDE_RETRIES_SHARE
+            )
+            self._slice(partial(engine.rollouts.stalls.review, only_owed=True), share, 1.0)
         self._slice(engine.plan, plan_turns.BEHIND_SHARE, plan_turns.PLANNING_SHARE, after_step)
         after_step()
 
     def take_review(self):
         def review(now, step):
-            if self.engine.plans():
+            if self.engine.preemption.described():
                 step()
             return self.engine.review_plans(now)
 
@@ -79,7 +84,7 @@ class Paced:
         return result
 
     def _is_behind(self):
-        return any(self.pace) and self.engine.next_at() <= self.now
+        return any(self.pace) and self.engine.state.pending.next_at() <= self.now
 
     def _spend(self, seconds):
         self.now += seconds

@@ -12,6 +12,10 @@ from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 from sharing_affinity.commands import capacity
 from sharing_affinity.commands.explain import explanation
 from sharing_affinity.engine.adoption.replay import replay
+from sharing_affinity.engine.evaluations import at_once
+from sharing_affinity.engine.features.drains import DrainSearch
+from sharing_affinity.engine.reports.inventory import inventory
+from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.simulator import foresight, offline
 from sharing_affinity.simulator.files.documents import Document
 
@@ -25,7 +29,10 @@ def of_lock_plan(cluster, plan):
     """The waiter fits once the plan's holders are gone, and each of them has to go."""
     waiter, scene = plan.pod[1], with_coming_pods(cluster, plan.pod[1])
     ask, devices = scene.asks[waiter], {device for _, _, device in plan.devices}
-    doomed = {*scene.ending, *(name for other in cluster.engine.plans() for _, name in other.victims)}
+    doomed = {
+        *scene.ending,
+        *(name for other in cluster.engine.preemption.described() for _, name in other.victims),
+    }
     victims, preempted = {name for _, name in plan.victims}, {name for _, name in plan.preempted}
     ranked = preempted if plan.repacks else victims | preempted
     require(all(scene.asks[pod].priority < ask.priority for pod in ranked), "victims rank lower")
@@ -53,7 +60,9 @@ def of_lock_plan(cluster, plan):
 def with_coming_pods(cluster, waiter):
     """A pod counts on its node as soon as it has devices there, or holders are evicted for it."""
     scene = cluster.scene()
-    scene.where.update((plan.pod[1], plan.node) for plan in cluster.engine.plans() if plan.evicts)
+    scene.where.update(
+        (plan.pod[1], plan.node) for plan in cluster.engine.preemption.described() if plan.evicts
+    )
     for pod in cluster.waiting():
         for claim, want in scene.asks[pod].claims(pod).items():
             users = [user["name"] for user in cluster.status_of(claim).get("reservedFor", ())]
@@ -99,7 +108,7 @@ def _could_preempt(cluster, waiter):
     for node in scene.zones.keys() - cluster.drained:
         here = lower.intersection(scene.pods_on(node))
         able = sorted(filter(is_evictable, here))
-        rivals = (p for p in cluster.engine.plans() if p.node == node and p.pod[1] != waiter)
+        rivals = (p for p in cluster.engine.preemption.described() if p.node == node and p.pod[1] != waiter)
         taken = {d for p in rivals if scene.asks[p.pod[1]].priority >= ask.priority for _, _, d in p.devices}
         for victims in (some for size in range(len(able), -1, -1) for some in combinations(able, size)):
             after = scene.without(victims, ask.claims(waiter))
@@ -111,7 +120,7 @@ def _could_preempt(cluster, waiter):
 
 def of_drains(cluster):
     """The first drain that `capacity` suggests moves each pod to the node that it names."""
-    for drain in cluster.engine.drains(cluster.now).drains[:1]:
+    for drain in DrainSearch(cluster.engine.preemption.plans, cluster.now, repacking=False).run().drains[:1]:
         played = cluster.fork(autoscaling=False)
         cordon = cordon_of(DeviceName(*drain.device.id), "resource.k8s.io/v1")
         played.show({**cordon, "metadata": o.meta(cordon["metadata"]["name"])})
@@ -140,7 +149,7 @@ def of_commands(cluster):
     require(waiting == [*nodes.values()].count(None), "capacity agrees with simulate", report, nodes)
     warned = {
         effect.name.partition("/")[2]
-        for effect in replay(simulation.engine.inventory(), (), [o.DRIVER]).effects
+        for effect in replay(inventory(simulation.engine.state), (), [o.DRIVER]).effects
         if effect.kind == "pod"
     }
     keyless = {pod for pod in pods if not all(want.subnet for want in cluster.asks_of[pod].wants)}
@@ -168,7 +177,7 @@ def _played_at_once(cluster, *, decisions_first=False):
     would only estimate what the pending pods need.
     """
     played = cluster.fork(autoscaling=False)
-    played.engine._read_pending_pods()
+    played.engine.placer.read_pending_pods(played.engine.extract)
     played.obey = lambda order: None
     if decisions_first:
         played.defers_preemption = True
@@ -185,21 +194,30 @@ def of_questions(cluster):
 
     def answers():
         return (
-            [(offline.decide(engine, key, now - offline.EPOCH), engine.misfit(key)) for key in engine.pods()],
-            [engine.explain(key, now) for key in engine.pods()],
-            engine.scale_up_at_once(now),
-            [(one.device.id, one.moves) for one in engine.drains(now).drains],
-            [(one.device.id, one.moves) for one in engine.drains(now, repacking=True).drains],
+            [
+                (offline.decide(engine, key, now - offline.EPOCH), engine.placer.misfit(key))
+                for key in engine.state.pending.in_order()
+            ],
+            [engine.explain(key, now) for key in engine.state.pending.in_order()],
+            at_once(engine.node_planner.plan(now)),
+            [
+                (one.device.id, one.moves)
+                for one in DrainSearch(engine.preemption.plans, now, repacking=False).run().drains
+            ],
+            [
+                (one.device.id, one.moves)
+                for one in DrainSearch(engine.preemption.plans, now, repacking=True).run().drains
+            ],
             engine.deallocations(now),
         )
 
     def state():
         return (
             memory.fingerprint(engine),
-            engine.lock_table(),
-            engine.plans(),
-            engine.waiting(),
-            engine.assumed(),
+            lock_table(engine.state),
+            engine.preemption.described(),
+            engine.state.pending.reasons(),
+            tuple(engine.state.assumed),
         )
 
     cluster.extract()  # a busy operator may have evaluations left

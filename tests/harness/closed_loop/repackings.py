@@ -18,7 +18,7 @@ from sharing_affinity.simulator.files.documents import Document
 def could_repack(cluster, waiter):
     """Whether the holders of one device fit on other locks in any order, and then the waiter does."""
     scene = predictions.with_coming_pods(cluster, waiter)
-    lasting = (plan for plan in cluster.engine.plans() if plan.evicts or plan.pod[1] != waiter)
+    lasting = (plan for plan in cluster.engine.preemption.described() if plan.evicts or plan.pod[1] != waiter)
     ask, closed = scene.asks[waiter], {device[1:] for plan in lasting for device in plan.devices}
     if scene.headroom(ask.namespace) <= 0:
         return False

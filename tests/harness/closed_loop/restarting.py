@@ -132,7 +132,7 @@ class Restarting(Watched, _Journal):
         """A process takes over that has watched all the time, and has decided nothing."""
         self.log.append(("standby", ""))
         standby = Engine(self.options)
-        standby.workloads.objects.on_demand = True
+        standby.state.workload_objects.on_demand = True
         for event, now in self.journal:
             standby.observe(event, now)
             while standby.extract(100):
@@ -140,7 +140,7 @@ class Restarting(Watched, _Journal):
             standby.settle()
         self.fail_over()
         self.engine = standby
-        standby.renew()
+        standby.state.pending.renew()
         standby.resume_plans(self.now)
 
     def start_new_process(self, downtime=0):

@@ -20,7 +20,7 @@ class Reading:
     def __init__(self, *args, **options):
         super().__init__(*args, **options)
         self.reads, self.forbidden = [], set()
-        self.engine.workloads.objects.on_demand = True
+        self.engine.state.workload_objects.on_demand = True
 
     def show(self, *raws):
         unwatched = [raw for raw in raws if raw["kind"] in KINDS]
@@ -33,14 +33,14 @@ class Reading:
         everything = self.objects
         self.objects = {key: raw for key, raw in everything.items() if key[0] not in KINDS}
         fresh, self.objects = super().restarted(), everything
-        fresh.engine.workloads.objects.on_demand = True
+        fresh.engine.state.workload_objects.on_demand = True
         return fresh
 
     def turn(self):
         return any([super().turn(), self.read()])
 
     def read(self):
-        known = self.engine.workloads.objects
+        known = self.engine.state.workload_objects
         if refs := known.most_wanted(100):
             self.reads += refs
             stored = self.objects | {
@@ -67,7 +67,7 @@ class Watched(Reading):
         return [pod for pod, own in self.asks_of.items() if own == ask and pod not in self.ends_at]
 
     def plan_of(self, waiter):
-        return next((plan for plan in self.engine.plans() if plan.pod[1] == waiter), None)
+        return next((plan for plan in self.engine.preemption.described() if plan.pod[1] == waiter), None)
 
     # Input.
 
@@ -142,7 +142,7 @@ class Watched(Reading):
 
     def _note_plans(self):
         """Note the workloads and nodes that a new plan counts on, and the workloads that are on one node."""
-        for plan in self.engine.plans():
+        for plan in self.engine.preemption.described():
             if plan.evicts and (plan.pod, plan.since) not in self.stakes:
                 moved = {self.asks_of[name] for _, name in plan.victims if plan.repacks}
                 subnets = {want.subnet for ask in moved for want in ask.wants}

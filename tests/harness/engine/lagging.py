@@ -69,13 +69,13 @@ class Lagging:
         releases = self.engine.deallocations(self.now) if self.releasing else ()
         for release in releases:
             self._release(release)
-        for uid in (withdrawn := self.engine.withdrawn()):
+        for uid in (withdrawn := self.engine.state.pop_withdrawn()):
             self.engine.forget(uid)
-        for step in self.engine.follow_ups(self.now):
+        for step in self.engine.follow_ups.due(self.now):
             if step.step is Step.UNGUARD:
                 claim = self.objects["ResourceClaim", step.namespace, step.name]
                 self.set_consumers(claim, *marks.stood_for(claim["status"]["reservedFor"]))
-        for key in self.engine.old_records().values():
+        for key in self.engine.state.old_records().values():
             self._annotate(self.objects["ResourceClaim", *key], None)
         return more or releases or withdrawn
 

@@ -2,12 +2,13 @@
 
 from itertools import chain
 
-from sharing_affinity.engine.audit import misplaced_steps
+from sharing_affinity.engine.audit import audit, misplaced_steps
+from sharing_affinity.engine.reports.inventory import inventory
 
 
 def fingerprint(engine):
     """All derived state as one value. Engines that know the same objects have equal fingerprints."""
-    state = engine._state
+    state = engine.state
     holders = [(device, _held(state.ledger.occupancy(device))) for device in sorted(state.ledger.devices())]
     pools = [_published(pool) for _, pool in sorted(state.pools.items())]
     return holders, pools, sorted(state.usage.placements().items()), state.pending.keys()
@@ -28,16 +29,16 @@ def _published(pool):
 
 def differences(engine, claims, version=""):
     """The lines of an audit against this list of claims."""
-    return tuple(chain.from_iterable(engine.audit_steps(claims, version)))
+    return tuple(chain.from_iterable(audit(engine.state, claims, version)))
 
 
 def rebuild(engine):
     """Derive all holders again from the observed claims."""
-    for _ in engine.rebuild_steps():
+    for _ in engine.state.rederive_steps():
         pass
 
 
 def misplaced(engine):
     """The notices for bound pods whose claim is allocated for another node."""
-    known = engine.inventory()
+    known = inventory(engine.state)
     return list(chain.from_iterable(misplaced_steps(dict(known.setting)["Node"], known.claims, known.pods)))

@@ -10,6 +10,7 @@ from harness.engine.preempting import Preempting
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.sharing.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL, Placeholders
 from sharing_affinity.engine.evaluations import at_once
+from sharing_affinity.engine.features.node_groups.fleet import fleet_of
 from sharing_affinity.engine.features.node_groups.steering import Steering
 from sharing_affinity.runtime.scaling.group_status import group_status
 
@@ -73,7 +74,7 @@ class Scaling(Preempting):
         self.remove(name)
 
     def plan(self):
-        return at_once(self.engine.scale_up(self.now, self.steering.resting(self.now), NAMESPACE))
+        return at_once(self.engine.node_planner.plan(self.now, self.steering.resting(self.now), NAMESPACE))
 
     def wishes(self, group="nics"):
         return [need.wish for need in self.plan().groups[group].nodes]
@@ -104,7 +105,7 @@ class Scaling(Preempting):
 
     def round(self, plan=None):
         """Carry out the orders of one review, with a new plan unless one is given."""
-        fleet = self.engine.fleet(self.group, NAMESPACE, self.now)
+        fleet = fleet_of(self.engine.handle, self.engine.node_groups, self.group, NAMESPACE, self.now)
         orders = self.steering.review(fleet, plan or self.plan(), self.now)
         for pod in orders.delete:
             self.writes.append(("delete", pod.meta.name))

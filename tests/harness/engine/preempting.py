@@ -8,6 +8,7 @@ from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.reasons import PREEMPTION
 from sharing_affinity.api.stored.plans import storing
 from sharing_affinity.engine import Placed
+from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.engine.types import LockPreemption, StorePlan
 
 
@@ -57,7 +58,7 @@ class Preempting(World):
 
     def closed(self):
         """Each closed device, with its waiter."""
-        rows = (row for table in self.engine.lock_table() for row in table.devices)
+        rows = (row for table in lock_table(self.engine.state) for row in table.devices)
         return {row.device: row.closed_for[1] for row in rows if row.closed_for}
 
     def end(self, name, namespace="default"):
@@ -90,8 +91,10 @@ class Preempting(World):
         orders = self.engine.review_plans(self.now).orders
         for order in orders if obey else ():
             self.obey(order)
-        self.events += [(notice.reason, notice.name, notice.message) for notice in self.engine.notices()]
-        return orders or decided or self.engine.extract(0) or self.engine.next_at() <= self.now
+        self.events += [
+            (notice.reason, notice.name, notice.message) for notice in self.engine.state.pop_notices()
+        ]
+        return orders or decided or self.engine.extract(0) or self.engine.state.pending.next_at() <= self.now
 
     def bind(self, placed):
         self.change(placed.pod, "spec", nodeName=placed.node)

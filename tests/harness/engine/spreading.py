@@ -40,7 +40,7 @@ class Gpus(Zones):
 
     def waiting_after_all_turns(self, names):
         self.turns()
-        return [name for name in names if not self.engine.pinned_node(("default", name))]
+        return [name for name in names if not self.engine.state.pinned_if_whole(("default", name))]
 
     def crowds(self):
         return sorted(self.claims.values(), reverse=True)

@@ -4,6 +4,7 @@ from harness.builders import objects as o
 from harness.engine.placements import HOST, ZONE, Zones
 from harness.engine.worlds import devices
 from sharing_affinity.engine import Applied
+from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.runtime.reporting.statuses import pool_status
 
 
@@ -58,7 +59,7 @@ class Warm(Zones):
         """The last settings that people see, by device."""
         return {
             f"{pool.pool}/{row.device}": ",".join(value for _, value in row.last_setting)
-            for pool in self.engine.lock_table()
+            for pool in lock_table(self.engine.state)
             for row in pool.devices
             if row.last_setting
         }
@@ -72,7 +73,7 @@ class Warm(Zones):
                 "spec": {"driver": pool.driver, "pool": pool.pool},
                 "status": pool_status(pool),
             }
-            for pool in self.engine.lock_table()
+            for pool in lock_table(self.engine.state)
         ]
 
     def restart(self, views):

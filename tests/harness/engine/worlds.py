@@ -23,6 +23,7 @@ from sharing_affinity.engine import (
     Reason,
     Unplaced,
 )
+from sharing_affinity.engine.reports.lock_table import lock_table
 
 JSON = dict[str, Any]
 
@@ -173,7 +174,7 @@ class World:
         return fresh
 
     def lock(self, device: str, pool: str = "node-a") -> DeviceLock:
-        for table in self.engine.lock_table():
+        for table in lock_table(self.engine.state):
             for row in table.devices:
                 if (table.pool, row.device) == (pool, device):
                     return row
@@ -183,7 +184,7 @@ class World:
         """``device: state`` or ``device: keys`` of every device that is not clean."""
         return {
             row.device: ",".join(f"{k}={v}" for k, v in row.keys) or row.state.value
-            for table in self.engine.lock_table()
+            for table in lock_table(self.engine.state)
             for row in table.devices
             if row.state.value != "Clean"
         }

@@ -38,7 +38,7 @@ class PacedController(Controller):
         super().__init__(engine, **parts)
         self._recorder, self._conditions = parts["recorder"], parts["conditions"]
         self._table = {one: getattr(durations, one) for one in {*dir(durations)} - _UNSCALED if one.isupper()}
-        self._flags = {name: getattr(engine.options, name) for name in _SCALED_OPTIONS}
+        self._flags = {name: getattr(engine.state.options, name) for name in _SCALED_OPTIONS}
         self._beats, self._empty_at = [], dict.fromkeys(_MOST_BEHIND, 0)
         self._keeps_up = asyncio.Event()
 
@@ -70,16 +70,16 @@ class PacedController(Controller):
         for name, seconds in self._table.items():
             setattr(durations, name, scaled(seconds, self._beats, now))
         for name, seconds in self._flags.items():
-            object.__setattr__(self._engine.options, name, scaled(seconds, self._beats, now))
+            object.__setattr__(self._engine.state.options, name, scaled(seconds, self._beats, now))
 
     def _queues(self, due):
         """Tell for each queue whether it has work left."""
         conditions, now = self._conditions, time.monotonic()
         return {
             "changes": self._items,
-            "pods": self._engine.next_at() <= due,
+            "pods": self._engine.state.pending.next_at() <= due,
             "plans": self._plan_turns._is_cut_short,
-            "verdicts": self._engine.judge_rollouts_at() <= due,
+            "verdicts": self._engine.rollouts.stalls.owed_at() <= due,
             "conditions": any(conditions._pods[pod].due <= now for pod in conditions._open),
             "events": self._recorder._queue,
         }

@@ -71,7 +71,7 @@ class Loops:
         self.objects, self.lead, self.metrics = {}, Lead(leading=leading), Metrics()
         self.client = client = Agreeing(self.objects)
         self.engine, self._pacer = Engine(options), Pacer(1000, 1000, clock=now)
-        self.engine.workloads.objects.on_demand = True
+        self.engine.state.workload_objects.on_demand = True
         offset, serial = START - now(), itertools.count()
         shared = {"pacer": self._pacer, "wall": self._wall}
         self._writers = {

@@ -242,14 +242,15 @@ def at_rest(site: Site, workload: Workload, kubeconfig: Path) -> bool:
         for raw in found["items"]:
             engine.observe(Applied({**raw, "kind": kind, "apiVersion": found["apiVersion"]}), time.time())
     for _ in range(3):
-        for pod in engine.pods():
+        for pod in engine.state.pending.in_order():
             engine.decide(pod, time.time(), lambda: "")
         while engine.extract(100):
             pass
         engine.settle()
     share = "00000000-0000-4000-8000-000000000000"
     return not any(
-        isinstance(engine.decide(pod, time.time(), lambda: share), Placed) for pod in engine.pods()
+        isinstance(engine.decide(pod, time.time(), lambda: share), Placed)
+        for pod in engine.state.pending.in_order()
     )
 
 

@@ -15,6 +15,7 @@ from sharing_affinity.engine.features.repacking.moving import Moving
 from sharing_affinity.engine.features.repacking.phases import Phase
 from sharing_affinity.engine.features.repacking.planner import RepackPlanner
 from sharing_affinity.engine.features.repacking.repacker import Repacker
+from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.engine.types import Evict
 from sharing_affinity.runtime.plan_turns import PlanTurns
 
@@ -36,7 +37,7 @@ def refuse_all(cluster):
 
 
 def phases(engine, now):
-    return [phase for one in engine._preemption.plans.active if (phase := one.phase(now)) is not Phase.DONE]
+    return [phase for one in engine.preemption.plans.active if (phase := one.phase(now)) is not Phase.DONE]
 
 
 @controllers
@@ -95,7 +96,7 @@ def test_after_a_failed_move_the_replacement_gets_its_old_device_before_any_pend
         cluster.wait(TICK)
     assert outcome(cluster) == (1, ["urgent", "waiter", "waiter"])
     assert cluster.nodes_of(ask_of(cluster)) == [HOME]
-    assert not any(row.closed_for for table in cluster.engine.lock_table() for row in table.devices)
+    assert not any(row.closed_for for table in lock_table(cluster.engine.state) for row in table.devices)
 
 
 def test_a_replacement_that_can_return_to_its_old_device_causes_no_further_eviction():
@@ -190,7 +191,7 @@ def test_a_change_of_the_second_workload_stops_the_moves(change, moves):
 def test_a_workload_change_between_the_plan_and_its_first_eviction_stops_the_move(change):
     cluster = pair()
     cluster.deploy(WAITER)
-    while not cluster.engine.plans():
+    while not cluster.engine.preemption.described():
         cluster.turn()
     change(cluster, *cluster.pods_of(WEB))
     cluster.now += 0.1
@@ -220,7 +221,7 @@ def test_two_repacking_plans_never_move_pods_of_the_same_workload():
     cluster.obey = lambda order: None
     cluster.deploy(WAITER._replace(zone="a"))
     start(cluster, Ask("second", (Want("x"),), zone="b"))
-    assert len(cluster.engine.plans()) == 1
+    assert len(cluster.engine.preemption.described()) == 1
 
 
 @pytest.mark.parametrize("replicas", [5, 7])
@@ -330,7 +331,7 @@ def test_the_search_for_devices_to_empty_can_pause_and_still_finds_the_move(monk
     refuse_all(cluster)
     while not looked:
         cluster.engine.plan(cluster.now, iter((True, False)).__next__)
-    assert (len(looked), cluster.engine.expects_plans()) == (1, True)
+    assert (len(looked), cluster.engine.state.has_busy_feature()) == (1, True)
     cluster.run()
     assert outcome(cluster) == (1, [])
 
@@ -346,8 +347,8 @@ def test_an_internal_error_ends_the_repacking_plan_and_the_replica_still_returns
     monkeypatch.setattr(Moving, "simulate_moves", broken)
     cluster.fail_over()
     (error,) = PlanTurns(lambda: 0.0).take(cluster.engine, cluster.now).errors
-    assert (type(error), cluster.engine.plans()) == (KeyError, ())
-    assert "internal error" in cluster.engine.notices()[-1].message
+    assert (type(error), cluster.engine.preemption.described()) == (KeyError, ())
+    assert "internal error" in cluster.engine.state.pop_notices()[-1].message
     assert outcome(cluster) == (1, ["waiter"])
 
 

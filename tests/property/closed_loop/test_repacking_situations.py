@@ -28,7 +28,7 @@ def test_a_device_is_emptied_one_replica_at_a_time_whatever_the_priorities(contr
     start(cluster, WAITER._replace(priority=priority, preempts=False))
     assert len(cluster.ends_at) == 1
     assert outcome(cluster) == (2, [])
-    assert cluster.engine.plans() == ()
+    assert cluster.engine.preemption.described() == ()
 
 
 def test_nothing_moves_while_no_pod_waits_for_a_lock():
@@ -72,7 +72,7 @@ def test_other_pods_cannot_take_the_room_reserved_for_a_moved_replica(rival):
 def test_a_replacement_whose_cpu_is_taken_returns_to_its_device():
     cluster = spread(WEB._replace(controller="StatefulSet", grace=25))
     start(cluster, WAITER._replace(cpu=0))
-    (plan,) = cluster.engine.plans()
+    (plan,) = cluster.engine.preemption.described()
     for node in cluster.named("Node").keys() - {plan.node}:
         cluster.put(cluster.create(Ask("batch", cpu=6, controller="")), node)
     cluster.wait(5 * TICK)
@@ -93,7 +93,7 @@ def test_a_replacement_that_does_not_become_ready_stops_the_plan():
     start(cluster, WAITER)
     assert outcome(cluster) == (1, ["waiter"])
     assert "a replacement has not become ready" in reopened(cluster)[0]
-    assert cluster.engine.plans() == ()
+    assert cluster.engine.preemption.described() == ()
 
 
 def test_a_controller_that_creates_no_replacement_loses_only_one_pod_to_repacking():
@@ -124,7 +124,7 @@ def test_a_new_leader_continues_repacking_and_repeats_no_move(ticks):
 def test_a_repacking_plan_survives_while_the_destination_pools_are_briefly_missing():
     cluster = spread()
     start(cluster, WAITER)
-    for node in cluster.named("Node").keys() - {cluster.engine.plans()[0].node}:
+    for node in cluster.named("Node").keys() - {cluster.engine.preemption.described()[0].node}:
         cluster.hide(node, 2 * TICK)
     assert (outcome(cluster), reopened(cluster)) == ((2, []), [])
 
@@ -173,9 +173,9 @@ def test_an_operator_without_repacking_ends_a_stored_plan_that_repacks():
     (preemptor,) = start(cluster, WAITER)
     plain = Cluster(ONE_DEVICE, "evict")
     plain.show(*cluster.objects.values())
-    assert [plan.pod[1] for plan in plain.engine.plans()] == [preemptor]
+    assert [plan.pod[1] for plan in plain.engine.preemption.described()] == [preemptor]
     review = plain.engine.review_plans(cluster.now)
-    assert (review.endings, plain.engine.plans()) == (("unfit",), ())
+    assert (review.endings, plain.engine.preemption.described()) == (("unfit",), ())
     assert {order.pod[1] for order in review.orders} == {preemptor}
     assert storing(review.orders[0].plan, "")["status"]["conditions"][0]["reason"] == "EvictedBefore"
 

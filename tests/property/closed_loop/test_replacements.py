@@ -13,6 +13,7 @@ from harness.closed_loop.workloads import Ask, Tenancy, Want
 from harness.plugins.sizes import first
 
 from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
+from sharing_affinity.engine.reports.capacity import limit_uses
 
 TEAMS = ("default", "blue")
 
@@ -82,7 +83,9 @@ def test_replicas_are_replaced_although_other_pods_wait_at_the_namespace_lock_li
         cluster.wait(120)
         assert {ask: len(running(cluster, ask)) for ask in services} == services
         assert set(cluster.waiting()) == pending
-        counted = {use.namespace: use.devices for use in cluster.engine.limit_uses(o.DRIVER, cluster.now)}
+        counted = {
+            use.namespace: use.devices for use in limit_uses(cluster.engine.state, o.DRIVER, cluster.now)
+        }
         assert counted == {team: tenancy.limit - cluster.scene().headroom(team) for team in TEAMS}
 
 

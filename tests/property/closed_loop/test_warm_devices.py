@@ -8,6 +8,8 @@ from harness.closed_loop.history import History
 from harness.closed_loop.restarts import Restarts
 from harness.closed_loop.situations import WAITER, WEB, outcome, spread, start
 
+from sharing_affinity.engine.reports.lock_table import lock_table
+
 
 @pytest.fixture
 def keeps_setting(monkeypatch):
@@ -29,7 +31,7 @@ def test_predictions_hold_in_random_histories_for_a_driver_that_keeps_its_settin
     for seed in seeds:
         history = kind(seed)
         assert not [*map(str, history.play())], seed
-        assert all(pool.extractors_hash for pool in history.cluster.engine.lock_table() if pool.status)
+        assert all(pool.extractors_hash for pool in lock_table(history.cluster.engine.state) if pool.status)
 
 
 @pytest.mark.parametrize("controller", ["ReplicaSet", "StatefulSet"])

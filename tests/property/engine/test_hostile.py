@@ -12,6 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sharing_affinity.engine import Applied, Placed
+from sharing_affinity.engine.reports.lock_table import lock_table
 
 JSON = dict[str, Any]
 GARBAGE: st.SearchStrategy[Any] = st.recursive(
@@ -114,10 +115,10 @@ def test_an_invalid_object_raises_no_error_and_does_not_affect_other_pods(data: 
         bad = replaced(raw, path, data.draw(GARBAGE))
         w.engine.observe(Applied(bad), w.now)
     w.extract()
-    for key in w.engine.pods():
+    for key in w.engine.state.pending.in_order():
         w.engine.decide(key, w.now, w.new_uuid)
     w.engine.deallocations(w.now)
-    w.engine.lock_table()
+    lock_table(w.engine.state)
     memory.misplaced(w.engine)
     memory.rebuild(w.engine)
     w.extract()

@@ -41,6 +41,7 @@ from sharing_affinity.engine import (
     Unplaced,
 )
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
+from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.engine.state.devices.device_index import DeviceIndex, NotReady
 from sharing_affinity.engine.state.devices.fill import Fill
 
@@ -160,7 +161,7 @@ class ClusterLife(RuleBasedStateMachine):
         """Update the gauges as the operator does: count only the pools that the changes name."""
         for pool in changes.pools:
             self.numbers.pop(pool, None)
-            self.numbers.update(numbers(self.engine.lock_table([pool])))
+            self.numbers.update(numbers(lock_table(self.engine.state, [pool])))
 
     # --- what happens ---
 
@@ -208,10 +209,10 @@ class ClusterLife(RuleBasedStateMachine):
     def catch_up(self) -> None:
         self.deliver_all()
 
-    @precondition(lambda self: self.engine.pods())
+    @precondition(lambda self: self.engine.state.pending.in_order())
     @rule(data=st.data())
     def decide(self, data: st.DataObject) -> None:
-        self.decide_on(data.draw(st.sampled_from(self.engine.pods())))
+        self.decide_on(data.draw(st.sampled_from(self.engine.state.pending.in_order())))
 
     def decide_on(self, key: tuple[str, str]) -> None:
         decision = decide(self.engine, key, self.now, self.new_uuid)
@@ -279,7 +280,7 @@ class ClusterLife(RuleBasedStateMachine):
             self.engine.observe(Applied(raw), self.now)
         self.delivered = dict(self.stored)
         self.extract()
-        self.numbers = numbers(self.engine.lock_table())
+        self.numbers = numbers(lock_table(self.engine.state))
 
     def is_stale(self, write: ClaimWrite) -> bool:
         """Whether the claim has changed since the decision."""
@@ -382,9 +383,9 @@ class ClusterLife(RuleBasedStateMachine):
         if self.queues or self.writes or self.lost or not hasattr(self, "engine"):
             return
         self.extract()
-        assert not self.engine.assumed()
+        assert not tuple(self.engine.state.assumed)
         fresh = Engine(self.options, EXTRACTIONS, SELECTORS)
-        old = self.engine.old_records()
+        old = self.engine.state.old_records()
         for raw in self.stored.values():
             if raw["metadata"]["uid"] in old:
                 # This engine has seen the end of the write; the fresh one would have to ask.
@@ -400,13 +401,13 @@ class ClusterLife(RuleBasedStateMachine):
     def numbers_equal_a_recount(self) -> None:
         if hasattr(self, "engine"):
             self.take(self.engine.settle())
-            assert self.numbers == numbers(self.engine.lock_table())
+            assert self.numbers == numbers(lock_table(self.engine.state))
 
     @invariant()
     def indexes_are_what_the_pools_say(self) -> None:
         if not hasattr(self, "engine"):
             return
-        state = self.engine._state
+        state = self.engine.state
         for key, entry in state.device_index._entries.items():
             fresh = DeviceIndex(state.pools, state.ledger, SELECTORS, 1 << 20, state.last_settings)
             for index in (state.device_index, fresh):
@@ -422,7 +423,7 @@ class ClusterLife(RuleBasedStateMachine):
     def the_fill_of_nodes_equals_a_recount(self) -> None:
         if not hasattr(self, "engine"):
             return
-        state = self.engine._state
+        state = self.engine.state
         fresh = Fill(state.nodes, state.pool_cache, state.ledger)
         for name, node in state.nodes.items():
             fresh.node_changed(name, None, node)
@@ -446,7 +447,7 @@ class ClusterLife(RuleBasedStateMachine):
         subnet = configs[0]["opaque"]["parameters"]["subnetID"]
         wanted = pod["spec"].get("nodeSelector", {}).get("kubernetes.io/hostname")
         holds = list(self.holds(self.delivered))
-        waiting = set(self.engine.assumed())
+        waiting = set(self.engine.state.assumed)
         seen = {
             r["metadata"]["uid"]
             for (k, _), r in self.delivered.items()
@@ -454,7 +455,7 @@ class ClusterLife(RuleBasedStateMachine):
         }
         for uid in waiting - seen:
             holds += self._assumed_holds(uid)
-        for uid, (_, claim) in self.engine.unsettled().items():
+        for uid, (_, claim) in self.engine.state.unsettled().items():
             if uid not in waiting | seen:
                 holds += self._recorded_holds(self.delivered[("ResourceClaim", claim)])
         return any(
@@ -464,7 +465,7 @@ class ClusterLife(RuleBasedStateMachine):
         )
 
     def _assumed_holds(self, uid: str) -> list[Hold]:
-        assumption = self.engine._state.assumed[uid]
+        assumption = self.engine.state.assumed[uid]
         found = []
         for result, entry in zip(assumption.allocation.results, assumption.record.results, strict=True):
             value = dict(entry.keys)["subnet"]

@@ -111,7 +111,7 @@ def test_a_pruned_device_search_has_the_same_result_as_an_exhaustive_search(seed
     for seed in range(seeds):
         w = world(Random(seed))
         w.decide("pod")
-        state = w.engine._state
+        state = w.engine.state
         reader = ClaimReader(state)
         pod_claims = reader.open(("default", "pod"))
         if not isinstance(pod_claims, PodClaims):

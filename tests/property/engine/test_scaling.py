@@ -85,7 +85,9 @@ def test_random_events_during_a_scale_up_never_exceed_the_maximum_or_leave_unuse
     for _ in range(12):
         if random.random() < 0.1:
             world.fail_over()
-        plan = finish(world.engine.scale_up(world.now), lambda: random.random() < 0.15 and world.happen())
+        plan = finish(
+            world.engine.node_planner.plan(world.now), lambda: random.random() < 0.15 and world.happen()
+        )
         world.happen()
         world.round(plan)
         assert len(world.nodes()) + len(world.asks()) <= world.most

@@ -9,6 +9,7 @@ from kubernetes_cel import from_json
 from sharing_affinity.affinity import extraction
 from sharing_affinity.affinity.cost_advice import cost_advice
 from sharing_affinity.api import names
+from sharing_affinity.engine.reports.lock_table import driver_statuses, lock_table
 
 ENVIRONMENT = extraction.environment()
 CONFIGS = [
@@ -86,7 +87,7 @@ def test_what_doctor_prints_has_a_number_only_for_a_bounded_cost(expressions, sa
     devices = o.device_slice([o.device(fence=False)])
     w = World(o.node(), o.affinity_driver(extractors), o.fence_rule(), devices)
 
-    (pool,), (driver,) = w.engine.lock_table(), w.engine.driver_statuses(w.now)
+    (pool,), (driver,) = lock_table(w.engine.state), driver_statuses(w.engine.state, w.now)
     assert said in pool.message
     assert said in driver.accepted_message
 

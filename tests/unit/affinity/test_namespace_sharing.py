@@ -23,6 +23,9 @@ from sharing_affinity.commands.extractors.impact import impact
 from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options, Placed
 from sharing_affinity.engine.adoption.replay import replay
+from sharing_affinity.engine.reports.inventory import inventory
+from sharing_affinity.engine.reports.lock_table import driver_statuses, lock_table
+from sharing_affinity.engine.reports.mixed_keys import mixed_devices
 from sharing_affinity.runtime.app.webhook import judging
 from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 from sharing_affinity.runtime.reporting.statuses import pool_status
@@ -56,7 +59,7 @@ def locks(w: Preempting) -> dict[str, str]:
 
 def unhealthy(w: Preempting) -> list[str]:
     w.show(o.fence_rule())  # the operator makes it, and Ready waits for it
-    (status,) = w.engine.driver_statuses(w.now)
+    (status,) = driver_statuses(w.engine.state, w.now)
     conditions = driver_view(status, rules_served=True)["conditions"]
     return [condition["type"] for condition in conditions if condition["status"] == "False"]
 
@@ -172,12 +175,12 @@ def test_turning_it_on_closes_a_shared_device_without_an_alarm_until_one_namespa
     for namespace in (RED, BLUE, GREEN):
         assert w.start(f"new-{namespace}", "A", namespace=namespace) == []
     w.wait(60)
-    assert (w.engine.mixed_devices(), w.events, unhealthy(w)) == ((), [], ["PodsSeparated"])
+    assert (mixed_devices(w.engine.state), w.events, unhealthy(w)) == ((), [], ["PodsSeparated"])
     assert not w.engine.deallocations(w.now)
-    status = pool_status(*w.engine.lock_table())
+    status = pool_status(*lock_table(w.engine.state))
     assert (status["counts"]["locked"], status["counts"]["blocked"]) == (1, 0)
     assert "takes no other workload" in status["devices"][0]["message"]
-    assert replay(w.engine.inventory(), [], {o.DRIVER}).effects == ()
+    assert replay(inventory(w.engine.state), [], {o.DRIVER}).effects == ()
 
     w.end("blue", BLUE)
     w.wait(10)
@@ -197,7 +200,7 @@ def test_turning_it_off_lets_the_waiters_in() -> None:
 def test_different_settings_still_raise_the_alarm() -> None:
     w = shared_before()
     w.show(o.allocated(o.claim("odd", "B", namespace=RED)), o.pod("odd", namespace=RED, nodeName="node-a"))
-    (mixed,) = w.engine.mixed_devices()
+    (mixed,) = mixed_devices(w.engine.state)
     assert [notice.name for notice in mixed.notices if "delete this pod" in notice.message] == ["odd"]
     assert all("sharing affinity key subnet;" in notice.message for notice in mixed.notices)
     assert (locks(w), unhealthy(w)) == ({"eth1": "Unreconstructable"}, ["KeysConsistent", "PodsSeparated"])
@@ -207,7 +210,7 @@ def test_different_settings_still_raise_the_alarm() -> None:
 def test_a_holder_with_unknown_keys_does_not_make_namespaces_a_mix() -> None:
     w = shared_before()
     w.show(o.allocated(o.claim("bare", namespace=RED)))
-    assert (locks(w), w.engine.mixed_devices()) == ({"eth1": "Unreconstructable"}, ())
+    assert (locks(w), mixed_devices(w.engine.state)) == ({"eth1": "Unreconstructable"}, ())
 
 
 @pytest.mark.parametrize("extractors", [[o.SUBNET], []])

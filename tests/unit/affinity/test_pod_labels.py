@@ -10,6 +10,8 @@ from harness.engine.worlds import announced
 
 from sharing_affinity.api import BadObject, names, parse_affinity_driver, parse_metadata_slice
 from sharing_affinity.api.sharing.last_settings import extractors_hash
+from sharing_affinity.engine.reports.lock_table import lock_table
+from sharing_affinity.engine.reports.mixed_keys import mixed_devices
 
 LABEL = "example.com/tier"
 NEEDED = {"name": "tier", "podLabel": LABEL}
@@ -36,7 +38,7 @@ def relabel(w, name, labels):
 def locks(w):
     """The locks, which a new process must find as well."""
     assert memory.fingerprint(w.engine) == memory.fingerprint(w.restarted().engine)
-    assert not w.engine.mixed_devices()
+    assert not mixed_devices(w.engine.state)
     return w.locks()
 
 
@@ -141,7 +143,7 @@ def test_values_that_met_while_the_key_was_preferred_are_no_fault():
     assert w.start("online", None, labels=ONLINE) == w.start("offline", None, labels=OFFLINE) == ["eth1"]
     declare(w, TIER)
     assert locks(w) == {"eth1": "tier=(several)"}
-    assert "several values of key tier" in w.engine.lock_table()[0].devices[0].reason
+    assert "several values of key tier" in lock_table(w.engine.state)[0].devices[0].reason
     assert w.start("next", None, labels=ONLINE) == []
     assert "Make the key preferred, and separate the pods" in w.answers["next"].message
     w.end("offline")

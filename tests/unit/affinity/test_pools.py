@@ -22,12 +22,13 @@ from sharing_affinity.engine import (
     PoolLocks,
     Unplaced,
 )
+from sharing_affinity.engine.reports.lock_table import lock_table, slice_status
 
 JSON = dict[str, Any]
 
 
 def pool(w: World, name: str = "node-a") -> PoolLocks:
-    return next(p for p in w.engine.lock_table() if p.pool == name)
+    return next(p for p in lock_table(w.engine.state) if p.pool == name)
 
 
 # https://github.com/kubernetes/kubernetes/pull/134466
@@ -193,7 +194,7 @@ def test_an_obsolete_pool_names_the_slice_that_replaced_it(whole: bool) -> None:
     named = "slice intruder of generation 9 replaced the slices of generation 1"
     assert pool(w).reason == ("Joined" if whole else "Incomplete")
     assert named in pool(w).message
-    status = w.engine.slice_status("node-a-meta")
+    status = slice_status(w.engine.state, "node-a-meta")
     assert status is not None
     assert status.joined_reason == "Obsolete"
     assert named in status.joined_message
@@ -223,7 +224,7 @@ def test_a_pool_with_the_native_field_and_no_fence_is_kube_schedulers_like_any_o
         o.device_slice([unfenced("ib0")], count=2, **scheduled),
         o.device_class("ib", selectors=[o.cel('device.driver == "ib.example.com"')]),
     )
-    assert [table.pool for table in w.engine.lock_table()] == ["node-a"]
+    assert [table.pool for table in lock_table(w.engine.state)] == ["node-a"]
     w.show(o.claim("ours", "A"), o.claim("theirs", requests=[o.request(device_class="ib")]))
     w.show(o.pod("both", ["ours", "theirs"]), o.pod("other", ["theirs"]))
     placed = w.assume_for("both")
@@ -434,9 +435,9 @@ def test_an_allocation_by_another_allocator_counts_and_is_reported() -> None:
     w = nics(o.claim("foreign", "A"))
     w.show(o.allocated(o.claim("foreign", "A"), "eth1"))
     assert w.locks() == {"eth1": "subnet=A"}
-    assert [n.reason for n in w.engine.notices()] == ["FenceBreached"]
+    assert [n.reason for n in w.engine.state.pop_notices()] == ["FenceBreached"]
     w.place("own", "A")
-    assert w.engine.notices() == ()
+    assert w.engine.state.pop_notices() == ()
 
 
 @pytest.mark.parametrize(
@@ -462,19 +463,19 @@ def test_a_bad_object_is_refused_alone(broken: JSON) -> None:
 
 def test_slice_status_names_problems_of_expressions() -> None:
     w = World(o.node(), o.metadata_slice([{"name": "k", "expression": "object."}]), o.device_slice())
-    status = w.engine.slice_status("node-a-meta")
+    status = slice_status(w.engine.state, "node-a-meta")
     assert status is not None
     assert (status.accepted, status.accepted_reason) == (False, "DoesNotCompile")
     assert "does not compile: " in status.accepted_message
     assert "ERROR" in status.accepted_message, "the compiler's own words"
     assert status.estimated_cost is None
     assert status.failures == (("k", "does not compile"),)
-    good = nics().engine.slice_status("node-a-meta")
+    good = slice_status(nics().engine.state, "node-a-meta")
     assert good is not None
     assert (good.accepted, good.joined, good.joined_reason) == (True, True, "Joined")
     assert good.estimated_cost is not None
     assert good.estimated_cost > 0
-    assert w.engine.slice_status("none") is None
+    assert slice_status(w.engine.state, "none") is None
 
 
 def test_a_claim_for_both_kinds_of_pools_is_refused_with_advice() -> None:

@@ -9,6 +9,7 @@ from sharing_affinity.checks.catalog import mistakes
 from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
+from sharing_affinity.engine.reports.lock_table import driver_statuses
 from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 
 LABEL = "example.com/tier"
@@ -31,7 +32,7 @@ def relabelled(*keys, labels=None):
 
 
 def separated(w):
-    view = driver_view(w.engine.driver_statuses(w.now)[0], rules_served=False)
+    view = driver_view(driver_statuses(w.engine.state, w.now)[0], rules_served=False)
     return next(one["status"] == "True" for one in view["conditions"] if one["type"] == "PodsSeparated")
 
 

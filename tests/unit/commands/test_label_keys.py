@@ -14,6 +14,7 @@ from sharing_affinity.commands.extractors.impact import impact, stranded
 from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.adoption.effects import OLD_LOCKS
+from sharing_affinity.engine.reports.inventory import classes_and_pools, inventory
 
 LABEL = "example.com/tier"
 NEEDED = {"name": "tier", "podLabel": LABEL}
@@ -143,7 +144,7 @@ def test_adding_or_removing_a_label_key_breaks_no_device():
             False,
             {"tier": "online"} if after else {},
         )
-    assert stranded(o.DRIVER, (), needed, claims, CelEvaluator(), w.engine.published()[0]) == ()
+    assert stranded(o.DRIVER, (), needed, claims, CelEvaluator(), classes_and_pools(w.engine.state)[0]) == ()
 
 
 @pytest.mark.parametrize("command", ["lint", "simulate"])
@@ -195,7 +196,7 @@ def test_explain_names_the_pod_label_only_for_the_key_that_reads_it(cli):
 def test_new_label_key_is_read_from_the_pod_of_an_existing_claim():
     w = cluster()
     w.start("old", None, labels=ONLINE)
-    known, after = w.engine.inventory(), parse_affinity_driver(o.affinity_driver([NEEDED])).extractors
+    known, after = inventory(w.engine.state), parse_affinity_driver(o.affinity_driver([NEEDED])).extractors
     pools = {"node-a": ["eth1"]}, {"node-a": ()}, {"node-a": after}
     (change,) = impact(o.DRIVER, *pools, known.claims, CelEvaluator(), pods=known.pods)
     assert (change.breaks, change.devices[0].after.keys) == (False, (("tier", "online"),))

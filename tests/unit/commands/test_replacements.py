@@ -217,7 +217,7 @@ def test_replacement_has_the_label_of_the_template_not_of_the_running_pod():
     dump.labels["tier"], dump.controller["spec"]["template"]["metadata"]["labels"]["tier"] = "by-hand", "a"
     driver = o.affinity_driver([{"name": "tier", "podLabel": "tier", "default": "none"}])
     w = World(driver, o.device_slice(pool="a"), dump.claim, dump.pod, dump.controller)
-    assert w.engine.workloads.successor(parse_pod(dump.pod)).labels["tier"] == "a"
+    assert w.engine.state.workloads().successor(parse_pod(dump.pod)).labels["tier"] == "a"
 
 
 @pytest.mark.parametrize("kind", ["Deployment", "ReplicaSet", "StatefulSet"])
@@ -317,7 +317,7 @@ def test_a_pod_moves_with_a_claim_from_a_webhook_but_not_with_one_that_its_templ
 def test_replacement_gets_a_new_claim_from_the_webhook_instead_of_its_extended_resource(generation):
     dump = with_named_claim("Deployment", "webhook")
     dump.pod["metadata"]["generation"] = generation
-    new = World(*dump.objects).engine.workloads.successor(parse_pod(dump.pod))
+    new = World(*dump.objects).engine.state.workloads().successor(parse_pod(dump.pod))
     assert ([(one.claim, one.generated) for one in new.claims], GPU in new.requests) == (
         [("web-0", True)],
         False,

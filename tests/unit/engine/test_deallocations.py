@@ -13,6 +13,7 @@ from harness.engine.worlds import START, World, nics
 from sharing_affinity.api import Allocation, Claim
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Unplaced, audit, releases
+from sharing_affinity.engine.reports.inventory import inventory
 
 JSON = dict[str, Any]
 
@@ -378,7 +379,7 @@ def test_deallocating_a_claim_that_many_pods_share_needs_no_scheduling_attempt(
     w.turns()
     w.now += 30.0
     decisions = []
-    monkeypatch.setattr(w.engine._placer, "decide", lambda *asked: decisions.append(asked))
+    monkeypatch.setattr(w.engine.placer, "decide", lambda *asked: decisions.append(asked))
 
     assert reasons(w) == ["the pod's other claims cannot be allocated on that node"]
     assert not decisions
@@ -396,7 +397,7 @@ def test_the_search_for_misplaced_pods_tolerates_a_deletion_between_its_steps(mo
     w.show(o.node("node-b"), o.pod("other", nodeName="node-b"))
     change(w, "Pod", "pod", spec={"nodeName": "node-b"})
     monkeypatch.setattr(audit, "_GLANCES", 1)
-    known = w.engine.inventory()
+    known = inventory(w.engine.state)
     steps = audit.misplaced_steps(dict(known.setting)["Node"], known.claims, known.pods)
     assert next(steps) == []
     w.gone("Pod", "other", "default")
@@ -425,7 +426,7 @@ def test_audit_ignores_assumed_allocations_and_rebuild_keeps_them() -> None:
     assert memory.differences(w.engine, claims) == ()
     memory.rebuild(w.engine)
     assert w.locks() == {"eth1": "subnet=A"}
-    assert len(w.engine.assumed()) == 1
+    assert len(tuple(w.engine.state.assumed)) == 1
 
 
 def test_the_search_for_unused_allocations_is_linear_in_the_number_of_unbound_pods(
@@ -443,7 +444,7 @@ def test_the_search_for_unused_allocations_is_linear_in_the_number_of_unbound_po
     for number in range(pods):
         w.place(f"pod-{number}", "A")
     w.now += 121.0
-    world, looks = w.engine._state, 0
+    world, looks = w.engine.state, 0
     look = world.allocation_of
 
     def counted(claim: Claim) -> Allocation | None:
@@ -459,7 +460,7 @@ def test_the_search_for_unused_allocations_is_linear_in_the_number_of_unbound_po
 
 def test_the_claim_of_a_pod_that_is_bound_to_its_nominated_node_is_not_examined_any_more() -> None:
     w = placed()
-    node = w.engine.pinned_node(("default", "pod"))
+    node = w.engine.state.pinned_if_whole(("default", "pod"))
     change(w, "Pod", "pod", status={"nominatedNodeName": node})
     change(w, "Pod", "pod", spec={"nodeName": node})
     with mock.patch.object(releases, "is_own", wraps=releases.is_own) as examine:

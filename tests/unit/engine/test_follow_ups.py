@@ -30,11 +30,11 @@ def refuse(w, *messages):
 def steps(w, seconds=2):
     found = []
     for _ in range(int(seconds)):
-        found += w.engine.follow_ups(w.now)
+        found += w.engine.follow_ups.due(w.now)
         w.now += 1
     for check in found:
         if check.step is Step.CHECK:
-            w.engine.checked(check)
+            w.engine.follow_ups.checked(check)
     return [follow_up.step for follow_up in found]
 
 
@@ -175,10 +175,10 @@ def test_a_late_check_of_an_earlier_deallocation_does_not_end_the_current_cool_d
     w = placed(exclusion=0.0)
     clear(w)
     refuse(w, CLEARED, UNALLOCATED)
-    [check] = w.engine.follow_ups(w.now)
+    [check] = w.engine.follow_ups.due(w.now)
     w.write(w.assume_for("pod"))
     clear(w)
-    w.engine.checked(check)
+    w.engine.follow_ups.checked(check)
     w.show(o.node(taints=[{"key": "closed", "effect": "NoSchedule"}]))
     assert node(w) is None
 
@@ -186,7 +186,7 @@ def test_a_late_check_of_an_earlier_deallocation_does_not_end_the_current_cool_d
 def test_a_guard_is_reported_after_three_failed_attempts_to_remove_it():
     w = guarded([guard_for(POD), POD])
     assert steps(w, 7) == [Step.UNGUARD] * 3
-    assert not w.engine.notices()
+    assert not w.engine.state.pop_notices()
 
     assert steps(w, 1) == [Step.UNGUARD]
-    assert [notice.kind for notice in w.engine.notices()] == ["ResourceClaim", "Pod"]
+    assert [notice.kind for notice in w.engine.state.pop_notices()] == ["ResourceClaim", "Pod"]

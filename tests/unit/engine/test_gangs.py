@@ -8,6 +8,7 @@ from harness.engine.worlds import nics
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Placed
 from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.reports.lock_table import lock_table
 
 
 def group(name, needed, **spec):
@@ -109,7 +110,7 @@ def test_two_partly_allocated_gangs_are_deallocated_so_that_one_can_start():
     w.show(group("a", 2), group("b", 2), *members("a2", "b2"))
     w = w.restarted()
     assert settle(w) == []
-    assert [step.name for step in w.engine.follow_ups(w.now)] == ["a1", "b1"]
+    assert [step.name for step in w.engine.follow_ups.due(w.now)] == ["a1", "b1"]
     edit_claims(w, "a1", "b1")
     refuse(w, "a1", "b1")
     assert released(w) == []
@@ -193,7 +194,7 @@ def test_new_members_of_a_refused_gang_do_not_each_replan_the_whole_gang(monkeyp
 def test_a_gang_is_advised_to_wait_only_if_the_pods_on_the_devices_end_by_themselves(policy, advice):
     w = nics(o.claim("holder", "other"), o.pod("holder", restartPolicy=policy))
     assert settle(w) == ["holder"]
-    devices = len(w.engine.lock_table()[0].devices)
+    devices = len(lock_table(w.engine.state)[0].devices)
     w.show(group("a", devices), *members(*(f"a{number}" for number in range(devices))))
     finding = w.decide("a0").finding
     assert (finding.cause, advice in finding.advice) == (Cause.GANG_WITHOUT_ROOM, True)

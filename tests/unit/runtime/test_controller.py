@@ -16,6 +16,7 @@ from harness.runtime.virtual_time import spend
 from prometheus_client import generate_latest
 
 from sharing_affinity.engine import Applied, Deallocation, Decision, Engine, Options, Placed, PodKey
+from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.kube.kinds import CLAIMS, FEEDS
 from sharing_affinity.kube.reflector import Reflector, Upsert
 from sharing_affinity.runtime.reporting.metrics import Metrics
@@ -126,11 +127,11 @@ async def test_decision_is_not_written_when_the_operator_stops_or_loses_the_leas
     tested = controller(engine, writer=writer, lead=lead)
     async with in_background(tested.run()):
         await until(decided.is_set)
-        await until(lambda: not engine.assumed())
+        await until(lambda: not tuple(engine.state.assumed))
 
     assert writer.asked == 0
     assert not tested.writes.busy
-    assert not engine.lock_table()[0].devices[0].holders
+    assert not lock_table(engine.state)[0].devices[0].holders
 
 
 async def test_metrics_report_decision_time_and_watch_age() -> None:

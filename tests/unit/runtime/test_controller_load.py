@@ -22,6 +22,7 @@ from harness.plugins import sizes
 from harness.runtime.controllers import until
 
 from sharing_affinity.engine import Engine, Options, Reason
+from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.kube.kinds import CLAIMS, FEEDS
 from sharing_affinity.kube.reflector import Known, ListBegun, ListEnded, Upsert, _slices
 from sharing_affinity.process.pacing import Pacer
@@ -174,7 +175,7 @@ async def test_relist_and_audit_of_many_claims_do_not_block_the_event_loop(
     assert await controller.ask(memory.fingerprint) == before
 
     assert differences == ()
-    table = await controller.ask(Engine.lock_table)
+    table = await controller.ask(lambda engine: lock_table(engine.state))
     assert sum(len(d.holders) for locks in table for d in locks.devices) == count / 2
     for holds in (first, again, audited, rebuilt):
         assert holds.longest < BOUND
@@ -186,7 +187,7 @@ async def test_delivery_of_a_large_list_blocks_while_the_engine_is_behind(contro
     await publish(controller)
     for first in range(0, 3000, 100):
         await controller.deliver(CLAIMS, [Upsert(held(number)) for number in range(first, first + 100)])
-    assert len(controller._engine._state.claims) >= 3000 - BACKLOG
+    assert len(controller._engine.state.claims) >= 3000 - BACKLOG
 
 
 async def test_incremental_audit_finds_the_same_differences_as_a_single_pass(controller: Controller) -> None:
@@ -225,7 +226,7 @@ async def test_a_hostile_extractor_does_not_block_the_control_loop(controller: C
 
 async def refused(controller: Controller, number: int) -> None:
     """Wait until so many pods have been refused."""
-    while (await controller.ask(Engine.waiting))[Reason.NO_NODE] < number:  # noqa: ASYNC110 - others' state
+    while (await controller.ask(lambda engine: engine.state.pending.reasons()))[Reason.NO_NODE] < number:  # noqa: ASYNC110 - others' state
         await asyncio.sleep(0.01)
 
 
@@ -251,7 +252,7 @@ async def test_new_selectors_and_a_taint_rule_on_a_large_cluster_do_not_block_th
                 },
             },
         )
-        published = controller._engine._state.pool_cache
+        published = controller._engine.state.pool_cache
         await until(lambda: "broken" in published.rules and not published.stale)
     assert kinds.longest < BOUND
     assert rule.longest < BOUND

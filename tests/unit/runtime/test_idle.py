@@ -22,6 +22,7 @@ from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.sharing.extended_resources import Shape
 from sharing_affinity.api.sharing.placeholders import Placeholders
 from sharing_affinity.engine import Engine, Options
+from sharing_affinity.engine.features.node_groups.fleet import fleet_of
 from sharing_affinity.engine.types import LockPreemption
 from sharing_affinity.kube.kinds import PODS
 from sharing_affinity.runtime.reporting import others_affected
@@ -69,7 +70,11 @@ async def at_rest(calls, *raws, group=False, **more):
     async with in_background(*loops.all()):
         await loops.show(*raws, *[node_group()] * group)
         if group:
-            fleet = await loops.controller.ask(lambda engine: engine.fleet("nics", Placeholders().namespace))
+            fleet = await loops.controller.ask(
+                lambda engine: fleet_of(
+                    engine.handle, engine.node_groups, "nics", Placeholders().namespace, 0.0
+                )
+            )
             keep = Placeholders().keep_pod(fleet.group, "node-a")
             await loops.show({**keep, "metadata": {**keep["metadata"], "uid": "keep"}})
         await asyncio.sleep(45)
@@ -133,7 +138,7 @@ async def test_claim_template_of_a_new_pod_is_read_at_once_without_scanning_all_
         assert loops.client.requests[TEMPLATE_READS]
         assert not calls["inventory"]
         await loops.gone("Pod", "default", "new")
-        assert not await loops.controller.ask(lambda engine: engine.workloads.objects.template_users)
+        assert not await loops.controller.ask(lambda engine: engine.state.workload_objects.template_users)
 
 
 async def test_device_with_mixed_keys_is_found_without_scanning_other_devices(calls, monkeypatch):

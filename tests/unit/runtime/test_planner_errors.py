@@ -8,6 +8,8 @@ from harness.engine.node_groups import node_group
 from harness.runtime.controllers import Lead, Silent, controller, until
 
 from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.engine.features.node_groups.feature import NodeGroups
+from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
 from sharing_affinity.engine.features.node_groups.steering import Steering
 from sharing_affinity.engine.types import Review
 from sharing_affinity.kube.kinds import TAINT_RULES
@@ -15,7 +17,7 @@ from sharing_affinity.runtime import workload_reads
 from sharing_affinity.runtime.app.driver_handlers import Fences
 from sharing_affinity.runtime.reporting import others_affected
 from sharing_affinity.runtime.reporting.metrics import Metrics
-from sharing_affinity.runtime.scaling import reconciler
+from sharing_affinity.runtime.scaling import planning, reconciler
 from sharing_affinity.runtime.scaling.planning import Planning
 
 
@@ -33,11 +35,11 @@ def test_preemption_planning_errors_are_counted_in_the_metric():
 @pytest.mark.parametrize(
     ("owner", "method"),
     [
-        (Engine, "queue_revision"),
-        (Engine, "scale_up"),
+        (planning, "queue_revision"),
+        (NodePlanner, "plan"),
         (Metrics, "show_scale_up"),
-        (Engine, "orphans"),
-        (Engine, "fleet"),
+        (NodeGroups, "orphans"),
+        (reconciler, "fleet_of"),
         (Steering, "review"),
     ],
 )
@@ -47,8 +49,8 @@ async def test_node_group_tasks_count_an_exception_and_retry(owner, method, monk
     monkeypatch.setattr(owner, method, broken)
     tested = controller(engine, lead=Lead(leading=True))
     writes = AsyncMock(**{"problem.return_value": None, "carry_out.return_value": 0})
-    planning = Planning(tested, metrics, lambda: True)
-    around = reconciler.Surroundings(None, tested, Lead(), planning, writes, Silent(), metrics)
+    plans = Planning(tested, metrics, lambda: True)
+    around = reconciler.Surroundings(None, tested, Lead(), plans, writes, Silent(), metrics)
     groups = reconciler.NodeGroups(around)
     groups.follow(group["metadata"]["name"], group["metadata"]["uid"])
     async with in_background(tested.run(), groups.run()):
@@ -56,7 +58,7 @@ async def test_node_group_tasks_count_an_exception_and_retry(owner, method, monk
 
 
 @pytest.mark.real_time
-@pytest.mark.parametrize(("owner", "name"), [(others_affected, "replay"), (Engine, "inventory")])
+@pytest.mark.parametrize(("owner", "name"), [(others_affected, "replay"), (others_affected, "inventory")])
 async def test_failed_adoption_forecast_is_counted_and_reported_as_incomplete(owner, name, monkeypatch):
     metrics, tested = Metrics(), controller()
     monkeypatch.setattr(owner, name, Mock(side_effect=KeyError("bug")))
@@ -75,5 +77,5 @@ async def test_workload_reads_are_retried_after_an_exception(monkeypatch):
     tested = controller(engine, lead=Lead(leading=True))
     async with in_background(tested.run(), workload_reads.run(None, tested, None, metrics)):
         await until(lambda: not tested.obstacles())
-        await tested.ask(lambda engine: engine.workloads.templates("default", "nic"))
+        await tested.ask(lambda engine: engine.state.workloads().templates("default", "nic"))
         await until(lambda: errors(metrics, "preemption") >= 2)

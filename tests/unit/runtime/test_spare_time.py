@@ -10,6 +10,8 @@ from harness.runtime.controllers import Lead, controller, until
 from harness.runtime.virtual_time import now, spend
 
 from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.engine.reports.inventory import inventory
+from sharing_affinity.engine.reports.waiting import count_pending
 from sharing_affinity.kube.kinds import CLAIMS, NODES
 from sharing_affinity.kube.reflector import ListBegun, Upsert
 from sharing_affinity.process.spare_time import BEHIND_SHARE, SHARE, SpareTime
@@ -59,7 +61,7 @@ async def test_reports_and_planners_together_stay_within_one_time_budget(tasks, 
     engine = Slow(pods, planning=STEP)
     async with reporting(engine, tasks) as steps:
         await asyncio.sleep(5)
-    assert bool(engine.undecided()) == bool(pods)
+    assert bool(tuple(engine.state.pending.unanswered())) == bool(pods)
     assert min(sum(steps), engine.planned) > 0
     assert 0.8 * share < (sum(steps) + engine.planned) / 5 < 1.2 * share
 
@@ -69,10 +71,10 @@ async def test_deferred_engine_query_sees_earlier_changes_but_not_a_later_relist
     async with in_background(tested.run()):
         await tested.ask_later(lambda _: spend(10))
         await tested.deliver(CLAIMS, [Upsert(o.claim("earlier"))])
-        asked = asyncio.create_task(tested.ask_later(lambda engine: engine.inventory().claims))
+        asked = asyncio.create_task(tested.ask_later(lambda engine: inventory(engine.state).claims))
         await asyncio.sleep(1)
         await tested.deliver(NODES, [Upsert(o.node())])
-        await tested.ask(Engine.pending)
+        await tested.ask(lambda engine: count_pending(engine.state))
         assert not asked.done()
         await tested.deliver(CLAIMS, [ListBegun(), Upsert(o.claim("listed"))])
         assert [claim.meta.name for claim in await asked] == ["earlier"]
@@ -109,9 +111,9 @@ async def test_the_age_of_the_oldest_undecided_pod_grows_until_all_have_an_answe
     async with in_background(controller(engine, lead=Lead(leading=leading), metrics=metrics).run()):
         await asyncio.sleep(4)
         assert metric(metrics, "oldest_undecided_pod") == pytest.approx(4 * leading, abs=0.1)
-        await until(lambda: not (leading and engine.undecided()))
+        await until(lambda: not (leading and tuple(engine.state.pending.unanswered())))
         await asyncio.sleep(2.5)
-        assert engine.pending() == 300
+        assert count_pending(engine.state) == 300
         assert metric(metrics, "oldest_undecided_pod") == 0
 
 

@@ -11,12 +11,16 @@ from harness.runtime.controllers import Lead, Silent, controller, until
 
 from sharing_affinity.api.kubernetes_version import version_of_server
 from sharing_affinity.engine import Applied, Engine
+from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
 from sharing_affinity.engine.features.node_groups.steering import Steering
 from sharing_affinity.kube.kinds import TAINT_RULES
 from sharing_affinity.runtime import server_version
+from sharing_affinity.runtime.app import driver_handlers
 from sharing_affinity.runtime.app.driver_handlers import Fences
+from sharing_affinity.runtime.reporting import driver_conditions, others_affected
 from sharing_affinity.runtime.reporting.driver_conditions import DriverConditions
 from sharing_affinity.runtime.reporting.others_affected import OthersAffected
+from sharing_affinity.runtime.scaling import reconciler
 from sharing_affinity.runtime.scaling.planning import Planning
 from sharing_affinity.runtime.scaling.reconciler import NodeGroups, Surroundings
 
@@ -70,12 +74,12 @@ def groups(tested):
 @pytest.mark.parametrize(
     ("task", "owner", "method"),
     [
-        (conditions, Engine, "driver_statuses"),
-        (others, Engine, "driver_statuses"),
-        (fence, Engine, "driver_statuses"),
+        (conditions, driver_conditions, "driver_statuses"),
+        (others, others_affected, "driver_statuses"),
+        (fence, driver_handlers, "driver_statuses"),
         (upgrade, Engine, "follow"),
-        (planning, Engine, "scale_up"),
-        (groups, Engine, "fleet"),
+        (planning, NodePlanner, "plan"),
+        (groups, reconciler, "fleet_of"),
         (groups, Steering, "review"),
     ],
 )

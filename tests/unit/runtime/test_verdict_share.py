@@ -35,13 +35,17 @@ def slow_down(monkeypatch, owner, name):
 
 def retry_all(engine):
     """Wake all refused pods."""
-    engine._state.pending.happened(list(engine._state.pending._by_hint))
-    engine._state.pending.hurry()
+    engine.state.pending.happened(list(engine.state.pending._by_hint))
+    engine.state.pending.hurry()
 
 
 @pytest.mark.parametrize(
     ("disturb", "share"),
-    [(Engine.renew, VERDICTS_SHARE), (retry_all, BESIDE_RETRIES_SHARE), (None, 1.0)],
+    [
+        (lambda engine: engine.state.pending.renew(), VERDICTS_SHARE),
+        (retry_all, BESIDE_RETRIES_SHARE),
+        (None, 1.0),
+    ],
     ids=["new pods", "retries", "idle"],
 )
 async def test_checks_for_stalled_rollouts_get_their_share_of_the_engine_time(monkeypatch, disturb, share):
@@ -60,7 +64,7 @@ async def test_checks_for_stalled_rollouts_get_their_share_of_the_engine_time(mo
         return {call.args[0] for call in conditions.failed.mock_calls if "cannot finish" in call.args[-1]}
 
     async with in_background(tested.run()), asyncio.timeout(30):
-        while world.engine.judge_rollouts_at() <= tested.now():
+        while world.engine.rollouts.stalls.owed_at() <= tested.now():
             await (tested.ask(disturb) if disturb else asyncio.sleep(STEP))
         shares = [len(calls) * STEP / (now() - began) for calls in (simulations, decisions)]
         assert shares == pytest.approx([share, 1 - share], abs=0.12)

@@ -15,6 +15,7 @@ from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Engine, Options
+from sharing_affinity.engine.reports.inventory import inventory
 from sharing_affinity.engine.reports.reservations import Reserved
 from sharing_affinity.engine.types import Diagnosis
 
@@ -27,17 +28,17 @@ def with_pods(
     It resumes the stored plans, as a newly started operator with these ``options`` would.
     """
     options = replace(
-        engine.options,
+        engine.state.options,
         lock_preemption=options.lock_preemption,
         repack=options.repack,
         reopen_after=options.reopen_after,
     )
-    inventory, informed = engine.inventory(), Engine(options, engine.extractions)
-    informed.workloads.objects.on_demand = True
+    known, informed = inventory(engine.state), Engine(options, engine.state.extractions)
+    informed.state.workload_objects.on_demand = True
     for kind, views in (
         ("Node", nodes),
-        *inventory.setting,
-        ("ResourceClaim", inventory.claims),
+        *known.setting,
+        ("ResourceClaim", known.claims),
         ("Pod", pods),
     ):
         for view in views:

@@ -9,6 +9,8 @@ from sharing_affinity.api.apps.controllers import Ref, controller_of
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.sharing.extended_resources import shape_of
 from sharing_affinity.engine.relocation import loose_among
+from sharing_affinity.engine.reports.capacity import device_uses
+from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.engine.workloads.reader import references
 from sharing_affinity.simulator.simulation import Simulation
 
@@ -27,9 +29,9 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
     """
     from sharing_affinity.kube import workloads  # commands on files would pay 20 MiB for the HTTP client
 
-    engine, reader = simulation.engine, simulation.engine.workloads
+    engine, reader = simulation.engine, simulation.engine.state.workloads()
     await read_owners(client, simulation, {namespace for namespace, _ in simulation.pods})
-    locks = loose_among(engine.device_uses(engine.affinity_pools()))
+    locks = loose_among(tuple(device_uses(engine.state, affinity_pools(engine.state))))
     holds = (hold for lock in locks for device in lock.emptiable for hold in device.occupancy.holds)
     holders = [key for hold in holds for key in simulation.users.get((hold.namespace, hold.claim), ())]
     pods = [simulation.every_pod[key] for key in (*holders, *simulation.pods)] if holders else []
@@ -58,14 +60,14 @@ async def read_owners(client: Client, simulation: Simulation, namespaces: Contai
     """Read the chain of owners of each pod in these namespaces, up to the topmost controller."""
     from sharing_affinity.kube import workloads
 
-    objects = simulation.engine.workloads.objects
+    objects = simulation.engine.state.workload_objects
     while refs := [ref for ref in objects.owners.wanted if ref.namespace in namespaces]:
         objects.note(await workloads.read(client, refs), float("inf"))
 
 
 def missing(simulation: Simulation) -> Iterator[str]:
     """Yield a warning that names the controllers and templates that were needed but are not known."""
-    objects = simulation.engine.workloads.objects
+    objects = simulation.engine.state.workload_objects
     # The operator makes the templates of extended resources itself.
     if names := sorted(str(ref) for ref in objects.wanted if not shape_of(ref.name)):
         yield f"pods stay on their devices, because these objects are not known: {some(names)}"

@@ -20,6 +20,7 @@ from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.reports import fenced_drivers
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
+from sharing_affinity.engine.reports.inventory import classes_and_pools, inventory
 from sharing_affinity.kube import kinds
 from sharing_affinity.kube.client import JSON, MERGE_PATCH, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
@@ -87,8 +88,8 @@ async def check(reader: ClusterReader, options: Options) -> AsyncIterator[CheckR
 def _fenced(objects: Sequence[dict[str, Any]], options: Options) -> tuple[frozenset[str], set[str], set[str]]:
     """Return the DeviceClasses and the drivers that the policies must protect, and the tainted drivers."""
     engine, _ = load(objects, options)
-    classes, pools = engine.published()
-    found = fenced_drivers.find(fenced_drivers.Declarations.of(engine.inventory()), pools, ())
+    classes, pools = classes_and_pools(engine.state)
+    found = fenced_drivers.find(fenced_drivers.Declarations.of(inventory(engine.state)), pools, ())
     drivers = {driver.name for driver in fenced_drivers.in_force(found, ())}
     # Only the parameter shows which self-tainting drivers are named.
     for raw in objects:

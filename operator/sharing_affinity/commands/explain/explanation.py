@@ -20,9 +20,13 @@ from sharing_affinity.commands.explain import (
     stuck_holders,
 )
 from sharing_affinity.commands.explain.reported import OUTAGE as OUTAGE
-from sharing_affinity.engine import Placed, Reason, Unplaced
+from sharing_affinity.engine import Engine, Placed, PodKey, Reason, Unplaced
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.features.advice import own_group
+from sharing_affinity.engine.features.node_groups.planning.requests import request_for
+from sharing_affinity.engine.placement.refusals.hidden import hidden_device
+from sharing_affinity.engine.reports.inventory import classes_and_pools
+from sharing_affinity.engine.reports.reservations import reserved_devices
 from sharing_affinity.process.command_errors import CommandError, suggestion
 from sharing_affinity.simulator import kueue, offline, preemption
 from sharing_affinity.simulator.simulation import Simulation, elsewhere
@@ -95,11 +99,11 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
     decision = placed if isinstance(placed, Placed) else offline.decide(simulation.engine, key, after)
     if isinstance(decision, Placed):
         content.update(node=decision.node, reason="Allocatable")
-        if simulation.engine.options.ranked:
+        if simulation.engine.state.options.ranked:
             content["ranking"] = decision.ranking
         if outage := simulation.outage:
             content.update(reason=OUTAGE, message=outage.sentence, finding=finding_fields(outage))
-        elif decision.node in simulation.engine.down_nodes():
+        elif decision.node in simulation.engine.state.down_nodes:
             content["finding"] = finding_fields(Cause.ON_DOWN_NODE(node=decision.node))
         content["devices"] = pod_devices.devices(simulation, pod, decision)
         return content
@@ -137,7 +141,7 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
             for node in (odd_holders.with_holders(simulation.engine, n) for n in decision.diagnosis.nodes)
         ]
         if reserved := reservations.in_the_way(
-            simulation.engine.reservations(simulation.now), pod, decision.diagnosis
+            reserved_devices(simulation.engine.state, simulation.now), pod, decision.diagnosis
         ):
             content["reservations"] = [
                 dict(zip(("driver", "pool", "device"), one.device, strict=True), **reservations.fields(one))
@@ -157,17 +161,21 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
         plan = None
         if decision.outlook is not None:
             # There is no plan if unbound pods give way.
-            if plan := next((plan for plan in simulation.engine.plans() if plan.pod == key), None):
+            if plan := next(
+                (plan for plan in simulation.engine.preemption.described() if plan.pod == key), None
+            ):
                 content["plan"] = preemption.plan_fields(plan)
             content["outlook"] = finding_fields(decision.outlook)
         if plan is None or not plan.evicts:
             closed = plan.devices if plan else ()
             if holders := unstarted_holders.in_the_way(simulation, decision.diagnosis.nodes, closed):
                 content["neverStartedHolders"] = finding_fields(holders)
-        if advice := decision.advice or own_group(pod, decision.diagnosis.nodes, simulation.engine.options):
+        if advice := decision.advice or own_group(
+            pod, decision.diagnosis.nodes, simulation.engine.state.options
+        ):
             content["suggestion"] = finding_fields(advice)
         by_nodes = decision.finding is None and not brief
-        if by_nodes and (hidden := simulation.engine.hidden_device(key, offline.EPOCH + after)):
+        if by_nodes and (hidden := _hidden_device(simulation.engine, key, offline.EPOCH + after)):
             content["hidden"] = finding_fields(
                 kueue.blamed(pod, hidden) if key in simulation.in_topology else hidden
             )
@@ -177,7 +185,13 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
 def _node_group(simulation: Simulation, pod: Pod, decision: Unplaced) -> dict[str, Any]:
     if simulation.autoscaler is None or decision.reason is not Reason.NO_NODE or decision.outlook:
         return {}
-    found = simulation.engine.node_request(pod.key, simulation.autoscaler, simulation.now)
+    found = request_for(
+        simulation.engine.handle,
+        simulation.engine.node_groups,
+        pod.key,
+        simulation.autoscaler,
+        simulation.now,
+    )
     return {"nodeGroup": finding_fields(found)} if found else {}
 
 
@@ -191,7 +205,7 @@ def _with_allocation(simulation: Simulation, pod: Pod, node: str) -> dict[str, A
     engine = simulation.engine
     if not pod.node_name and pod.key not in simulation.joined:
         misfit = simulation.misfits.get(pod.key) or final_answer(
-            lambda: engine.misfit(pod.key), engine.extract
+            lambda: engine.placer.misfit(pod.key), engine.extract
         )
         if misfit is not None:
             return {"node": None, "message": elsewhere(node), "finding": finding_fields(misfit)}
@@ -200,7 +214,7 @@ def _with_allocation(simulation: Simulation, pod: Pod, node: str) -> dict[str, A
 
 def _after_allocation(simulation: Simulation, pod: Pod, finding: Finding | None) -> dict[str, Any]:
     content = {"devices": pod_devices.devices(simulation, pod)}
-    if changed := simulation.engine.workloads.changed_labels(pod):
+    if changed := simulation.engine.state.workloads().changed_labels(pod):
         content["changedLabels"] = [
             {
                 "claim": held.claim,
@@ -225,7 +239,7 @@ def _similar(simulation: Simulation, pod: Pod, finding: Finding) -> str:
     """Return a "did you mean" hint if a finding is about a missing DeviceClass or claim."""
     names = dict(finding.names)
     if finding.cause is Cause.MISSING_CLASS:
-        known = [found.meta.name for found in simulation.engine.published()[0]]
+        known = [found.meta.name for found in classes_and_pools(simulation.engine.state)[0]]
         return suggestion(names["device_class"], known)
     if finding.cause is Cause.MISSING_CLAIM:
         here = [name for namespace, name in simulation.claims if namespace == pod.meta.namespace]
@@ -244,3 +258,8 @@ def finding_fields(finding: Finding, lasting: bool = False) -> dict[str, Any]:
         "advice": finding.advice,
         "actor": finding.actor.value,
     }
+
+
+def _hidden_device(engine: Engine, key: PodKey, now: float) -> Finding | None:
+    """Find a device that a refused pod would get without its node selector and required node affinity."""
+    return final_answer(lambda: engine.placer.attempt(key, now, hidden_device), engine.extract)

@@ -14,6 +14,7 @@ from sharing_affinity.api.keys import NAMESPACE_KEY, with_namespace, without_nam
 from sharing_affinity.api.stored.record import RecordedResult, all_keys
 from sharing_affinity.commands.cluster import partial_view
 from sharing_affinity.engine import Placed
+from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.simulator.simulation import JSON, Simulation
 
 
@@ -34,7 +35,8 @@ def devices(simulation: Simulation, pod: Pod, placed: Placed | None = None) -> l
 
 def _decided(simulation: Simulation, pod: Pod, result: RecordedResult) -> KeyMap:
     by_namespace = any(
-        p.by_namespace and p.name == result.pool for p in simulation.engine.driver_pools(result.driver)
+        p.by_namespace and p.name == result.pool
+        for p in simulation.engine.state.pool_cache.published_by(result.driver)
     )
     return with_namespace(all_keys(result), pod.meta.namespace) if by_namespace else all_keys(result)
 
@@ -52,7 +54,7 @@ def _allocated(simulation: Simulation, claim: Claim) -> Iterator[JSON]:
 def _extracted(simulation: Simulation, claim: Claim, result: AllocationResult) -> KeyMap | None:
     if not partial_view.can_decide(simulation.unseen):
         return None
-    pools = simulation.engine.lock_table([(result.driver, result.pool)])
+    pools = lock_table(simulation.engine.state, [(result.driver, result.pool)])
     holders = (h for pool in pools for d in pool.devices if d.device == result.device for h in d.holders)
     return next((h.keys for h in holders if (h.uid, h.request) == (claim.meta.uid, result.request)), ())
 

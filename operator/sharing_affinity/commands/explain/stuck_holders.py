@@ -13,9 +13,11 @@ from typing import Final
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.keys import some
-from sharing_affinity.checks.named_holders import describe, listing, stuck_on
+from sharing_affinity.checks.named_holders import describe, listing, stuck_entries
 from sharing_affinity.engine import Unplaced
 from sharing_affinity.engine.placement.refusals.outages import device_of, held_for_ever, with_stuck_holders
+from sharing_affinity.engine.reports.capacity import device_uses
+from sharing_affinity.engine.state.stuck import stuck_on
 from sharing_affinity.simulator.simulation import JSON, Simulation
 
 ADVICE: Final = Cause.HOLDERS_STUCK.advice
@@ -30,9 +32,9 @@ def blamed(simulation: Simulation, refusal: Unplaced) -> Unplaced:
     """
     engine, nodes = simulation.engine, refusal.diagnosis.nodes
     devices = {device_of(one) for node in nodes for one in node.devices}
-    if not (stuck := engine.stuck_holders(simulation.now, devices)):
+    if not (stuck := tuple(stuck_on(engine.state, devices, simulation.now))):
         return refusal
-    uses = {use.id: use.occupancy for use in engine.device_uses({device[:2] for device, _ in stuck})}
+    uses = {use.id: use.occupancy for use in device_uses(engine.state, {device[:2] for device, _ in stuck})}
     held = held_for_ever(uses.__getitem__, stuck)
     nodes = tuple(with_stuck_holders(node, held) for node in nodes)
     return replace(refusal, diagnosis=replace(refusal.diagnosis, nodes=nodes))
@@ -42,7 +44,7 @@ def in_the_way(simulation: Simulation, refusal: Unplaced) -> tuple[Finding, list
     """Return the stuck holders that block a pending pod, as a finding and as JSON rows, or None."""
     verdicts = (one for node in refusal.diagnosis.nodes for one in node.devices)
     devices = sorted({device_of(one) for one in verdicts if one.reason.cause in _HELD})
-    if not (found := stuck_on(simulation.engine, devices, simulation.now, simulation.shift)):
+    if not (found := stuck_entries(simulation.engine, devices, simulation.now, simulation.shift)):
         return None
     rows = [
         dict(zip(("driver", "pool", "device"), device, strict=True), **entry)
@@ -63,7 +65,7 @@ def of_pod(simulation: Simulation, pod: Pod) -> Finding | None:
     allocations = ((claim.get("status") or {}).get("allocation") or {} for claim in claims)
     results = (result for one in allocations for result in (one.get("devices") or {}).get("results") or ())
     devices = {(result["driver"], result["pool"], result["device"]) for result in results}
-    for entries in stuck_on(simulation.engine, devices, simulation.now, simulation.shift).values():
+    for entries in stuck_entries(simulation.engine, devices, simulation.now, simulation.shift).values():
         for entry in (one for one in entries if (one["namespace"], one["pod"]) == pod.key):
             if entry["state"] == "Unreachable":
                 return Cause.ON_DOWN_NODE(node=pod.node_name)

@@ -25,6 +25,7 @@ from sharing_affinity.api.sharing.rollout import Rollout, published, rolled_out,
 from sharing_affinity.checks.snapshot import load
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
+from sharing_affinity.engine.reports.inventory import classes_and_pools
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import MERGE_PATCH, Client
 from sharing_affinity.kube.errors import ApiError
@@ -149,6 +150,6 @@ async def declare(
 async def classes_of(client: Client, driver: str) -> list[DeviceClass]:
     """Read the DeviceClasses that match a device of the driver. Raises `ApiError` and `NoAnswerError`."""
     engine, _ = load(await snapshot.read(client, (CLASSES, SLICES)), Options(), adopted=[driver])
-    classes = engine.published()[0]
-    found = FencedClasses().find(classes, engine.driver_pools(driver))
+    classes = classes_and_pools(engine.state)[0]
+    found = FencedClasses().find(classes, engine.state.pool_cache.published_by(driver))
     return [device_class for device_class in classes if device_class.meta.name in found]

@@ -10,10 +10,11 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.checks.devices import MIXED
 from sharing_affinity.checks.findings import OK, WARNING, CheckResult
 from sharing_affinity.checks.snapshot import Snapshot
+from sharing_affinity.commands.rebalance.planning import planner_of
 from sharing_affinity.engine import DeviceState
 from sharing_affinity.engine.adoption import replacements
 from sharing_affinity.engine.features.rebalancing.scope import Scope
-from sharing_affinity.engine.reports.capacity import Availability
+from sharing_affinity.engine.reports.capacity import Availability, device_uses
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 
 
@@ -47,7 +48,11 @@ def _without_clean_device(after: Snapshot, today: AffinityDriver) -> Iterator[Ch
     """
     driver = after.inventory.drivers[name := today.meta.name]
     labels = label_keys(driver.required).keys() - label_keys(today.required).keys()
-    uses = after.engine.device_uses(pool.id for pool in after.engine.driver_pools(name))
+    uses = tuple(
+        device_uses(
+            after.engine.state, (pool.id for pool in after.engine.state.pool_cache.published_by(name))
+        )
+    )
     has_room = any(used < total.nano for use in uses for _, total, used in use.capacity)
     has_clean = any(use.availability is Availability.CLEAN for use in uses)
     if (labels or driver.by_namespace > today.by_namespace) and has_room and not has_clean:
@@ -64,8 +69,8 @@ def moves(
 
     Disruption budgets and volumes are not known here.
     """
-    after.engine.workloads.objects.note(controllers, after.now)
-    plan = after.engine.rebalancing(after.now, Scope(name, allow_downtime=True, idle_workloads=idle)).plan()
+    after.engine.state.workload_objects.note(controllers, after.now)
+    plan = planner_of(after.engine, after.now, Scope(name, allow_downtime=True, idle_workloads=idle)).plan()
     if plan.moves:
         down = sum(not move.overlaps for move in plan.moves)
         found = f"driver {name}: rebalance would move {len(plan.moves)} pod(s)"

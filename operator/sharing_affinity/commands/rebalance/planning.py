@@ -9,8 +9,12 @@ from typing import Any, Final
 from sharing_affinity.api import BadObject, Pod
 from sharing_affinity.commands import idle_workloads
 from sharing_affinity.commands.cluster.reader import ClusterReader
+from sharing_affinity.engine import Engine
 from sharing_affinity.engine.features.rebalancing.planner import Planner
 from sharing_affinity.engine.features.rebalancing.scope import Scope
+from sharing_affinity.engine.reports.capacity import device_uses
+from sharing_affinity.engine.reports.lock_table import affinity_pools
+from sharing_affinity.engine.reports.waiting import Category, waiting_pods
 from sharing_affinity.engine.workloads.reader import references
 from sharing_affinity.kube import workloads
 from sharing_affinity.kube.client import Client
@@ -25,7 +29,13 @@ def planner_for(simulation: Simulation, scope: Scope) -> Planner:
     """Place the pending pods that fit, and then return a planner for the moves of ``rebalance``."""
     foresight.check_stored(simulation)
     offline.settle(simulation)
-    return simulation.engine.rebalancing(simulation.now, scope)
+    return planner_of(simulation.engine, simulation.now, scope)
+
+
+def planner_of(engine: Engine, now: float, scope: Scope) -> Planner:
+    """Return a planner for moves of running pods. Decide on the pending pods before calling this."""
+    waiting = [group.pod for group in waiting_pods(engine.state) if group.category is Category.SHORTAGE]
+    return Planner(engine.handle, now, scope, waiting)
 
 
 def idle_among(objects: Iterable[Mapping[str, Any]], simulation: Simulation) -> list[tuple[str, Pod]]:
@@ -49,8 +59,12 @@ async def list_idle(client: Client, simulation: Simulation) -> tuple[list[tuple[
 
 async def read_workloads(client: Client, simulation: Simulation, scope: Scope) -> None:
     """Read the controllers and templates of the pods that share a device, and of the idle workloads."""
-    engine, objects = simulation.engine, simulation.engine.workloads.objects
-    uses = engine.device_uses(pool for pool in engine.affinity_pools() if scope.driver in ("", pool[0]))
+    engine, objects = simulation.engine, simulation.engine.state.workload_objects
+    uses = tuple(
+        device_uses(
+            engine.state, (pool for pool in affinity_pools(engine.state) if scope.driver in ("", pool[0]))
+        )
+    )
     holds = (hold for use in uses if len(use.occupancy.holds) > 1 for hold in use.occupancy.holds)
     keys = (key for hold in holds for key in simulation.users.get((hold.namespace, hold.claim), ()))
     pods = [*(simulation.every_pod[key] for key in keys), *(pod for _, pod in scope.idle_workloads)]

@@ -22,6 +22,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from math import inf
 from typing import Any, Final, TypeVar
 
@@ -40,6 +41,7 @@ from sharing_affinity.api.keys import without, without_namespace
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.engine import durations, hints
+from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.placement.candidates import mixed_devices
 from sharing_affinity.engine.placement.candidates.moved_pods import Steering, steering_of
@@ -120,6 +122,17 @@ class Placer:
         """The pod that the queue is processing. Only this pod's decision can pause (:mod:`progress`)."""
         self._paused: dict[PodKey, Progress] = {}
         """The paused decisions, at most `_PAUSED` of each namespace."""
+
+    def read_pending_pods(self, evaluate: Callable[[int], int]) -> None:
+        """Evaluate the selectors and keys of all undecided pods, if a driver has `allocationPolicy: Spread`.
+
+        The first decision then knows which devices the other pods need. ``evaluate`` is `Engine.extract`.
+        """
+        if not self._state.spreading:
+            return
+        for key in tuple(self._state.pending.unanswered()):
+            with suppress(TooManySignatures):
+                final_answer(partial(self.reader.keys_of_pod, key), evaluate)
 
     def decide(self, key: PodKey, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> Decision:
         """Return the allocations to write for a pod, or the reason why it gets none.

@@ -34,7 +34,7 @@ class PoolUsers:
     spreads: bool = False
 
 
-def pools(state: ClusterState, driver: str, labels: Sequence[str]) -> list[PoolUsers]:
+def pool_users(state: ClusterState, driver: str, labels: Sequence[str]) -> list[PoolUsers]:
     """List the pools of a driver with the users of each device. Without a driver, list the operator's pools.
 
     A device also counts as mixed if its pods differ in one of ``labels``.

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from sharing_affinity.api import AffinityDriver, Claim, Pod, names
+from sharing_affinity.affinity.pools import Pool
+from sharing_affinity.api import AffinityDriver, Claim, DeviceClass, Pod, names
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Options
 
@@ -32,7 +33,13 @@ class Inventory:
         return {view.meta.name: view for view in views if isinstance(view, AffinityDriver)}
 
 
+def classes_and_pools(state: ClusterState) -> tuple[tuple[DeviceClass, ...], tuple[Pool, ...]]:
+    """Return a snapshot of all DeviceClasses and pools."""
+    return tuple(state.classes.values()), tuple(state.pools.values())
+
+
 def inventory(state: ClusterState) -> Inventory:
+    """Return a snapshot of the observed objects."""
     cache = state.pool_cache
     # Slices come last, so that each pool is validated once.
     setting = (

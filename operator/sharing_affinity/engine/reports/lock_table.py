@@ -31,11 +31,13 @@ from sharing_affinity.engine.types import (
 
 
 def affinity_pools(state: ClusterState) -> tuple[PoolId, ...]:
+    """List all affinity pools, including deleted pools whose devices are still allocated."""
     wanted = {i for i, pool in state.pools.items() if pool.affinity}
     return tuple(sorted(wanted | {i for i in state.ledger.pools() if i not in state.pools}))
 
 
-def lock_table(state: ClusterState, pools: Iterable[PoolId] | None) -> tuple[PoolLocks, ...]:
+def lock_table(state: ClusterState, pools: Iterable[PoolId] | None = None) -> tuple[PoolLocks, ...]:
+    """Return the lock state of all affinity pools, or of some, sorted by driver and pool."""
     if pools is None:
         wanted = set(affinity_pools(state))
     else:
@@ -167,6 +169,7 @@ def accepts(state: ClusterState, pool: Pool) -> bool:
 
 
 def driver_statuses(state: ClusterState, now: float) -> tuple[DriverStatus, ...]:
+    """Return the status of each SharingAffinityDriver."""
     mixed = mixed_devices(state) if state.pool_cache.drivers else ()
     return tuple(_driver(state, name, now, mixed) for name in sorted(state.pool_cache.drivers))
 
@@ -219,6 +222,7 @@ def _failures(state: ClusterState, pool: Pool) -> tuple[Failure, ...]:
 
 
 def slice_status(state: ClusterState, name: str) -> SliceStatus | None:
+    """Return the conditions of a SharingAffinitySlice, or ``None`` if it does not exist."""
     meta = state.pool_cache.metadata.get(name)
     if meta is None:
         return None

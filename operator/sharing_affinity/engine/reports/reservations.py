@@ -18,7 +18,8 @@ class Reserved(NamedTuple):
     reason: str
 
 
-def reservations(state: ClusterState, now: float) -> tuple[Reserved, ...]:
+def reserved_devices(state: ClusterState, now: float) -> tuple[Reserved, ...]:
+    """List the devices that are fully or partly reserved, with the owner of each reservation."""
     found, cache = set[Reserved](), dict[Hashable, bool]()
     for one in (one for some in state.reservations.by_namespace.values() for one in some):
         if one.is_active(now, cache):

@@ -83,6 +83,17 @@ _NOBODY_ALLOCATES: Final = (Cause.MISSING_CLASS, Cause.NOTHING_PUBLISHED)
 """The causes for which a pod is left to kube-scheduler, although that finds no device either."""
 
 
+def count_pending(state: ClusterState) -> int:
+    """Count the pending pods, except for the pods that another scheduler can place alone."""
+    others = sum(len(pods) for answer, pods, _ in state.pending.refused() if _is_foreign(answer))
+    return len(state.pending) - others
+
+
+def _is_foreign(answer: Unplaced | NotServed) -> bool:
+    cause = answer.finding.cause if answer.finding is not None else None
+    return answer.reason is Reason.NOT_OURS and cause is Cause.OTHER_SCHEDULER
+
+
 def waiting_pods(state: ClusterState) -> Iterator[Waiting]:
     """Yield the refused pods, grouped by their last refusal. The state may change between two yields."""
     groups = [(min(pods), len(pods), answer) for answer, pods, _ in state.pending.refused()]

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from sharing_affinity.api import Allocation, Claim, Record
-from sharing_affinity.engine.types import PodKey
+from sharing_affinity.engine.types import ClaimWrite, PodKey
 
 ClaimKey = tuple[str, str]
 
@@ -56,6 +56,16 @@ class Assumptions:
             return claim.allocation
         assumption = self.assumed.get(claim.meta.uid)
         return assumption.allocation if assumption is not None else None
+
+    def lost(self, uid: str) -> Record | None:
+        """Return the record of a claim's allocation write, if this replica sent it and got no answer."""
+        assumption = self.assumed.get(uid)
+        return assumption.record if assumption is not None and assumption.doubtful else None
+
+    def awaits(self, write: ClaimWrite) -> bool:
+        """Check whether the claim is assumed because of this write, and not of a later one."""
+        assumption = self.assumed.get(write.uid)
+        return assumption is not None and assumption.record is write.record
 
     def unsettled(self) -> dict[str, ClaimKey]:
         """Return the claims whose allocation write has an unknown outcome (:meth:`is_unsettled`), by UID."""

@@ -189,10 +189,10 @@ class ClaimTracker:
         touched = self._pools.touch(self._holders.derive_unextracted())
         return Changes(self._pools.freed(touched), self._pools.affinity_pools(d[:2] for d in touched))
 
-    def rederive_steps(self, step: int) -> Iterator[Changes]:
+    def rederive_steps(self, step: int = 200) -> Iterator[Changes]:
         """Derive all holders again from claims and assumptions, ``step`` claims at a time.
 
-        Events may be observed between two steps.
+        Events may be observed between two steps. Decide only after the last step.
         """
         keys = {claim.meta.uid: key for key, claim in self._claims.items()}
         uids = iter(tuple(dict.fromkeys((*self._holders.ledger.claims(), *keys))))

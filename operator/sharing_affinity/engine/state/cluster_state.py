@@ -68,7 +68,7 @@ from sharing_affinity.engine.state.routes import Route
 from sharing_affinity.engine.state.storage import StorageTracker
 from sharing_affinity.engine.state.surroundings import SurroundingsTracker
 from sharing_affinity.engine.state.versions import Versions
-from sharing_affinity.engine.types import Applied, Changes, Event, Gone, Options, PodKey, PoolId
+from sharing_affinity.engine.types import Applied, Changes, Event, Gone, Notice, Options, PodKey, PoolId
 from sharing_affinity.engine.workloads import objects
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.reader import Workloads
@@ -114,6 +114,8 @@ class ClusterState:
         self.allocation_of = self._assumptions.allocation_of
         self.unsettled = self._assumptions.unsettled
         self.is_unsettled = self._assumptions.is_unsettled
+        self.lost = self._assumptions.lost
+        self.awaits = self._assumptions.awaits
 
         self._pods = PodTracker(options, self.nodes, self.claims, self._assumptions)
         self.pods, self.terminating = self._pods.pods, self._pods.terminating
@@ -282,6 +284,36 @@ class ClusterState:
 
     def allocations(self, claims: Iterable[Claim]) -> dict[str, Allocation]:
         return {claim.meta.name: held for claim in claims if (held := self.allocation_of(claim)) is not None}
+
+    def old_records(self) -> dict[str, ClaimKey]:
+        """Return the unallocated claims whose record annotation is no longer needed, by UID."""
+        left = self.open_records.keys() - self.assumed.keys() - self.unsettled().keys()
+        left -= {uid for uid, cleared in self.node_backoff.cleared.items() if cleared.gave_way_at is not None}
+        return {uid: self.open_records[uid] for uid in left}
+
+    def pop_withdrawn(self) -> tuple[str, ...]:
+        """Return the UIDs of the assumed claims whose allocation must no longer be written.
+
+        Since the last call, their devices were given back to kube-scheduler, or to a pod of higher priority.
+        """
+        found = tuple(self.withdrawn)
+        self.withdrawn.clear()
+        return found
+
+    def pop_notices(self) -> tuple[Notice, ...]:
+        """Return the problems to report as Events that were found since the last call."""
+        found = tuple(self.notices)
+        self.notices.clear()
+        return found
+
+    def has_busy_feature(self) -> bool:
+        """Check whether a feature needs `Engine.plan` and `Engine.review_plans` soon, without any event."""
+        return any(feature.is_busy() for feature in self.features)
+
+    def is_decided(self, key: PodKey, uid: str) -> bool:
+        """Check whether a new pod has been placed, refused or left to kube-scheduler. For the pod webhook."""
+        pod = self.pods.get(key)
+        return pod is not None and pod.meta.uid == uid and not self.pending.lacks_answer(key)
 
     def note(self, changes: Changes) -> Changes:
         """Requeue the pods that a change may help, and keep the change for :meth:`Engine.settle`."""

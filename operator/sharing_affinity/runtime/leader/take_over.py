@@ -18,6 +18,8 @@ from typing import Protocol
 import structlog
 
 from sharing_affinity.engine import Engine, PoolId
+from sharing_affinity.engine.reports.inventory import classes_and_pools
+from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.kube.kinds import CLAIMS
 from sharing_affinity.kube.reflector import Reflector
 from sharing_affinity.runtime.leader.last_settings import LastSettings
@@ -105,10 +107,12 @@ class TakeOver:
 
 
 def _pools(engine: Engine) -> tuple[tuple[PoolId, ...], bool]:
-    return engine.affinity_pools(), any(pool.keeps_setting for pool in engine.published()[1])
+    return affinity_pools(engine.state), any(
+        pool.keeps_setting for pool in classes_and_pools(engine.state)[1]
+    )
 
 
 def _begin(engine: Engine, now: float) -> tuple[tuple[tuple[str, str], ...], int]:
-    engine.renew()
+    engine.state.pending.renew()
     engine.resume_plans(now)
-    return engine.affinity_pools(), len(engine.unsettled())
+    return affinity_pools(engine.state), len(engine.state.unsettled())

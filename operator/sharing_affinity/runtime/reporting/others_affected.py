@@ -31,6 +31,8 @@ from sharing_affinity.engine import Engine
 from sharing_affinity.engine.adoption.effects import Effect, summary, unconverted
 from sharing_affinity.engine.adoption.replay import Outlook, controllers_to_read, replay
 from sharing_affinity.engine.adoption.stranded import stranded_workloads
+from sharing_affinity.engine.reports.inventory import inventory
+from sharing_affinity.engine.reports.lock_table import driver_statuses
 from sharing_affinity.kube import snapshot, workloads
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
@@ -148,7 +150,7 @@ class OthersAffected:
                 continue
             if self._has_changed(seen):
                 seen = self._latest()
-                statuses = await self._ask(lambda engine: engine.driver_statuses(self._now()))
+                statuses = await self._ask(lambda engine: driver_statuses(engine.state, self._now()))
                 current = {(s.uid, s.generation): s.name for s in statuses if s.accepted and s.fenced}
             self._due = {key: due for key, due in self._due.items() if key in current}
             self._last = {key: last for key, last in self._last.items() if key in current}
@@ -195,8 +197,8 @@ class OthersAffected:
             return min(self._now() - rested - started, time.process_time() - cpu)
 
         try:
-            inventory = await self._ask(Engine.inventory)
-            refs = await asyncio.to_thread(controllers_to_read, inventory.pods)
+            known = await self._ask(lambda engine: inventory(engine.state))
+            refs = await asyncio.to_thread(controllers_to_read, known.pods)
             controllers = await workloads.read(self._client, refs)
             versions = hash((_versions([*templates, *controllers.found.values()]), history.stored(stored)))
             last = self._last.get(key)
@@ -205,12 +207,10 @@ class OthersAffected:
             if spare_time is not None:
                 take_break = spare_time.breaks(is_wanted=self._leading)
             claims = parse_templates(templates)
-            outlook = await asyncio.to_thread(
-                replay, inventory, claims, {name}, more, controllers=controllers
-            )
+            outlook = await asyncio.to_thread(replay, known, claims, {name}, more, controllers=controllers)
             if is_first:
                 earlier = self._stranded.get(key, _Stranded()).effects
-                arguments = inventory, claims, controllers, name, outlook, earlier, more
+                arguments = known, claims, controllers, name, outlook, earlier, more
                 stranded = await asyncio.to_thread(stranded_workloads, *arguments)
                 outlook = replace(outlook, stranded=tuple(stranded))
             objects = [*templates, stored]

@@ -31,7 +31,9 @@ from sharing_affinity.engine import (
     SliceStatus,
     Unplaced,
 )
-from sharing_affinity.engine.reports.capacity import DeviceUse
+from sharing_affinity.engine.reports.capacity import DeviceUse, device_uses
+from sharing_affinity.engine.reports.lock_table import lock_table, slice_status
+from sharing_affinity.engine.reports.waiting import count_pending
 from sharing_affinity.kube.events import About
 from sharing_affinity.kube.kinds import CLAIMS, METADATA, NODES, PODS, Kind
 from sharing_affinity.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
@@ -102,17 +104,17 @@ class Wanted:
 
         The next turn continues.
         """
-        shown = Shown(waiting=engine.waiting(), pending=engine.pending())
+        shown = Shown(waiting=engine.state.pending.reasons(), pending=count_pending(engine.state))
         for pool in self.pools:
             if self.clock() >= until:
                 break
-            shown.pools[pool] = engine.lock_table([pool])
+            shown.pools[pool] = lock_table(engine.state, [pool])
             if shown.pools[pool]:
-                shown.devices[pool] = engine.device_uses([pool])
+                shown.devices[pool] = tuple(device_uses(engine.state, [pool]))
         for name in self.slices:
             if self.clock() >= until:
                 break
-            shown.slices[name] = engine.slice_status(name)
+            shown.slices[name] = slice_status(engine.state, name)
         shown.causes = self.count.advance(engine)
         return shown
 

@@ -42,6 +42,14 @@ _ALL: Final = (*_TOPICS, Topic.DECISIONS)
 log = structlog.get_logger("scale-up")
 
 
+def queue_revision(engine: Engine) -> int:
+    """Return a counter that changes whenever the set of pods without a feasible node changes.
+
+    A change means that new nodes have to be planned soon.
+    """
+    return engine.state.pending.revision + engine.preemption.admission.revision
+
+
 class Planning:
     """Keeps ``latest``, the current scale-up plan, up to date.
 
@@ -81,12 +89,15 @@ class Planning:
                 if controller.obstacles():
                     self.latest = None
                 elif self._has_groups() and (self.latest is None or not is_quiet):
-                    revision = await controller.ask(Engine.queue_revision)
+                    revision = await controller.ask(queue_revision)
                     pause, factor = CALMLY if revision == planned and self.latest is not None else EAGERLY
                 if controller.blind() or controller.now() < ended + max(pause, spent * factor):
                     continue
                 seen = latest
-                before, has_pending_pods = self.latest, bool(await controller.ask(Engine.waiting))
+                before, has_pending_pods = (
+                    self.latest,
+                    bool(await controller.ask(lambda engine: engine.state.pending.reasons())),
+                )
                 self.latest, spent = await self._plan()
                 if self.latest is not None:
                     self._metrics.show_scale_up(self.latest)
@@ -125,7 +136,7 @@ class Planning:
         leads = not self._controller.obstacles()
         resting = frozenset[str]().union(*self.resting.values()) if leads else frozenset[str]()
         steps = await self._controller.ask_later(
-            lambda engine: engine.scale_up(self._controller.now(), resting, self._namespace)
+            lambda engine: engine.node_planner.plan(self._controller.now(), resting, self._namespace)
         )
         spent = 0.0
         while True:

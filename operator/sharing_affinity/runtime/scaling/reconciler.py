@@ -18,7 +18,7 @@ from sharing_affinity.api import names
 from sharing_affinity.api.reasons import GroupReason
 from sharing_affinity.api.sharing.node_groups import NodeGroup
 from sharing_affinity.engine import Engine
-from sharing_affinity.engine.features.node_groups.fleet import Fleet
+from sharing_affinity.engine.features.node_groups.fleet import Fleet, fleet_of
 from sharing_affinity.engine.features.node_groups.steering import Orders, Steering
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
@@ -101,7 +101,7 @@ class NodeGroups:
                 continue
             try:
                 pods = await around.controller.ask_later(
-                    lambda e: e.orphans(around.writes.placeholders.namespace)
+                    lambda e: e.node_groups.orphans(around.writes.placeholders.namespace)
                 )
                 before, seen = seen, {pod.meta.uid for pod in pods}
                 await around.writes.delete_orphans([pod for pod in pods if pod.meta.uid in before])
@@ -121,7 +121,9 @@ class NodeGroups:
 
         def look(engine: Engine) -> tuple[Fleet | None, float]:
             began = time.thread_time()
-            fleet = engine.fleet(name, around.writes.placeholders.namespace, now())
+            fleet = fleet_of(
+                engine.handle, engine.node_groups, name, around.writes.placeholders.namespace, now()
+            )
             return fleet, time.thread_time() - began
 
         pause, revisions, seen = 0.0, around.controller.revisions, UNSEEN

@@ -136,7 +136,7 @@ class ClaimWrites:
         if self._tasks:
             await asyncio.wait(self._tasks)
         self._written.clear()
-        await self._ask(lambda engine: [engine.doubt(uid) for uid in engine.assumed()])
+        await self._ask(lambda engine: [engine.doubt(uid) for uid in tuple(engine.state.assumed)])
         self._lost.add()
 
     def _start(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
@@ -255,7 +255,7 @@ class ClaimWrites:
 
 def _end(engine: Engine, writes: Iterable[ClaimWrite], results: Iterable[Result]) -> None:
     for write, result in zip(writes, results, strict=True):
-        if not engine.awaits(write):
+        if not engine.state.awaits(write):
             # The claim was deallocated and decided on again, before the last write of the pod ended.
             continue
         if result.outcome is Outcome.WRITTEN:

@@ -39,7 +39,7 @@ async def follow_up(order: FollowUp, writer: Writer, ask: Ask) -> None:
             case Step.CHECK:
                 if not await _is_unbound(order, writer):
                     return
-                await ask(lambda engine: engine.checked(order))
+                await ask(lambda engine: engine.follow_ups.checked(order))
     except (ApiError, NoAnswerError) as error:
         overtaken = isinstance(error, ApiError) and error.status in (404, 409)
         (log.debug if overtaken else log.warning)("follow-up failed", **about, problem=str(error))

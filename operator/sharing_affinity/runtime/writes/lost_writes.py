@@ -78,7 +78,9 @@ class LostWrites:
                 await asyncio.sleep(0.1)
                 continue
             self._lost.clear()
-            unsettled, old = await self._ask(lambda engine: (engine.unsettled(), engine.old_records()))
+            unsettled, old = await self._ask(
+                lambda engine: (engine.state.unsettled(), engine.state.old_records())
+            )
             seen = {uid: seen.get(uid, self._clock()) for uid in old}
             for uid, (namespace, name) in unsettled.items():
                 self._start(uid, namespace, name)
@@ -99,7 +101,7 @@ class LostWrites:
             while self._may_write():
                 try:
                     # The answer may come late, when the claim has been written again.
-                    lost = await self._ask(lambda engine: engine.lost(uid))
+                    lost = await self._ask(lambda engine: engine.state.lost(uid))
                     if await self._writer.refute(namespace, name, uid):
                         await self._ask(partial(Engine.refuted, uid=uid, lost=lost))
                     return

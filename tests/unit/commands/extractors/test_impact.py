@@ -14,6 +14,7 @@ from sharing_affinity.api import Extractor, names, parse_claim
 from sharing_affinity.api.stored import record
 from sharing_affinity.commands.extractors.impact import PoolChange, impact, stranded
 from sharing_affinity.engine import Applied, Engine
+from sharing_affinity.engine.reports.lock_table import lock_table
 
 DRIVER = objects.DRIVER
 EVALUATOR = CelEvaluator()
@@ -65,7 +66,7 @@ def as_the_operator_sees_it(
     while engine.extract(100):
         pass
     engine.settle()
-    (pool,) = engine.lock_table()
+    (pool,) = lock_table(engine.state)
     return {device.device: (device.state.value, dict(device.keys)) for device in pool.devices}
 
 

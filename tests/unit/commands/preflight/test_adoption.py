@@ -15,6 +15,7 @@ from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.adoption.replay import replay
+from sharing_affinity.engine.reports.inventory import inventory
 from sharing_affinity.engine.workloads.objects import Answers
 from sharing_affinity.runtime.reporting.others_affected import condition
 
@@ -201,18 +202,18 @@ def test_replay_names_workloads_but_no_key_values_and_leaves_the_engine_unchange
     claim = o.claim("web", configs=[o.config(o.nic("secret-1")), o.config(o.nic("secret-2"))])
     w = World(*CLUSTER, NIC, claim, o.pod("web"), *running("a", "A"))
     before = memory.fingerprint(w.engine)
-    found = condition(replay(w.engine.inventory(), [], {o.DRIVER}))
+    found = condition(replay(inventory(w.engine.state), [], {o.DRIVER}))
     assert (found["status"], found["message"].partition(":")[0]) == ("True", "pod default/web")
     assert "secret" not in found["message"]
     assert memory.fingerprint(w.engine) == before
 
 
 def test_a_replay_that_runs_out_of_time_never_says_that_nothing_is_affected():
-    inventory = World(*CLUSTER, NIC, *running("a", "A")).engine.inventory()
+    known = inventory(World(*CLUSTER, NIC, *running("a", "A")).engine.state)
     statuses = []
     while "False" not in statuses:
         steps = itertools.chain([True] * len(statuses), itertools.repeat(False))
-        statuses.append(condition(replay(inventory, [], {o.DRIVER}, steps.__next__))["status"])
+        statuses.append(condition(replay(known, [], {o.DRIVER}, steps.__next__))["status"])
     assert set(statuses[:-1]) == {"Unknown"}
     assert len(statuses) > 10
 
@@ -228,7 +229,7 @@ def test_replay_lets_a_never_set_lock_pod_join_the_lock_of_a_younger_pod():
     claim, pod = running("joiner", "B", second=1)
     claim["metadata"]["labels"] = {"sharingaffinity.dev/strategy": "NeverSetLock"}
     pods = *running("first", "A"), claim, pod, *running("setter", "B", second=2)
-    found = replay(World(*CLUSTER, NIC, *pods).engine.inventory(), [], {o.DRIVER}).effects
+    found = replay(inventory(World(*CLUSTER, NIC, *pods).engine.state), [], {o.DRIVER}).effects
     assert [(one.kind, one.name) for one in found] == [("device", "node-a/eth1")]
     _, _, alone = wrong(*pods)
     assert alone.startswith("pod default/joiner: a new pod in its place would")

@@ -11,6 +11,8 @@ from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.adoption.effects import SEPARATE
+from sharing_affinity.engine.reports.lock_table import driver_statuses
+from sharing_affinity.engine.reports.mixed_keys import mixed_devices
 from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 
 LABEL = "example.com/tier"
@@ -170,7 +172,7 @@ def test_commands_and_conditions_agree_on_a_mixed_device_and_report_no_error(
     w = Preempting("off", o.node(), o.affinity_driver(at_first), o.device_slice([o.device()]))
 
     def conditions():
-        view = driver_view(w.engine.driver_statuses(w.now)[0], rules_served=False)
+        view = driver_view(driver_statuses(w.engine.state, w.now)[0], rules_served=False)
         return {one["type"]: one["message"] for one in view["conditions"] if one["status"] == "False"}
 
     assert w.start("one", None, labels={LABEL: "a"}) == w.start("two", None, labels={LABEL: label})
@@ -187,6 +189,6 @@ def test_commands_and_conditions_agree_on_a_mixed_device_and_report_no_error(
     assert of_doctor in preflight(w.objects.values(), key)
     assert "1 of 1 devices are mixed" in of_doctor.found
     assert "1 of 1 devices are mixed" in conditions()["PodsSeparated"]
-    assert (len(conditions()), w.engine.mixed_devices(), w.events) == (1, (), [])
+    assert (len(conditions()), mixed_devices(w.engine.state), w.events) == (1, (), [])
     w.end("two")
     assert not conditions()

@@ -16,6 +16,7 @@ from harness.builders import objects as o
 from harness.engine.worlds import World
 
 from sharing_affinity.commands.verify import planning, trial
+from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import FEEDS
 from sharing_affinity.process.command_errors import CommandError
@@ -128,7 +129,7 @@ def test_the_operator_still_uses_the_driver_after_the_conflicting_allocation(mad
     forced = o.allocated(o.claim("forced", "a"))
     held = {**forced["status"]["allocation"], "allocationTimestamp": "2026-01-01T01:00:00Z"}
     w.show({**forced, "status": {"allocation": planning.conflicting(held, A) if made else held}})
-    (pool,) = w.engine.lock_table()
+    (pool,) = lock_table(w.engine.state)
     assert pool.status is made
 
 

@@ -6,6 +6,7 @@ from harness.engine.bounds import OTHER, Bounded, bounded
 from harness.engine.preempting import Preempting
 
 from sharing_affinity.engine import Placed
+from sharing_affinity.engine.reports.waiting import waiting_pods
 
 LIMIT = "would exceed its namespace's lock limit"
 HOST = "kubernetes.io/hostname"
@@ -165,7 +166,7 @@ def test_message_names_the_lock_limit_also_when_the_locked_devices_are_full(devi
     assert [bool(w.start(name, "A", slots="4")) for name in "abc"] == [True, True, False]
     assert LIMIT in w.answers["c"].message
     assert "had 0 free" in w.answers["c"].message
-    assert [one.category for one in w.engine.waiting_pods()] == ["user"]
+    assert [one.category for one in waiting_pods(w.engine.state)] == ["user"]
 
 
 def test_devices_count_for_the_lock_limit_while_their_slices_are_missing():

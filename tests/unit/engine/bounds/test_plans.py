@@ -6,6 +6,8 @@ from harness.closed_loop.situations import WAITER, outcome, spread, start
 from harness.engine.bounds import OTHER, Bounded, bounded
 from harness.engine.node_groups import Scaling, node_group
 
+from sharing_affinity.engine.reports.lock_table import lock_table
+
 
 def full(limit, mode):
     """Another namespace holds three devices, and the limited one the fourth."""
@@ -17,7 +19,7 @@ def full(limit, mode):
 
 def planned(w):
     return sorted(
-        row.closed_for[1] for table in w.engine.lock_table() for row in table.devices if row.closed_for
+        row.closed_for[1] for table in lock_table(w.engine.state) for row in table.devices if row.closed_for
     )
 
 

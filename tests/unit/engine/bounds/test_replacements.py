@@ -11,6 +11,7 @@ from sharing_affinity.api.dra.cordons import CORDON, DeviceName, cordon_of
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
+from sharing_affinity.engine.reports.capacity import limit_uses
 
 ANYTHING = [{"operator": "Exists"}]
 PAST_CORDON = {"requests": [o.request(slots="1", tolerations=[{"key": CORDON.key, "operator": "Exists"}])]}
@@ -42,7 +43,9 @@ class Troubles:
         self.gone("Node", node)
 
     def in_use(self):
-        return {use.namespace: use.devices for use in self.engine.limit_uses(o.DRIVER, self.now)}["default"]
+        return {use.namespace: use.devices for use in limit_uses(self.engine.state, o.DRIVER, self.now)}[
+            "default"
+        ]
 
     def nodes(self, *pods):
         return {self.objects["Pod", "default", pod]["spec"].get("nodeName") for pod in pods}
@@ -102,7 +105,7 @@ def test_pod_at_the_lock_limit_is_requeued_when_the_grace_period_on_a_lost_node_
     world.terminate("old", grace)
     assert not world.start("new", "a")
     while not world.devices("new"):
-        world.now = world.engine.next_at()
+        world.now = world.engine.state.pending.next_at()
         world.run()
     assert world.now == end
 

@@ -320,6 +320,6 @@ def test_waiting_pods_are_decided_again_after_an_upgrade():
     w.add("pod", "A", requests=asking({SHORT: "1"}))
     w.turns()
     w.engine.follow(OLD, w.now)
-    assert (w.turns(), w.engine.assumed()) == (set(), ())
+    assert (w.turns(), tuple(w.engine.state.assumed)) == (set(), ())
     w.engine.follow(NEW, w.now)
-    assert (w.turns(), len(w.engine.assumed())) == ({"pod"}, 1)
+    assert (w.turns(), len(tuple(w.engine.state.assumed))) == ({"pod"}, 1)

@@ -169,10 +169,10 @@ def test_simulated_allocation_does_not_requeue_a_never_set_lock_pod():
     w.turns()
     w.add("member", "A")
     trial = w.decide("member")
-    with WhatIf(w.engine._state) as world:
+    with WhatIf(w.engine.state) as world:
         world.assume(trial)
         assert w.locks() == {"eth1": "subnet=A"}
-    assert w.engine._state.pending.answer(("default", "joiner")) is not None
+    assert w.engine.state.pending.answer(("default", "joiner")) is not None
 
 
 def test_never_set_lock_claim_of_a_bound_pod_is_reallocated_only_on_a_matching_lock():

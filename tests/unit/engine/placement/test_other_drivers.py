@@ -7,6 +7,7 @@ from harness.builders import objects as o
 from harness.engine.worlds import devices, nics
 
 from sharing_affinity.engine import Placed
+from sharing_affinity.engine.reports.lock_table import lock_table
 
 GPU = "gpu.example.com"
 NEW = {"ofTomorrow": {"x": 1}}
@@ -112,7 +113,7 @@ def test_pod_is_placed_despite_an_ordinary_constraint_on_an_attribute_of_unknown
 
 def test_allocation_mode_all_ignores_the_unsupported_pool_of_another_driver():
     w = nics(o.affinity_driver(driver=GPU), o.fence_rule(GPU), *gpus(device=FLOAT))
-    assert [pool.reason for pool in w.engine.lock_table()] == ["Unsupported", "Joined"]
+    assert [pool.reason for pool in lock_table(w.engine.state)] == ["Unsupported", "Joined"]
     assert w.place("pod", "A", requests=[o.request(allocationMode="All")]) == ["eth1", "eth2"]
 
 

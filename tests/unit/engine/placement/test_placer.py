@@ -55,5 +55,5 @@ def test_cel_evaluations_are_counted_once_for_each_distinct_config() -> None:
     counted = []
     for name, subnet in (("a", "A"), ("a2", "A"), ("b", "B")):
         w.place(name, subnet)
-        counted.append(w.engine.extractions.evaluations)
+        counted.append(w.engine.state.extractions.evaluations)
     assert counted == [2, 2, 4]

@@ -12,6 +12,7 @@ from sharing_affinity.allocator import Search, sieve
 from sharing_affinity.api.findings import Actor, Cause
 from sharing_affinity.engine import Placed
 from sharing_affinity.engine.placement.placer import DETAIL
+from sharing_affinity.engine.reports.waiting import waiting_pods
 
 GPU = "gpu.example.com"
 ROOT = "resource.kubernetes.io/pcieRoot"
@@ -110,7 +111,7 @@ def causes(refusal):
 def category(w):
     w.turns()
     w.turns()
-    return [(group.category, group.finding.cause) for group in w.engine.waiting_pods()]
+    return [(group.category, group.finding.cause) for group in waiting_pods(w.engine.state)]
 
 
 @pytest.mark.parametrize("case", SHORT)
@@ -242,7 +243,7 @@ def test_cache_of_usable_devices_per_node_is_bounded(monkeypatch):
     claim, equip = SHORT["in use"]
     w = World(*BASE, *crowd(equip), *gpus("node-z", range(16)))
     assert isinstance(w.try_place("pod", **claim), Placed)
-    assert len(w.engine._state.device_index.offers) < 10
+    assert len(w.engine.state.device_index.offers) < 10
 
 
 @pytest.mark.parametrize(

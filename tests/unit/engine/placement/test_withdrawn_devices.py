@@ -8,7 +8,8 @@ from harness.engine.worlds import World
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Placed, Reason
 from sharing_affinity.engine.placement.placer import DETAIL
-from sharing_affinity.engine.reports.waiting import Category
+from sharing_affinity.engine.reports.lock_table import affinity_pools, lock_table
+from sharing_affinity.engine.reports.waiting import Category, waiting_pods
 
 OLD, GPU = "2025-01-01T00:00:00Z", "gpu.example.com"
 
@@ -30,7 +31,9 @@ def test_pending_pod_is_told_of_a_withdrawn_device_and_gets_it_when_it_is_republ
     assert (refusal.reason, refusal.finding.cause) == (Reason.NO_NODE, Cause.WITHDRAWN)
     assert f"driver {o.DRIVER} no longer publishes 1 device(s) that are in use" in refusal.message
     w.turns()
-    assert [(one.driver, one.category) for one in w.engine.waiting_pods()] == [(o.DRIVER, Category.SHORTAGE)]
+    assert [(one.driver, one.category) for one in waiting_pods(w.engine.state)] == [
+        (o.DRIVER, Category.SHORTAGE)
+    ]
     w.release("holder")
     w.show(published("eth1"))
     assert "pending" in w.turns()
@@ -38,7 +41,7 @@ def test_pending_pod_is_told_of_a_withdrawn_device_and_gets_it_when_it_is_republ
 
 
 def test_pool_with_a_withdrawn_device_stays_usable_and_lists_its_claims():
-    (pool,) = withdrawn().restarted().engine.lock_table()
+    (pool,) = lock_table(withdrawn().restarted().engine.state)
     assert (pool.status, [holder.name for device in pool.devices for holder in device.holders]) == (
         True,
         ["holder"],
@@ -67,12 +70,12 @@ def test_a_node_without_devices_does_not_hide_a_wrong_selector():
 
 def test_empty_pool_without_a_taint_rule_is_left_to_kube_scheduler():
     w = World(o.node(), o.device_class(), o.affinity_driver(), published())
-    assert (w.try_place("pod", "A").reason, w.engine.affinity_pools()) == (Reason.NOT_OURS, ())
+    assert (w.try_place("pod", "A").reason, affinity_pools(w.engine.state)) == (Reason.NOT_OURS, ())
 
 
 def closest(w):
     w.turns()
-    return [(one.driver, one.category, one.finding.cause) for one in w.engine.waiting_pods()]
+    return [(one.driver, one.category, one.finding.cause) for one in waiting_pods(w.engine.state)]
 
 
 SHORTAGE = [(o.DRIVER, Category.SHORTAGE, Cause.WITHDRAWN_DEVICE)]
@@ -160,7 +163,7 @@ def test_equal_pods_that_wait_for_a_withdrawn_device_are_reported_as_one_group()
     for name in "abc":
         w.add(name, "B")
     w.turns()
-    assert [(one.finding.cause, one.pods) for one in w.engine.waiting_pods()] == [(Cause.WITHDRAWN, 3)]
+    assert [(one.finding.cause, one.pods) for one in waiting_pods(w.engine.state)] == [(Cause.WITHDRAWN, 3)]
 
 
 def contested():

@@ -30,7 +30,7 @@ class Loop(World):
 
     def turn(self):
         self.now += 0.01
-        if not self.engine.pods_go_first(self.now):
+        if not self.engine.handle.evaluations.pods_go_first(self.now):
             self.engine.extract(1)
         once = iter([True])
         for one in self.engine.work(self.now, self.new_uuid, lambda: next(once, False)):
@@ -88,7 +88,7 @@ def test_many_large_pods_delay_a_pod_of_another_namespace_by_at_most_one_turn(
     loop = Loop(policy=policy)
     for number in range(20):
         loop.arrive(*large_pod(shape, size, number))
-    loop.until("a debt", lambda: work[step] and loop.engine._state.debts.of("large"))
+    loop.until("a debt", lambda: work[step] and loop.engine.state.debts.of("large"))
     work.clear()
     loop.arrive(o.node("joins", taints=[large_pods.TAINT]), large_pods.gpus("joins"), *newcomer(0))
     loop.until_placed("new-0")
@@ -156,7 +156,7 @@ def test_the_lock_of_a_new_holder_does_not_wait_for_the_configs_of_pending_pods(
     for _ in range(20):
         loop.turn()
     assert loop.engine.extract(0)
-    assert not loop.engine._state.holders.unextracted
+    assert not loop.engine.state.holders.unextracted
 
 
 def test_many_affinity_terms_of_pending_pods_do_not_slow_the_decision_on_a_new_pod():
@@ -165,7 +165,7 @@ def test_many_affinity_terms_of_pending_pods_do_not_slow_the_decision_on_a_new_p
         loop.arrive(*large_pod("anti_affinity", 100, number))
     loop.until_placed("large-10")
     loop.arrive(*newcomer(0))
-    census = loop.engine._state.surroundings.census
+    census = loop.engine.state.surroundings.census
     loop.decide("new-0")
     before = census.rule_steps
     assert isinstance(loop.decide("new-0"), Placed)

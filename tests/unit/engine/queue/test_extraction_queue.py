@@ -155,16 +155,16 @@ def test_a_decision_queues_extractor_evaluations_instead_of_running_them() -> No
     w = nics()
     w.engine.observe(Applied(o.claim("pod", "A")), w.now)
     w.engine.observe(Applied(o.pod("pod")), w.now)
-    before = w.engine.extractions.evaluations
+    before = w.engine.state.extractions.evaluations
     for _ in ("selectors", "extractors"):
         decision = w.engine.decide(("default", "pod"), w.now, w.new_uuid)
         assert isinstance(decision, Unplaced)
         assert decision.reason is Reason.EXTRACTION_PENDING
-        assert w.engine.extractions.evaluations == before
+        assert w.engine.state.extractions.evaluations == before
         assert w.engine.extract(0) == 1
         assert w.engine.extract(10) == 0
     assert isinstance(w.engine.decide(("default", "pod"), w.now, w.new_uuid), Placed)
-    assert w.engine.extractions.evaluations == before + 1
+    assert w.engine.state.extractions.evaluations == before + 1
 
 
 def test_a_decision_can_finish_an_index_update_that_is_still_queued() -> None:
@@ -185,7 +185,7 @@ def test_equal_claims_cost_one_evaluation() -> None:
     w = nics()
     for index in range(5):
         w.place(f"pod{index}", "A")
-    assert w.engine.extractions.evaluations == 1
+    assert w.engine.state.extractions.evaluations == 1
 
 
 def test_lock_is_unknown_until_the_keys_are_extracted() -> None:

@@ -15,7 +15,7 @@ def refused(w: World, name: str = "pod", subnet: str = "A", **claim: Any) -> Non
     """Add a pod and let the engine refuse it, so that the pod waits for queueing hints."""
     w.add(name, subnet, **claim)
     w.turns()
-    assert f"uid-{name}" not in w.engine.assumed()
+    assert f"uid-{name}" not in tuple(w.engine.state.assumed)
     assert w.turns() == set()
 
 
@@ -116,7 +116,7 @@ def test_a_pod_with_pod_affinity_is_retried_only_for_pods_of_the_selected_namesp
 
     w.show(database())
     assert w.turns() == {"pod"}
-    assert w.engine.assumed()
+    assert tuple(w.engine.state.assumed)
 
 
 def test_a_pod_with_anti_affinity_is_retried_when_the_conflicting_pod_is_relabelled() -> None:
@@ -128,7 +128,7 @@ def test_a_pod_with_anti_affinity_is_retried_when_the_conflicting_pod_is_relabel
     w.show({**raw, "metadata": {**raw["metadata"], "labels": {"app": "web"}}})
 
     assert w.turns() == {"pod"}
-    assert w.engine.assumed()
+    assert tuple(w.engine.state.assumed)
 
 
 @pytest.mark.parametrize(
@@ -159,7 +159,7 @@ def test_equal_pods_that_come_later_get_the_cached_refusal_without_a_search(
         w.add(f"same{number}", "A")
 
     assert w.turns() == {"same0", "same1", "same2"}
-    assert w.engine.waiting().total() == 6
+    assert w.engine.state.pending.reasons().total() == 6
 
 
 def test_pods_of_a_job_share_a_cached_refusal_though_another_pod_has_anti_affinity(
@@ -182,4 +182,4 @@ def test_a_pod_that_names_one_claim_twice_is_placed_though_a_pod_with_two_claims
     w.show(o.pod("two", ["a", "b"]), o.pod("one", ["c", "c"], created="2026-01-01T00:01:00Z"))
     w.turns()
 
-    assert w.engine.assumed() == ("uid-default-c",)
+    assert tuple(w.engine.state.assumed) == ("uid-default-c",)

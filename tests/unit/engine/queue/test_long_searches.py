@@ -127,4 +127,4 @@ def test_long_searches_of_one_namespace_all_finish_after_a_leader_change(later, 
         world.now += 0.6
         world.extract()
         world.engine.work(world.now, world.new_uuid, iter([True, False]).__next__)
-    assert len(world.engine.assumed()) == len(names)
+    assert len(tuple(world.engine.state.assumed)) == len(names)

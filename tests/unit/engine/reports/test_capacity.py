@@ -6,12 +6,13 @@ from harness.engine.capacity import holder
 from harness.engine.worlds import World, nics
 
 from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
-from sharing_affinity.engine.reports.capacity import Use, tally
+from sharing_affinity.engine.reports.capacity import Use, device_uses, tally
+from sharing_affinity.engine.reports.lock_table import affinity_pools
 
 
 def counted(world):
     """The devices by state or obstacle, and the slots by use."""
-    sums = tally(world.engine.device_uses(world.engine.affinity_pools()))
+    sums = tally(tuple(device_uses(world.engine.state, affinity_pools(world.engine.state))))
     devices = {str(key): n for key, n in (sums.devices | sums.obstacles).items() if key != "unusable"}
     slots = {str(use): sums.amount(name, use).value for name in sums.forms for use in Use}
     return devices, {use: amount for use, amount in slots.items() if amount}

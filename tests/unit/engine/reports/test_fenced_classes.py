@@ -7,6 +7,7 @@ from harness.builders import objects as o
 
 from sharing_affinity.engine import Applied, Engine, Gone, Options
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
+from sharing_affinity.engine.reports.inventory import classes_and_pools
 
 
 class Fixture:
@@ -25,7 +26,7 @@ class Fixture:
         self.engine.observe(Gone(kind, "", name, f"uid--{name}"))
 
     def found(self) -> set[str]:
-        return set(self.fenced.find(*self.engine.published()))
+        return set(self.fenced.find(*classes_and_pools(self.engine.state)))
 
 
 def selecting(name: str, *expressions: str) -> o.JSON:

@@ -5,11 +5,12 @@ from harness.engine.worlds import World
 
 from sharing_affinity.api.sharing import policy_parameter
 from sharing_affinity.engine.reports import fenced_drivers
+from sharing_affinity.engine.reports.inventory import classes_and_pools, inventory
 
 
 def entries(world, named=(), before=()):
-    declared = fenced_drivers.Declarations.of(world.engine.inventory())
-    found = fenced_drivers.find(declared, world.engine.published()[1], named)
+    declared = fenced_drivers.Declarations.of(inventory(world.engine.state))
+    found = fenced_drivers.find(declared, classes_and_pools(world.engine.state)[1], named)
     return fenced_drivers.in_force(found, before)
 
 

@@ -6,6 +6,7 @@ from harness.builders import objects as o
 from harness.engine.worlds import announced, nics
 
 from sharing_affinity.commands.explain.odd_holders import mixed_with
+from sharing_affinity.engine.reports.mixed_keys import mixed_devices
 
 
 def foreign(name, subnet, when=o.EPOCH):
@@ -20,14 +21,14 @@ def order(w):
 
 def test_each_pod_on_a_mixed_device_is_warned_without_values_or_claims_of_others():
     w = nics(*foreign("one", "secret-a"), *foreign("two", "secret-a"), *foreign("zed", "secret-b"))
-    (mixed,) = w.engine.mixed_devices()
+    (mixed,) = mixed_devices(w.engine.state)
     told = {notice.name: notice.message for notice in mixed.notices}
     assert list(told) == order(w) == ["zed", "one", "two"]
     assert [name for name, text in told.items() if "delete this pod" in text] == ["zed"]
     assert "secret" not in str(told)
     assert "zed" not in told["one"]
     w.release("zed")
-    assert w.engine.mixed_devices() == ()
+    assert mixed_devices(w.engine.state) == ()
 
 
 def test_claims_allocated_by_others_are_blamed_for_a_mixed_device_even_as_the_majority():
@@ -50,12 +51,12 @@ def test_later_of_two_foreign_allocations_is_blamed_for_a_mixed_device():
 
 def test_claim_with_unknown_keys_is_listed_first_but_does_not_make_a_device_mixed():
     w = nics(*foreign("a", "A"), *foreign("legacy", None))
-    assert (order(w), w.engine.mixed_devices()) == (["legacy", "a"], ())
+    assert (order(w), mixed_devices(w.engine.state)) == (["legacy", "a"], ())
     w.show(*foreign("b", "B"))
-    assert len(w.engine.mixed_devices()) == 1
+    assert len(mixed_devices(w.engine.state)) == 1
 
 
 def test_leftover_allocation_record_of_an_ended_pod_does_not_make_a_device_mixed():
     (write,) = nics().assume("ended", "A").writes
     w = nics(announced(o.claim("ended", "A"), write), *foreign("b", "B"))
-    assert (w.locks(), w.engine.mixed_devices()) == ({"eth1": "Unreconstructable"}, ())
+    assert (w.locks(), mixed_devices(w.engine.state)) == ({"eth1": "Unreconstructable"}, ())

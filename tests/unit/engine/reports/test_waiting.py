@@ -6,6 +6,8 @@ from harness.builders.placeholders import node_group
 from harness.engine.capacity import holder
 from harness.engine.worlds import World, nics
 
+from sharing_affinity.engine.reports.waiting import waiting_pods
+
 FULL = [*holder("a", "A"), *holder("b", "B", "node-a/eth2")]
 BUSY = holder("busy", "A", **o.cpu("8"))
 BROKEN = [{"key": "broken", "effect": "NoSchedule"}]
@@ -14,7 +16,7 @@ BROKEN = [{"key": "broken", "effect": "NoSchedule"}]
 def causes(world):
     world.turns()
     world.turns()
-    return [(w.driver, w.category, w.finding.cause.name, w.pods) for w in world.engine.waiting_pods()]
+    return [(w.driver, w.category, w.finding.cause.name, w.pods) for w in waiting_pods(world.engine.state)]
 
 
 def claim(subnet="C", **request):
@@ -109,7 +111,7 @@ def test_pods_may_be_deleted_while_the_waiting_pods_are_being_listed():
     for name in "cd":
         world.show(o.claim(name, name), o.pod(name, nodeSelector={"zone": "none"}))
     world.turns()
-    steps = world.engine.waiting_pods()
+    steps = waiting_pods(world.engine.state)
     first = next(steps)
     for name in "cd":
         world.release(name)

@@ -10,6 +10,7 @@ from harness.builders import objects as o
 from harness.engine.worlds import World
 
 from sharing_affinity.engine import PoolLocks, Unplaced
+from sharing_affinity.engine.reports.lock_table import driver_statuses, lock_table
 from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 
 JSON = dict[str, Any]
@@ -31,7 +32,7 @@ def world(*more: JSON, **options: Any) -> World:
 
 
 def pools(w: World) -> dict[str, PoolLocks]:
-    return {table.pool: table for table in w.engine.lock_table()}
+    return {table.pool: table for table in lock_table(w.engine.state)}
 
 
 def test_pods_share_and_separate_on_devices_of_a_driver_that_publishes_no_metadata() -> None:
@@ -88,7 +89,7 @@ def test_only_the_complete_pools_of_a_declared_driver_are_used() -> None:
 def test_an_empty_pool_is_not_reported_as_withheld() -> None:
     """Drivers publish one on each node without devices."""
     w = world(o.device_slice([], name="empty", pool="node-b"))
-    (status,) = w.engine.driver_statuses(w.now)
+    (status,) = driver_statuses(w.engine.state, w.now)
     assert (status.pools, status.withheld) == (2, ())
 
 
@@ -211,7 +212,7 @@ def test_devices_wait_for_the_cool_down_again_after_their_taint_rule_is_recreate
     w = world(restored, fence_settle=10.0)
     for seen in (w.restarted(), w):
         assert seen.refuse("pod", "A").retry_at == w.now + 30.0
-        assert seen.engine.driver_statuses(w.now)[0].settling
+        assert driver_statuses(seen.engine.state, w.now)[0].settling
 
 
 def test_a_renewed_taint_ends_a_fence_breach_and_restarts_the_cool_down():
@@ -223,7 +224,7 @@ def test_a_renewed_taint_ends_a_fence_breach_and_restarts_the_cool_down():
 
 
 def ready(w, condition="Ready"):
-    (status,) = w.engine.driver_statuses(w.now)
+    (status,) = driver_statuses(w.engine.state, w.now)
     (found,) = (c for c in driver_view(status, rules_served=True)["conditions"] if c["type"] == condition)
     return found["status"], found["reason"]
 

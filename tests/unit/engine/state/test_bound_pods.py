@@ -94,7 +94,7 @@ def test_a_bound_pod_that_cannot_get_its_device_back_gets_a_reason() -> None:
 def test_a_pod_created_with_a_node_name_gets_no_device_at_first() -> None:
     w = two()
     w.show(o.claim("claim", "A"), o.pod("pod", ["claim"], nodeName="node-a"))
-    assert w.engine.pods() == (("default", "pod"),)
+    assert w.engine.state.pending.in_order() == (("default", "pod"),)
     assert isinstance(w.decide("pod"), NotServed)
 
 

@@ -31,12 +31,12 @@ def chosen(world):
 def test_a_pod_is_placed_as_soon_as_its_last_generated_claim_exists(order):
     world, objects = nics(), [pod("nic", "other"), claim("one"), claim("two", "other")]
     for index in order:
-        assert not world.engine.is_decided(("default", "web"), "uid-web")
+        assert not world.engine.state.is_decided(("default", "web"), "uid-web")
         world.show(objects[index])
         world.turns()
-    assert len(world.engine.assumed()) == 2
-    assert world.engine.is_decided(("default", "web"), "uid-web")
-    assert not world.engine.is_decided(("default", "web"), "uid-of-its-successor")
+    assert len(tuple(world.engine.state.assumed)) == 2
+    assert world.engine.state.is_decided(("default", "web"), "uid-web")
+    assert not world.engine.state.is_decided(("default", "web"), "uid-of-its-successor")
 
 
 @pytest.mark.parametrize("step", [1, -1])
@@ -100,5 +100,5 @@ def test_no_state_remains_of_a_pod_deleted_before_its_status_named_its_claim(ord
     world = nics(pod(), claim("one"))
     for kind, name in order:
         world.gone(kind, name, "default")
-    assert not world.engine.pods()
-    assert not any(vars(world.engine._state._generated).values())
+    assert not world.engine.state.pending.in_order()
+    assert not any(vars(world.engine.state._generated).values())

@@ -67,7 +67,7 @@ def test_a_pod_gets_no_device_until_its_volume_claim_is_usable(claim, cause):
     assert (w.turns(), w.turns()) == ({"pod"}, set())
     w.show(v.claim("data", "pv"))
     assert w.turns() == {"pod"}
-    assert w.engine.pinned_node(("default", "pod")) == "b1"
+    assert w.engine.state.pinned_if_whole(("default", "pod")) == "b1"
 
 
 @pytest.mark.parametrize("where", [{HOST: "a1"}, {ZONE: "a"}, None])
@@ -202,10 +202,10 @@ def test_a_pod_with_a_missing_volume_is_retried_only_for_its_own_claim_and_volum
     w.show(v.claim("other", "other"), v.volume("other"))
     assert w.turns() == set()
     for own in (v.claim("data", "disk"), v.volume("disk")):
-        assert not w.engine.assumed()
+        assert not tuple(w.engine.state.assumed)
         w.show(own)
         assert w.turns() == {"pod"}
-    assert w.engine.assumed()
+    assert tuple(w.engine.state.assumed)
 
 
 def test_storage_capacity_gives_a_queueing_hint_only_when_it_grows():

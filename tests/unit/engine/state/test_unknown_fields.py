@@ -6,6 +6,8 @@ import pytest
 from harness.builders import objects as o
 from harness.engine.worlds import World, nics
 
+from sharing_affinity.engine.reports.lock_table import lock_table
+
 
 def rule(**spec):
     return {**o.fence_rule("any"), "spec": spec}
@@ -23,7 +25,7 @@ def rule(**spec):
 )
 def test_a_taint_rule_fences_a_pool_only_if_it_has_a_device_selector(spec, state):
     w = nics(rule(taint=o.FENCE, **spec), devices=[o.device(fence=False)])
-    assert [pool.reason for pool in w.engine.lock_table()] == [state]
+    assert [pool.reason for pool in lock_table(w.engine.state)] == [state]
 
 
 def test_a_rule_without_a_device_selector_taints_devices_only_if_it_has_an_unknown_field():

@@ -72,5 +72,5 @@ def test_slow_cel_expressions_delay_other_pods_only_briefly_after_a_failover(slo
     world.extract()
     began = world.now
     assert placed(world, engine, limit / 100, evaluates=False) == []
-    assert world.now < engine.next_at() <= began + limit
+    assert world.now < engine.state.pending.next_at() <= began + limit
     assert placed(world, engine, limit / 100, evaluates=False) == ["batch"]

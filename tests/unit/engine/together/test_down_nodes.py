@@ -11,7 +11,13 @@ from harness.engine.worlds import World
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.sharing.placeholders import NAMESPACE
+from sharing_affinity.engine.features.drains import DrainSearch
+from sharing_affinity.engine.features.node_groups.fleet import fleet_of
 from sharing_affinity.engine.placement.placer import DETAIL
+from sharing_affinity.engine.reports.capacity import device_uses
+from sharing_affinity.engine.reports.lock_table import affinity_pools, lock_table
+from sharing_affinity.engine.reports.reservations import reserved_devices
+from sharing_affinity.engine.reports.waiting import waiting_pods
 from sharing_affinity.runtime.reporting.statuses import pool_status
 
 DOWN = {
@@ -26,11 +32,15 @@ TEAM = {"key": "team", "effect": "NoSchedule"}
 
 def waiting(world):
     world.turns()
-    return [(one.category.value, one.finding.cause.name, one.driver) for one in world.engine.waiting_pods()]
+    return [
+        (one.category.value, one.finding.cause.name, one.driver) for one in waiting_pods(world.engine.state)
+    ]
 
 
 def obstacles(world):
-    return [use.obstacle for use in world.engine.device_uses(world.engine.affinity_pools())]
+    return [
+        use.obstacle for use in tuple(device_uses(world.engine.state, affinity_pools(world.engine.state)))
+    ]
 
 
 def of_rack(*names):
@@ -128,7 +138,7 @@ def test_pool_status_shows_no_free_capacity_while_its_node_is_down():
 
     def shown(found):
         assert set_taints(world, "node-a", found).pools == {(o.DRIVER, "node-a")}
-        status = pool_status(*world.engine.lock_table())
+        status = pool_status(*lock_table(world.engine.state))
         counts = [status["counts"][state] for state in ("locked", "clean", "blocked")]
         return counts, [(one.get("message"), *one["freeCapacity"].values()) for one in status["devices"]]
 
@@ -188,9 +198,9 @@ def test_a_plan_ends_at_once_if_the_node_of_its_victim_goes_down(spec):
 def test_no_drain_or_move_sends_pods_to_a_down_node(repacking):
     pods = [raw for name in "ab" for raw in holder(name, "A", f"{name}/eth1", **TOLERANT)]
     world = World(o.device_class(), *o.equipped("a", "eth1"), *o.equipped("b", "eth1"), *pods, scoring=True)
-    assert world.engine.drains(world.now, repacking=repacking).drains
+    assert DrainSearch(world.engine.preemption.plans, world.now, repacking=repacking).run().drains
     set_taints(world, "b", taints())
-    assert not world.engine.drains(world.now, repacking=repacking).drains
+    assert not DrainSearch(world.engine.preemption.plans, world.now, repacking=repacking).run().drains
 
 
 @pytest.mark.parametrize("first", ["the node", "the pod"])
@@ -200,13 +210,13 @@ def test_a_restart_reserves_nothing_on_a_down_node(first):
     world.replica("web-0", "a", terminationGracePeriodSeconds=600)
     if first == "the pod":
         world.terminate("web-0", 600)
-        assert world.engine.reservations(world.now)
+        assert reserved_devices(world.engine.state, world.now)
     set_taints(world, "n1", taints())
     world.terminate("web-0", 600)
     world.wait(12)
-    assert not world.engine.reservations(world.now)
+    assert not reserved_devices(world.engine.state, world.now)
     world.end("web-0")
-    assert not world.engine.reservations(world.now)
+    assert not reserved_devices(world.engine.state, world.now)
 
 
 def test_a_pod_on_a_down_node_prolongs_no_reservation_elsewhere():
@@ -249,7 +259,12 @@ def test_node_group_distinguishes_a_failed_node_from_a_starting_node(name, has_u
         world.start("old", "A")
         hang(world, "old", 1)
     set_taints(world, "n1", taints(name))
-    assert world.engine.fleet("nics", NAMESPACE, world.now).unused["n1"].out_of_service is is_old
+    assert (
+        fleet_of(world.engine.handle, world.engine.node_groups, "nics", NAMESPACE, world.now)
+        .unused["n1"]
+        .out_of_service
+        is is_old
+    )
 
 
 def test_a_node_group_asks_for_no_second_node_while_the_first_is_not_ready():

@@ -32,7 +32,7 @@ class Injecting(Rolling):
         self.run()
 
     def turn(self, obey=True):
-        known = self.engine.workloads.objects
+        known = self.engine.state.workload_objects
         known.on_demand = True
         if refs := known.most_wanted(100):
             found = {ref: self.controllers[ref] for ref in refs if ref in self.controllers}
@@ -90,7 +90,7 @@ def test_new_leader_keeps_the_plan_to_evict_a_pod_with_an_injected_claim():
     w.start("waiter", "b", 10)
     w.wait(4)
     w.fail_over()
-    w.engine.workloads.objects.on_demand, w.refusing = True, set()
+    w.engine.state.workload_objects.on_demand, w.refusing = True, set()
     w.extract()
     assert not w.engine.review_plans(w.now).endings
     w.wait(4)

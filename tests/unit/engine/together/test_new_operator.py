@@ -9,6 +9,7 @@ from harness.engine.rollouts import Rolling, nodes
 
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.parsing.reader import format_time
+from sharing_affinity.engine.reports.reservations import reserved_devices
 from sharing_affinity.engine.workloads.objects import Answers
 
 REPLICAS = 8
@@ -86,7 +87,7 @@ def test_new_operator_reserves_devices_if_it_lists_terminating_pods_before_their
     world.fill("a", n1=1)
     world.terminate("web-0")
     world.fail_over()
-    assert [one.owner.name for one in world.engine.reservations(world.now)] == ["web"]
+    assert [one.owner.name for one in reserved_devices(world.engine.state, world.now)] == ["web"]
     assert not world.start("joiner", "a")
 
 
@@ -114,11 +115,11 @@ def test_new_operator_waits_at_most_two_seconds_for_controller_reads(answers, fi
     web = Ref("Deployment", "default", "web")
     stored = world.objects.pop(web)
     world.engine = world.restarted().engine
-    objects = world.engine.workloads.objects
+    objects = world.engine.state.workload_objects
     objects.on_demand = True
     world.engine.resume_plans(world.now)
     assert (world.engine.work(world.now, world.new_uuid), [*objects.wanted]) == ((), [web])
-    assert world.engine.next_at() == world.now + 2
+    assert world.engine.state.pending.next_at() == world.now + 2
     if answers:
         objects.note(Answers({web: stored}, {}), world.now)
     else:

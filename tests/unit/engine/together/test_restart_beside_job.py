@@ -42,7 +42,7 @@ def test_replicas_with_a_new_setting_get_their_device_back_when_the_job_on_it_en
 def test_standby_that_saw_the_old_pods_keeps_the_device_reserved_for_their_replacements():
     w = recreated(mode="close")
     w.wait(70)
-    w.engine.renew()
+    w.engine.state.pending.renew()
     w.engine.resume_plans(w.now)
     w.end("neighbour")
     assert running(w) == NEW

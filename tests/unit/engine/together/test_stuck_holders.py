@@ -10,6 +10,9 @@ from harness.engine.rollouts import Rolling, nodes, unavailable
 from harness.engine.worlds import World
 
 from sharing_affinity.api.parsing.reader import format_time
+from sharing_affinity.engine.features.drains import DrainSearch
+from sharing_affinity.engine.reports.reservations import reserved_devices
+from sharing_affinity.engine.reports.waiting import waiting_pods
 
 
 def finish(world, pod, ago):
@@ -116,7 +119,7 @@ def test_event_about_a_stuck_holder_does_not_advise_waiting_or_name_the_holder(s
     message = world.answers["waiter"].message
     assert ("a holder that does not end" in message, "Wait" in message) == (blamed, not blamed)
     assert "one" not in message.split()
-    assert [one.category for one in world.engine.waiting_pods()] == ["shortage"]
+    assert [one.category for one in waiting_pods(world.engine.state)] == ["shortage"]
 
 
 def test_message_advises_waiting_while_a_device_without_stuck_pods_can_become_free():
@@ -134,7 +137,7 @@ def test_no_drain_or_move_is_suggested_for_a_device_with_a_stuck_pod(repacking):
     world = World(o.device_class(), *o.equipped("a", "eth1"), *o.equipped("b", "eth1"), *pods, scoring=True)
     for overdue, pool in ((0, "a"), (300, "b")):
         hang(world, "old", overdue)
-        found = world.engine.drains(world.now, repacking=repacking).drains
+        found = DrainSearch(world.engine.preemption.plans, world.now, repacking=repacking).run().drains
         assert [drain.device.id[1] for drain in found] == [pool]
 
 
@@ -144,10 +147,10 @@ def test_a_new_operator_reserves_nothing_for_a_stuck_pod():
     world.fill("a", n1=1)
     hang(world, "web-0", 0)
     world.fail_over()
-    assert world.engine.reservations(world.now)
+    assert reserved_devices(world.engine.state, world.now)
     world.wait(300)
     world.fail_over()
-    assert not world.engine.reservations(world.now)
+    assert not reserved_devices(world.engine.state, world.now)
 
 
 @pytest.mark.parametrize(

@@ -3,6 +3,8 @@
 from harness.builders import objects as o
 from harness.engine.rollouts import Rolling, nodes
 
+from sharing_affinity.engine.reports.lock_table import lock_table
+
 
 def test_a_restarting_workload_keeps_its_device_from_a_pod_with_the_same_setting():
     world = Rolling(*nodes("n1", "n2", "n3"))
@@ -12,5 +14,7 @@ def test_a_restarting_workload_keeps_its_device_from_a_pod_with_the_same_setting
     world.end("web-0")
     assert world.start("other", "a", slots="4")
     assert world.replica("web-1", "a", slots="4")
-    holders = {row.pool: [one.name for one in row.devices[0].holders] for row in world.engine.lock_table()}
+    holders = {
+        row.pool: [one.name for one in row.devices[0].holders] for row in lock_table(world.engine.state)
+    }
     assert holders["n2"] == ["web-1"]

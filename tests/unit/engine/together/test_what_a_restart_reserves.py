@@ -6,6 +6,8 @@ from harness.builders.rollout_dumps import rolling
 from harness.engine.bounds import OTHER, Bounded, bounded
 from harness.engine.rollouts import Rolling, nodes
 
+from sharing_affinity.engine.reports.reservations import reserved_devices
+
 
 @pytest.mark.parametrize("shared", [False, True], ids=["own claim", "shared claim"])
 def test_restart_reserves_no_device_for_a_claim_that_another_pod_still_uses(shared):
@@ -49,9 +51,9 @@ def test_restart_does_not_use_the_lock_limit_of_another_namespace():
 
 def test_restart_reservation_ends_when_the_pods_are_back_even_if_no_controller_was_read():
     world = Rolling(*nodes("n1", "n2"))
-    world.kind, world.engine.workloads.objects.on_demand = "Deployment", True
+    world.kind, world.engine.state.workload_objects.on_demand = "Deployment", True
     assert world.replica("web-0", "a", node="n1")
     world.end("web-0")
     assert not world.start("waiter", "w", nodeSelector={"kubernetes.io/hostname": "n1"})
     assert world.replica("web-1", "a", node="n2")
-    assert world.engine.reservations(world.now) == ()
+    assert reserved_devices(world.engine.state, world.now) == ()

@@ -78,7 +78,7 @@ async def test_late_result_for_a_lost_write_does_not_free_the_device_of_a_newer_
     tested = controller(engine, feeds=[Feed()], writer=writer, lead=Lead(leading=True, term=1))
     async with in_background(tested.run(), tested.lost_writes.run()):
         await until(lambda: writer.written and not tested.lost_writes._tasks)
-        assumed = await tested.ask(Engine.assumed)
+        assumed = await tested.ask(lambda engine: tuple(engine.state.assumed))
 
     assert assumed == ("uid-default-lost",)
 
@@ -102,7 +102,7 @@ async def test_records_of_deallocated_claims_are_removed_at_most_four_at_a_time(
         before = o.claim(f"old-{number}", "A", annotations=annotations)
         for raw in (o.allocated(before, "eth1"), o.claim(f"old-{number}", "A", annotations=annotations)):
             engine.observe(Applied(raw), time.time())
-    assert len(engine.old_records()) == 20
+    assert len(engine.state.old_records()) == 20
     tested = controller(engine, feeds=[Feed()], writer=writer, lead=Lead(leading=True, term=1))
     async with in_background(tested.run(), tested.lost_writes.run()):
         await until(lambda: writer.asked)

@@ -11,6 +11,7 @@ from prometheus_client import generate_latest
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import Changes, Decided
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
+from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.kube.kinds import NODES, PODS
 from sharing_affinity.kube.reflector import Upsert
 from sharing_affinity.runtime.reporting import capacity_metrics, reporter, waits
@@ -23,7 +24,7 @@ class Leader:
     def __init__(self, world):
         self.engine, self.metrics = world.engine, Metrics()
         self.reporting = controller(world.engine, metrics=self.metrics).reporting
-        self.reporting.lead(self.engine.affinity_pools())
+        self.reporting.lead(affinity_pools(self.engine.state))
         self.update()
 
     def update(self, *pools):

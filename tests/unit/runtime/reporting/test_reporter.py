@@ -14,6 +14,7 @@ from harness.runtime.controllers import controller
 from structlog.testing import capture_logs
 
 from sharing_affinity.engine import Applied, Changes, Decided, Engine, Options
+from sharing_affinity.engine.reports.lock_table import affinity_pools, lock_table
 from sharing_affinity.kube.kinds import FEEDS, METADATA
 from sharing_affinity.kube.reflector import Removal, Upsert
 from sharing_affinity.runtime.reporting.metrics import Metrics
@@ -71,9 +72,9 @@ def test_an_unreconstructable_device_is_logged_once_with_its_claims() -> None:
     pool = (o.DRIVER, "node-a")
     with capture_logs() as log:
         for _ in range(2):
-            reporting.show(Shown({pool: w.engine.lock_table([pool])}))
+            reporting.show(Shown({pool: lock_table(w.engine.state, [pool])}))
         w.gone("ResourceClaim", "two", "default")
-        reporting.show(Shown({pool: w.engine.lock_table([pool])}))
+        reporting.show(Shown({pool: lock_table(w.engine.state, [pool])}))
 
     warnings = [line for line in log if line["log_level"] == "warning"]
     assert [(line["device"], line["claims"]) for line in warnings] == [
@@ -105,7 +106,7 @@ async def test_new_leader_reports_a_foreign_allocation_that_it_saw_recently_as_s
     claim = o.claim("breach", "A")
     for raw in (o.metadata_slice(), o.device_slice(), claim, o.allocated(claim)):
         engine.observe(Applied(raw), now)
-    reporting.noticed(engine.notices(), leading=False)
+    reporting.noticed(engine.state.pop_notices(), leading=False)
     now += later
     reporting.lead(())
 
@@ -130,7 +131,7 @@ async def test_pool_status_is_updated_when_placements_pause_and_at_least_every_m
         reporting._clock = lambda now=now: now
         if now <= 70:
             reporting.placed(decided)
-            reporting.changed(Changes(pools=frozenset(world.engine.affinity_pools())))
+            reporting.changed(Changes(pools=frozenset(affinity_pools(world.engine.state))))
         if wanted := reporting.due(busy=False):
             reporting.show(wanted.look_up(world.engine, float("inf")))
             shown_at += [now] * bool(wanted.pools)

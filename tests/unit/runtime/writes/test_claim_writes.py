@@ -111,7 +111,13 @@ async def test_a_pod_deleted_during_a_failed_write_is_forgotten() -> None:
         writer.end("first", Outcome.CONFLICT)
         await until(lambda: not tested.writes.busy)
 
-        assert await tested.ask(lambda engine: (engine.pods(), engine.waiting(), engine.assumed())) == (
+        assert await tested.ask(
+            lambda engine: (
+                engine.state.pending.in_order(),
+                engine.state.pending.reasons(),
+                tuple(engine.state.assumed),
+            )
+        ) == (
             (),
             {},
             (),
@@ -186,7 +192,7 @@ async def test_late_result_of_an_old_write_does_not_affect_a_newer_write_of_the_
         writer.end("two", Outcome.CONFLICT)
         await until(lambda: "uid-default-two" not in tested.writes._written)
 
-        assert await tested.ask(Engine.assumed) == ("uid-default-one",)
+        assert await tested.ask(lambda engine: tuple(engine.state.assumed)) == ("uid-default-one",)
 
 
 async def test_unexpected_exception_in_a_write_makes_its_outcome_unknown() -> None:
@@ -200,4 +206,6 @@ async def test_unexpected_exception_in_a_write_makes_its_outcome_unknown() -> No
         await observe(tested, o.claim("claim", "A"), o.pod("pod", ["claim"]))
         await until(lambda: writer.asked and not tested.writes.busy)
 
-        assert list((await tested.ask(Engine.unsettled)).values()) == [("default", "claim")]
+        assert list((await tested.ask(lambda engine: engine.state.unsettled())).values()) == [
+            ("default", "claim")
+        ]

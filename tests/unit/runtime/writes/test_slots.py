@@ -39,7 +39,7 @@ async def test_write_for_a_high_priority_pod_overtakes_queued_writes_in_its_name
     writer = Writer(Slow(), budget=lambda: 60, pacer=pacer, new_id=str, random=Random(1), concurrency=2)
     tested = controller(engine, writer=writer, lead=Lead(leading=True))
     async with in_background(tested.run()):
-        await until(lambda: len(engine.assumed()) == 30)
+        await until(lambda: len(tuple(engine.state.assumed)) == 30)
         await tested.deliver(CLAIMS, [Upsert(o.claim("important", "A"))])
         await tested.deliver(PODS, [Upsert(o.pod("important", priority=1))])
         await asyncio.sleep(150)

@@ -217,7 +217,7 @@ def node_with(kubelet):
 )
 def test_the_version_is_that_of_a_newer_kubelet(cli, kubelets, minor):
     simulation = offline.load([cli.file(*BASE, *map(node_with, kubelets))], Options())
-    assert simulation.engine.options.kubernetes_version == KubernetesVersion(1, minor)
+    assert simulation.engine.state.options.kubernetes_version == KubernetesVersion(1, minor)
 
 
 @pytest.mark.parametrize("command", [["simulate"], ["explain", "pod", "p"], ["locks"], ["lint"]])

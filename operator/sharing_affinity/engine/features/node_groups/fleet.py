@@ -36,6 +36,7 @@ class Fleet:
 
 
 def fleet_of(state: Handle, groups: NodeGroups, name: str, namespace: str, now: float) -> Fleet | None:
+    """Return a group's nodes and its placeholder pods in ``namespace``, or None for an unknown group."""
     if (group := groups.groups.get(name)) is None:
         return None
 

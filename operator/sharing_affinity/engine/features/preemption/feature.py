@@ -113,9 +113,9 @@ class Preemption(Feature):
     def is_busy(self) -> bool:
         return self.admission.busy or self._supervisor.busy
 
-    def described(self) -> list[Preempting]:
+    def described(self) -> tuple[Preempting, ...]:
         """Describe all plans for reports, sorted by the namespace and name of their preemptors."""
-        return [describe(self._state, plan) for _, plan in sorted(self.plans.by_pod.items())]
+        return tuple(describe(self._state, plan) for _, plan in sorted(self.plans.by_pod.items()))
 
     def review(self, now: float) -> Review:
         return self._supervisor.review(now)

@@ -59,9 +59,9 @@ class Repacking(Preemption):
         is_planning = is_new and any(self.admission.is_planning_for(pod.key) for pod in pods)
         return is_planning or super().is_at_work_for(pods, is_new, now)
 
-    def described(self) -> list[Preempting]:
+    def described(self) -> tuple[Preempting, ...]:
         repacking = {plan.pod for plan in self.plans.active}
-        return [replace(one, repacks=one.pod in repacking) for one in super().described()]
+        return tuple(replace(one, repacks=one.pod in repacking) for one in super().described())
 
     def review(self, now: float) -> Review:
         plans = self.plans

@@ -36,7 +36,16 @@ class Costs:
         if pod is not None and (cost := pod.replica.cost) is not None:
             self._in_use[cost] += 1
 
-    def due(self, owner_uid: str) -> list[tuple[Pod, int]]:
+    def missing(self, owner_uid: str) -> list[tuple[Pod, int]]:
+        """Return the deletion costs that still have to be written to the pods of a controller.
+
+        A controller without such pods is no longer listed as lacking costs, until one of its pods changes.
+        """
+        if not (costs := self._due(owner_uid)):
+            self._state.workload_objects.lacking_costs.pop(owner_uid, None)
+        return costs
+
+    def _due(self, owner_uid: str) -> list[tuple[Pod, int]]:
         """Return the deletion costs to write for a ReplicaSet's pods that opted in and have no cost."""
         state = self._state
         groups: dict[DeviceId, list[Pod]] = defaultdict(list)

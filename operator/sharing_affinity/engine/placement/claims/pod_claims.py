@@ -480,6 +480,11 @@ class ClaimReader:
         device_class = self.state.classes.get(spec.device_class)
         return key_inputs(claim, driver, name, Pending(device_class, pod_claims.pod.labels))
 
+    def keys_of_pod(self, key: PodKey) -> tuple[RequestKeys, ...]:
+        """Return the affinity keys of a pending pod's claims. Call this after a decision on the pod."""
+        pod_claims = self.open(key)
+        return tuple(self.claim_keys(pod_claims)) if isinstance(pod_claims, PodClaims) else ()
+
     def claim_keys(self, pod_claims: PodClaims) -> Iterator[RequestKeys]:
         """Yield the affinity keys of each request of a pod, once for each distinct set of extractors."""
         for way in pod_claims.holding():

@@ -25,6 +25,7 @@ from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.empty_node import can_run
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.large_pods import ALL, LargePod
+from sharing_affinity.engine.types import PodKey
 
 _SPARE: Final = 2
 _FEW: Final = 8
@@ -73,6 +74,11 @@ class Room:
             and any(_matches(self._state, name, d) for d in self._drivers)
             for (name, devices), seen in self._state.large_pods.ended.items()
         )
+
+
+def pods_short_of_room(state: ClusterState, driver: str) -> list[PodKey]:
+    """List the pods that need several devices of a driver, and for which too few nodes are free."""
+    return sorted({key for pods in shortage(state, driver, 1)[2] for _, _, key in pods})
 
 
 def shortage(

@@ -144,4 +144,4 @@ def test_move_whose_new_pod_is_not_ready_is_reported_only_after_the_deadline():
 def test_pod_released_from_its_replica_set_does_not_look_like_a_rollout():
     world = start_replacement(cluster()[0], ready=True)
     assert find(world.objects.values(), "Pod", "new")["metadata"]["labels"]["pod-template-hash"] == HASH
-    assert not world.engine.workloads.objects.rolling
+    assert not world.engine.state.workload_objects.rolling

@@ -11,6 +11,7 @@ from harness.engine.preempting import budget
 
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Reason
+from sharing_affinity.runtime.scaling.planning import queue_revision
 
 HOST = "kubernetes.io/hostname"
 GPU = "gpu.example.com"
@@ -340,7 +341,7 @@ def test_scale_up_plan_counts_on_a_device_whose_fence_is_still_settling():
 def test_pods_deleted_between_the_steps_of_a_scale_up_plan_get_no_node():
     world = emptied()
     names = world.want(*"abcdef")
-    steps = world.engine.scale_up(world.now)
+    steps = world.engine.node_planner.plan(world.now)
     for _ in range(12):
         next(steps)
     for name in names[:4]:
@@ -351,10 +352,10 @@ def test_pods_deleted_between_the_steps_of_a_scale_up_plan_get_no_node():
 def test_queue_revision_changes_only_when_the_set_of_pods_without_a_node_changes():
     world = Scaling(node_group(), *machine("node-a"))
     world.want(*"ab")
-    revisions = [world.engine.queue_revision()]
+    revisions = [queue_revision(world.engine)]
     for change in (lambda: world.want("c"), lambda: world.want("a"), lambda: world.release("c-2")):
         change()
-        revisions.append(world.engine.queue_revision())
+        revisions.append(queue_revision(world.engine))
     assert [before != after for before, after in pairwise(revisions)] == [True, False, True]
 
 

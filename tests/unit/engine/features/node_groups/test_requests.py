@@ -12,7 +12,7 @@ from sharing_affinity.commands.explain.explanation import explanation
 @pytest.fixture
 def explain(capsys):
     def text(world, pod, autoscaler="Cluster Autoscaler"):
-        simulation = of_objects(list(world.objects.values()), world.engine.options, world.now)
+        simulation = of_objects(list(world.objects.values()), world.engine.state.options, world.now)
         simulation.autoscaler = autoscaler
         explanations.show(explanation(simulation, ("default", pod)), wide=False)
         return " ".join(capsys.readouterr().out.split())

@@ -11,6 +11,7 @@ from harness.engine.node_groups import POOL, ZONE, Scaling, finish, node_group
 
 from sharing_affinity.api.sharing.placeholders import NAMESPACE
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.node_groups.fleet import fleet_of
 
 GROUP = {"autoscaler": "ClusterAutoscaler", "consolidate": True}
 REMOVAL = [{"key": "ToBeDeletedByClusterAutoscaler", "effect": "NoSchedule"}]
@@ -176,9 +177,15 @@ def test_order_of_removal_offers_spans_two_groups_and_survives_a_break_in_consol
 
 def test_group_status_names_a_node_only_while_it_is_released_to_the_autoscaler():
     world = Shrinking("a", "bb")
-    assert (world.spare(), world.engine.fleet("nics", NAMESPACE).group.released_node) == ("n0", "n0")
+    assert (
+        world.spare(),
+        fleet_of(world.engine.handle, world.engine.node_groups, "nics", NAMESPACE, 0.0).group.released_node,
+    ) == ("n0", "n0")
     world.want("c", "d")
-    assert (world.spare(), world.engine.fleet("nics", NAMESPACE).group.released_node) == (None, "")
+    assert (
+        world.spare(),
+        fleet_of(world.engine.handle, world.engine.node_groups, "nics", NAMESPACE, 0.0).group.released_node,
+    ) == (None, "")
 
 
 def test_second_plan_finds_a_removable_node_behind_many_nodes_that_must_stay():
@@ -190,7 +197,9 @@ def test_new_leader_protects_the_released_node_again_until_it_has_a_plan():
     world = Shrinking("a", "aa")
     assert world.spare() == "n0"
     world.fail_over()
-    assert world.steering.review(world.engine.fleet("nics", NAMESPACE), None, world.now).keep == ["n0"]
+    assert world.steering.review(
+        fleet_of(world.engine.handle, world.engine.node_groups, "nics", NAMESPACE, 0.0), None, world.now
+    ).keep == ["n0"]
     world.run()
     assert world.spare() == "n1"
 
@@ -213,7 +222,7 @@ def test_a_node_stays_if_the_replacement_would_get_another_setting():
 def test_scale_up_plan_changes_no_state_when_objects_are_deleted_between_its_steps(gone):
     for done in count():
         world = Shrinking("ab", "ab")
-        steps = world.engine.scale_up(world.now, namespace=NAMESPACE)
+        steps = world.engine.node_planner.plan(world.now, namespace=NAMESPACE)
         if len(list(islice(steps, done))) < done:
             break
         if gone == "group":

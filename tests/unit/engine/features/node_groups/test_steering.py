@@ -6,6 +6,7 @@ from harness.engine.node_groups import ZONE, Scaling, machine, node_group
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.sharing.node_groups import Pause
 from sharing_affinity.api.sharing.placeholders import NAMESPACE
+from sharing_affinity.engine.features.node_groups.fleet import fleet_of
 
 
 def asking(subnets, *, pod=None, **spec):
@@ -251,7 +252,10 @@ def test_pods_with_the_labels_in_other_namespaces_are_no_placeholders():
     world = asking("a")
     (ask,) = world.placeholders("ask")
     world.show({**ask, "metadata": {**ask["metadata"], "namespace": "default", "uid": "foreign"}})
-    assert [pod.meta.namespace for pod in world.engine.fleet("nics", NAMESPACE).asks] == [NAMESPACE]
+    assert [
+        pod.meta.namespace
+        for pod in fleet_of(world.engine.handle, world.engine.node_groups, "nics", NAMESPACE, 0.0).asks
+    ] == [NAMESPACE]
 
 
 def test_new_node_satisfies_the_most_constrained_node_request_that_it_matches():

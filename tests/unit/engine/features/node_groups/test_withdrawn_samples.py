@@ -5,6 +5,7 @@ from harness.builders import objects as o
 from harness.engine.node_groups import POOL, Scaling, node_group
 
 from sharing_affinity.api.sharing.placeholders import NAMESPACE
+from sharing_affinity.engine.features.node_groups.fleet import fleet_of
 
 OLD, GPU = "2025-01-01T00:00:00Z", "gpu.example.com"
 NIC = {"requests": [o.request()]}
@@ -60,5 +61,5 @@ def test_node_with_withdrawn_nics_is_a_model_for_new_nodes_only_for_gpu_pods():
 def test_node_whose_devices_in_use_are_withdrawn_does_not_count_as_starting():
     world = group("a")
     world.show(nics("a", 0))
-    unused = world.engine.fleet("nics", NAMESPACE, world.now).unused["a"]
+    unused = fleet_of(world.engine.handle, world.engine.node_groups, "nics", NAMESPACE, world.now).unused["a"]
     assert (unused.bare, unused.has_devices) == (False, True)

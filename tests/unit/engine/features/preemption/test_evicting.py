@@ -124,7 +124,7 @@ def test_only_one_of_two_preemptors_evicts_when_the_budget_allows_one_eviction()
     w.refusing = {"a", "b"}
     w.start("first", "C", 10)
     w.start("second", "D", 10)
-    assert sorted(plan.evicts for plan in w.engine.plans()) == [False, True]
+    assert sorted(plan.evicts for plan in w.engine.preemption.described()) == [False, True]
 
 
 def test_nothing_is_evicted_before_the_plan_is_stored():
@@ -218,7 +218,7 @@ def test_plan_stored_by_the_previous_leader_replaces_the_new_leaders_plan_when_s
     for name in ("a", "b1", "b2"):
         w.start(name, name[0])
     w.show(o.claim("waiter", "W"), o.pod("waiter", priority=10))
-    while not w.engine.plans():
+    while not w.engine.preemption.described():
         w.turn(obey=False)
     victims = ("uid-default-b1", "uid-default-b2")
     earlier = StoredPlan(w.now - 20, "node-a", ((o.DRIVER, "node-a", "eth2"),), victims)

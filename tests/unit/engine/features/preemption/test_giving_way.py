@@ -13,6 +13,7 @@ from harness.plugins.sizes import first
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.unbound import UnboundSearch
+from sharing_affinity.engine.reports.reservations import reserved_devices
 
 UNALLOCATED = "0/2 nodes are available: 2 cannot allocate all claims."
 NOT_THERE = "0/2 nodes are available: 1 resourceclaim not available on the node, 1 no."
@@ -50,7 +51,7 @@ def test_fewest_and_youngest_unbound_pods_lose_their_devices_to_a_higher_priorit
     assert world.start("urgent", subnet, 100)
     assert world.gave_way() == [f"young{number}" for number in range(4 - losers, 4)]
     assert world.evicted == []
-    assert "urgent" not in {one.owner.name for one in world.engine.reservations(world.now)}
+    assert "urgent" not in {one.owner.name for one in reserved_devices(world.engine.state, world.now)}
 
 
 def test_pod_with_preemption_policy_never_still_takes_devices_from_unbound_pods():
@@ -128,7 +129,7 @@ def test_unwritten_allocation_is_withdrawn_for_a_higher_priority_pod():
         world.start(f"low{number}", "a")
     world.writing = True
     assert world.start("urgent", "w", 100)
-    assert world.engine.assumed() == ()
+    assert tuple(world.engine.state.assumed) == ()
 
 
 def test_preemptors_of_equal_priority_share_a_device_taken_from_unbound_pods():
@@ -222,7 +223,7 @@ def test_device_on_another_node_is_reserved_for_an_unbound_victim(priority, new_
     assert joined == [["eth1"]] * 3 + [[]]
     world.refuse_with("low0", UNALLOCATED)
     world.wait(44)
-    assert (world.node_of("low0"), world.engine.reservations(world.now)) == ("n2", ())
+    assert (world.node_of("low0"), reserved_devices(world.engine.state, world.now)) == ("n2", ())
 
 
 def test_device_reserved_for_an_unbound_victim_is_freed_when_the_pod_is_deleted():
@@ -425,8 +426,8 @@ def test_no_unbound_pod_keeps_a_device_from_a_more_important_one(seed):
         world.evicted.clear()
         world.wait(12)
         assert all(world.node_of(pod) for pod in bound & pods.keys())
-        planned = {plan.node for plan in world.engine.plans()}
-        kept = {(one.owner.name, one.device[1]) for one in world.engine.reservations(world.now)}
+        planned = {plan.node for plan in world.engine.preemption.described()}
+        kept = {(one.owner.name, one.device[1]) for one in reserved_devices(world.engine.state, world.now)}
         for waiter in (
             pod for pod in pods.keys() - dict(kept) if not world.node_of(pod) and not world.evicted
         ):

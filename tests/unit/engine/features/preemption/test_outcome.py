@@ -18,10 +18,10 @@ def two_holders(mode):
 def test_preemptor_closes_the_device_whose_pod_uses_the_cpu_that_it_needs():
     w = two_holders("close")
     w.start("waiter", "C", 10, **o.cpu("4"))
-    (plan,) = w.engine.plans()
+    (plan,) = w.engine.preemption.described()
     assert not w.start("later", "B")
     w.wait(60)
-    assert (w.closed(), w.engine.plans()) == ({"eth2": "waiter"}, (plan,))
+    assert (w.closed(), w.engine.preemption.described()) == ({"eth2": "waiter"}, (plan,))
     w.end("large")
     assert w.devices("waiter") == ["eth2"]
 
@@ -48,10 +48,10 @@ def needing_both():
 
 def test_new_leader_keeps_a_device_closed_that_is_emptied_only_to_free_cpu():
     w = needing_both()
-    (plan,) = w.engine.plans()
+    (plan,) = w.engine.preemption.described()
     w.fail_over()
     w.wait(30)
-    assert (w.closed(), w.engine.plans()) == ({"eth1": "waiter", "eth2": "waiter"}, (plan,))
+    assert (w.closed(), w.engine.preemption.described()) == ({"eth1": "waiter", "eth2": "waiter"}, (plan,))
 
 
 def test_emptied_device_stays_closed_until_the_second_device_of_the_plan_is_empty():

@@ -28,11 +28,11 @@ def without_the_node(w, seconds):
 @pytest.mark.parametrize("mode", ["close", "evict"])
 def test_preemption_plan_survives_a_short_absence_of_its_node(mode):
     w = planned(mode)
-    (plan,) = w.engine.plans()
+    (plan,) = w.engine.preemption.described()
     without_the_node(w, 100)
     assert w.start("late", "A") == []
     w.wait(30)
-    assert w.engine.plans() == (plan,)
+    assert w.engine.preemption.described() == (plan,)
 
 
 def test_preemptor_gets_an_event_when_its_node_is_still_missing_at_the_deadline():

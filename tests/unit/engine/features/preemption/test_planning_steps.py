@@ -31,12 +31,12 @@ def test_victim_search_checks_few_nodes_per_step_and_still_finds_the_best_node(c
     world, looked, held = full(cheapest), [], planner.Planner._held
     monkeypatch.setattr(planner.Planner, "_held", lambda self, node: looked.append(node) or held(self, node))
     steps = []
-    while not world.engine.plans():
+    while not world.engine.preemption.described():
         step(world)
         steps.append(len(looked) - sum(steps))
     assert max(steps) <= victims.STEP + 1
     assert sum(steps) <= NODES + 1
-    assert [plan.node for plan in world.engine.plans()] == [cheapest]
+    assert [plan.node for plan in world.engine.preemption.described()] == [cheapest]
 
 
 def test_victim_search_picks_another_node_if_the_best_is_deleted_between_steps():

@@ -29,7 +29,7 @@ def test_no_pod_is_moved_to_capacity_reserved_for_a_restarting_workload(repack, 
     fast, slow = start(cluster, db, 2)
     start(cluster, WAITER._replace(priority=-5, preempts=False))
     cluster.wait(waited)
-    assert (pending(cluster), cluster.engine.plans()) == (["waiter"], ())
+    assert (pending(cluster), cluster.engine.preemption.described()) == (["waiter"], ())
 
     # As with Recreate, the controller makes no pod until all old ones have gone.
     del cluster.replicas[db]
@@ -73,7 +73,7 @@ def test_moved_pod_can_return_to_its_device_although_another_pod_waits_at_the_lo
     waiter = o.pod("waiter", namespace=OTHER, nodeSelector={ZONE: "a"})
     cluster.show(o.claim("waiter", "w", namespace=OTHER), waiter)
     take_turns(cluster)
-    (plan,), (victim,) = cluster.engine.plans(), cluster.ends_at
+    (plan,), (victim,) = cluster.engine.preemption.described(), cluster.ends_at
     for name in sorted(homes - {plan.node}):
         node = cluster.objects["Node", "", name]
         cluster.show({**node, "spec": {**node["spec"], "unschedulable": True}})
@@ -112,7 +112,7 @@ def test_a_replica_moves_to_a_closed_device_only_for_the_pod_that_has_closed_it(
     if closer == "other":
         start(cluster, Ask("other", (Want("o"),), zone="b"))
     start(cluster, WAITER, waiters)
-    (plan,) = (one for one in cluster.engine.plans() if one.node == cluster.node_of(filler))
+    (plan,) = (one for one in cluster.engine.preemption.described() if one.node == cluster.node_of(filler))
     assert cluster.asks_of[plan.pod[1]].app == closer
     cluster.delete(filler)
     cluster.wait(90)

@@ -20,8 +20,12 @@ def annotate(world, *numbers, **more):
 
 def write(world):
     """Store the costs that are due, and return them by the number of the pod."""
-    owners = tuple(world.engine.workloads.objects.lacking_costs)
-    due = {int(pod.meta.name[4:]): cost for one in owners for pod, cost in world.engine.missing_costs(one)}
+    owners = tuple(world.engine.state.workload_objects.lacking_costs)
+    due = {
+        int(pod.meta.name[4:]): cost
+        for one in owners
+        for pod, cost in world.engine.rollouts.costs.missing(one)
+    }
     for number, cost in due.items():
         annotate(world, number, **{DELETION_COST: str(cost)})
     return due
@@ -32,7 +36,7 @@ def test_pods_of_a_device_share_a_deletion_cost_and_the_emptiest_device_gets_the
     annotate(world, *range(6))
     assert write(world) == {0: -3, 1: -1, 2: -1, 3: -1, 4: -2, 5: -2}
     assert write(world) == {}
-    assert not world.engine.workloads.objects.lacking_costs
+    assert not world.engine.state.workload_objects.lacking_costs
 
 
 def test_later_pod_gets_the_deletion_cost_of_its_device_or_a_new_lowest_cost():
@@ -60,7 +64,7 @@ def test_deletion_cost_set_by_a_user_is_neither_changed_nor_copied(cost):
 
 
 def test_unannotated_pods_and_statefulset_pods_get_no_deletion_cost():
-    assert not world_with(n1=2).engine.workloads.objects.lacking_costs
+    assert not world_with(n1=2).engine.state.workload_objects.lacking_costs
     world = world_with("StatefulSet", n1=2)
     annotate(world, 0, 1)
     assert write(world) == {}
@@ -69,8 +73,8 @@ def test_unannotated_pods_and_statefulset_pods_get_no_deletion_cost():
 def write_all(world):
     """Store the costs of one controller after the other, as the operator does. Returns them by pod."""
     written = {}
-    for owner in tuple(world.engine.workloads.objects.lacking_costs):
-        for pod, cost in world.engine.missing_costs(owner):
+    for owner in tuple(world.engine.state.workload_objects.lacking_costs):
+        for pod, cost in world.engine.rollouts.costs.missing(owner):
             world.change(pod.key, "metadata", annotations=BY_DEVICE | {DELETION_COST: str(cost)})
             written[pod.meta.name] = cost
     return written

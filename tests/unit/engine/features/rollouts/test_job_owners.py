@@ -6,6 +6,7 @@ from harness.builders.apps import workload
 from harness.engine.rollouts import Rolling, nodes
 
 from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.engine.reports.reservations import reserved_devices
 from sharing_affinity.engine.workloads.objects import Answers
 
 TRAIN = {"apiVersion": "jobset.x-k8s.io/v1alpha2", "kind": "JobSet", "name": "train", "controller": True}
@@ -26,7 +27,7 @@ class Batch(Rolling):
 
     @property
     def known(self):
-        return self.engine.workloads.objects
+        return self.engine.state.workload_objects
 
     def turn(self, obey=True):
         return super().turn(obey) or self.read()
@@ -71,7 +72,7 @@ class Batch(Rolling):
         assert self.closed() == {"eth1": "waiter"}
 
     def kept_for(self):
-        return [one.owner for one in self.engine.reservations(self.now) if one.owner.kind != "Pod"]
+        return [one.owner for one in reserved_devices(self.engine.state, self.now) if one.owner.kind != "Pod"]
 
     def fail_over(self):
         super().fail_over()

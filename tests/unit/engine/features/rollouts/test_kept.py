@@ -118,7 +118,7 @@ def test_reserved_share_is_used_up_when_the_replacement_pod_arrives():
 
 def test_device_stays_reserved_until_a_fresh_read_shows_the_scale_to_zero():
     world = contested(replicas=1)
-    objects, web = world.engine.workloads.objects, Ref("Deployment", "default", "web")
+    objects, web = world.engine.state.workload_objects, Ref("Deployment", "default", "web")
     objects.on_demand = True
     stopped = {web: {**(raw := world.objects[web]), "spec": {**raw["spec"], "replicas": 0}}}
     objects.note(Answers(stopped, {}), world.now - 1)

@@ -8,6 +8,7 @@ from harness.engine.rollouts import Rolling
 from sharing_affinity.api import parse_pod
 from sharing_affinity.api.apps.controllers import Ref, top_of
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.reports.reservations import reserved_devices
 from sharing_affinity.engine.workloads.objects import Answers, service_of
 from sharing_affinity.engine.workloads.reader import Stay
 
@@ -29,7 +30,7 @@ class Foreign(Rolling):
 
     @property
     def known(self):
-        return self.engine.workloads.objects
+        return self.engine.state.workload_objects
 
     def store(self, kind, name, owner, **metadata):
         metadata = {**o.meta(name, "default"), "ownerReferences": owned_by(*owner), **metadata}
@@ -152,7 +153,7 @@ def test_a_new_operator_keeps_the_device_of_an_ending_pod_for_the_next_replica_s
     world.run()
     world.end("old")
     world.wait(12)
-    assert [one.owner.kind for one in world.engine.reservations(world.now)] == ["Rollout"]
+    assert [one.owner.kind for one in reserved_devices(world.engine.state, world.now)] == ["Rollout"]
     assert world.member("Rollout", "new", "b", "2") == ["eth1"]
 
 
@@ -256,5 +257,5 @@ def test_pods_of_a_replica_set_are_not_movable_when_an_argo_rollout_owns_it(has_
     world = Foreign()
     world.store("ReplicaSet", "web-1", ROLLOUT, **({} if has_rollout else {"ownerReferences": []}))
     world.pod_of(("apps/v1", "ReplicaSet", "web-1"), "pod", "a")
-    stays = world.engine.workloads.unrest(world.view("pod"), world.now)
+    stays = world.engine.state.workloads().unrest(world.view("pod"), world.now)
     assert stays is (Stay.UNKNOWN if has_rollout else None)

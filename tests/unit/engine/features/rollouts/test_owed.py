@@ -17,8 +17,8 @@ def without_spare_time(world, seconds):
     """Run the engine for some seconds, with decisions and only the urgent (owed) judgements of rollouts."""
     for _ in range(2 * seconds):
         world.now += 0.5
-        if world.engine.judge_rollouts_at() <= world.now:
-            world.engine.judge_rollouts(world.now)
+        if world.engine.rollouts.stalls.owed_at() <= world.now:
+            world.engine.rollouts.stalls.review(world.now, lambda: True, only_owed=True)
         for one in world.engine.work(world.now, world.new_uuid):
             world.answers |= dict.fromkeys((key[1] for key in one.pods), one.decision)
 
@@ -32,7 +32,7 @@ def beside_a_job():
     assert not world.replica("web-new", "b")
     world.wait(24)
     assert world.answers["web-new"].stall is None
-    assert world.engine.judge_rollouts_at() == inf
+    assert world.engine.rollouts.stalls.owed_at() == inf
     return world
 
 
@@ -46,7 +46,7 @@ def test_remedies_are_searched_once_for_each_rollout_that_shares_a_device(monkey
         world.engine.plan(world.now, chain([True] * steps, repeat(False)).__next__)
         world.engine.work(world.now, world.new_uuid)
     assert len(searches) == len(names)
-    world.engine.renew()
+    world.engine.state.pending.renew()
     assert remedies(world, "db-new")[0] == "add 1 clean device(s)"
 
 
@@ -54,9 +54,9 @@ def test_first_verdict_on_a_rollout_is_computed_without_spare_time_but_its_refre
     world = full(each=3)
     without_spare_time(world, 3)
     assert world.answers["web-new"].stall.cause is Cause.STALLED
-    assert world.engine.judge_rollouts_at() == inf
+    assert world.engine.rollouts.stalls.owed_at() == inf
     monkeypatch.delattr(Verdict, "find")
-    world.engine.judge_rollouts(world.now + 100)
+    world.engine.rollouts.stalls.review(world.now + 100, lambda: True, only_owed=True)
 
 
 def test_rollout_verdict_is_updated_without_spare_time_after_an_old_pod_is_gone():
@@ -75,7 +75,7 @@ def test_remedies_are_updated_without_spare_time_when_another_workload_becomes_p
     assert not world.replica("db-0", "c")
     without_spare_time(world, 5)
     assert "add 2 clean device(s)" in world.answers["web-new"].message
-    assert world.engine.judge_rollouts_at() == inf
+    assert world.engine.rollouts.stalls.owed_at() == inf
 
 
 @pytest.mark.parametrize("end", ["deleted", "succeeded"])
@@ -93,11 +93,11 @@ def test_stall_is_reported_without_spare_time_when_the_awaited_job_ends_but_free
 def test_rollout_verdicts_are_postponed_while_many_pods_are_in_the_queue(monkeypatch):
     world = unjudged(monkeypatch, ["web", "api", "db"])
     monkeypatch.setattr(stalls, "CROWD", 2)
-    assert world.engine.judge_rollouts_at() <= world.now
-    world.engine.renew()
-    assert world.engine.judge_rollouts_at() == inf
+    assert world.engine.rollouts.stalls.owed_at() <= world.now
+    world.engine.state.pending.renew()
+    assert world.engine.rollouts.stalls.owed_at() == inf
     world.engine.work(world.now, world.new_uuid)
-    assert world.engine.judge_rollouts_at() <= world.now
+    assert world.engine.rollouts.stalls.owed_at() <= world.now
 
 
 def test_remedies_are_updated_without_spare_time_when_another_rollouts_reservation_expires():

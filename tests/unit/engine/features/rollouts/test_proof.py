@@ -62,7 +62,7 @@ def test_rollout_blocked_by_its_own_unready_pod_names_that_pod():
     world.change(("default", "web-crashing"), "status", conditions=[{"type": "Ready", "status": "False"}])
     assert not world.replica("web-new", "b")
     assert remedies(world) is None
-    world.wait(world.engine.options.grace + 20)
+    world.wait(world.engine.state.options.grace + 20)
     assert remedies(world) == ["if that takes too long, see `kubectl describe pod web-crashing`"]
 
 
@@ -130,7 +130,7 @@ def test_rollout_is_not_stalled_while_a_claim_without_a_pod_awaits_deallocation(
 def test_futile_search_for_preemption_does_not_delay_the_report_of_a_stall(mode):
     world = full(each=3, mode=mode)
     world.now += 3
-    world.engine.renew()
+    world.engine.state.pending.renew()
     world.engine.work(world.now, world.new_uuid)
     world.run()
     assert world.answers["web-new"].stall

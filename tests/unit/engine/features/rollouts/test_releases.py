@@ -148,7 +148,7 @@ def test_advice_to_wait_for_another_rollout_changes_when_its_new_pod_stays_unrea
     world = under_way()
     world.change(("default", "api-new"), "status", conditions=[{"type": "Ready", "status": "False"}])
     assert remedies(world) == ["wait until it has finished"]
-    world.wait(world.engine.options.grace + 20)
+    world.wait(world.engine.state.options.grace + 20)
     assert remedies(world) == ["if that takes too long, see `kubectl describe pod api-new`"]
     assert world.answers["web-new"].message.startswith(
         "old pods of Deployment api are in the way, and its rollout waits for 1 unready pod(s)"
@@ -228,7 +228,7 @@ def test_quick_rollout_keeps_its_reserved_shares_while_a_slow_rollout_starts_a_p
 
 def test_controllers_of_all_rollouts_in_a_namespace_are_read_in_one_round():
     world = release(["web", "api", "db"])
-    objects = world.engine.workloads.objects
+    objects = world.engine.state.workload_objects
     objects.views.clear()
     objects.on_demand = True
     world.wait(4)

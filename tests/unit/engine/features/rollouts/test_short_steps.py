@@ -35,8 +35,8 @@ def test_each_step_of_a_large_rollout_simulation_places_few_pods(monkeypatch):
     world, arrivals, arrive = full(30), [], RolloutSimulation.arrive
     monkeypatch.setattr(RolloutSimulation, "arrive", lambda *a, **k: arrivals.append(1) or arrive(*a, **k))
     one_step(world)
-    assert world.engine.expects_plans()
-    while world.engine.expects_plans():
+    assert world.engine.state.has_busy_feature()
+    while world.engine.state.has_busy_feature():
         assert len(arrivals) <= simulation.STEP + 2
         arrivals.clear()
         one_step(world)
@@ -49,7 +49,7 @@ def test_first_verdict_on_a_workload_precedes_refreshes_in_three_of_four_reviews
     world.run()
     assert not world.replica("db-new", "b")
     world.wait(12)
-    observed, firsts = world.engine._rollouts.stalls._observed, []
+    observed, firsts = world.engine.rollouts.stalls._observed, []
     for _ in range(4):
         for ref, one in observed.items():
             one.look_at = world.now - (100 if ref.name == "web" else 1)
@@ -72,8 +72,8 @@ def test_pauses_in_a_rollout_simulation_change_neither_the_state_nor_the_remedie
     whole, before = world.engine.explain(PENDING_POD, world.now).stall, memory.fingerprint(world.engine)
     monkeypatch.setattr(simulation, "STEP", 1)
     one_step(world)
-    assert world.engine.expects_plans()
-    while world.engine.expects_plans():
+    assert world.engine.state.has_busy_feature()
+    while world.engine.state.has_busy_feature():
         assert memory.fingerprint(world.engine) == before
         one_step(world)
     world.run()

@@ -21,6 +21,7 @@ from harness.engine.rollouts import (
 from sharing_affinity.api.core.replicas import DELETION_COST
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.engine.features.rollouts.simulation import RolloutSimulation
+from sharing_affinity.engine.reports.lock_table import slice_status
 
 
 def test_message_of_a_stalled_rollout_names_the_workload_and_does_not_advise_waiting():
@@ -224,15 +225,15 @@ def test_rollout_simulation_leaves_no_extractor_failure_in_the_slice_status():
     world = full(each=3)
     world.start("odd", None, claim={"configs": [o.config(o.nic(subnetID=[]))]})
     assert remedies(world)
-    assert world.engine.slice_status("n0-meta").failures
+    assert slice_status(world.engine.state, "n0-meta").failures
     world.end("odd")
-    assert not world.engine.slice_status("n0-meta").failures
+    assert not slice_status(world.engine.state, "n0-meta").failures
 
 
 def test_simulated_pod_is_spread_although_it_does_not_exist_in_the_cluster():
     w = Zones(6)
     w.land("web", replica=True)
-    state = w.engine._state
+    state = w.engine.state
     pending_pod = state.pods["default", w.pod("web", replica=True)]
-    with RolloutSimulation(w.engine._handle, pending_pod, w.now) as simulation:
+    with RolloutSimulation(w.engine.handle, pending_pod, w.now) as simulation:
         assert simulation.arrive().node == "n002"

@@ -12,7 +12,7 @@ from sharing_affinity.engine.features.rollouts.course import Course, Courses
 
 
 def course(world):
-    state = world.engine._handle
+    state = world.engine.handle
     return Courses(state, float("-inf"), world.now).of(Ref(world.kind, "default", "web"))
 
 

@@ -466,7 +466,7 @@ def test_extended_resources_of_affinity_pools_are_refused_with_a_reason() -> Non
     raw = o.pod("pod", containers=wants)
     del raw["spec"]["resourceClaims"]
     w.show(raw)
-    assert w.engine.pods() == (("default", "pod"),)
+    assert w.engine.state.pending.in_order() == (("default", "pod"),)
     decision = w.decide("pod")
     assert isinstance(decision, NotServed)
     assert "use a ResourceClaim of DeviceClass nics" in decision.message
@@ -480,7 +480,7 @@ def test_finished_and_deleted_pods_are_not_considered(phase: str) -> None:
     gone["metadata"]["deletionTimestamp"] = o.EPOCH
     w.show(o.claim("pod", "A"), gone)
     assert isinstance(w.decide("pod"), NotServed)
-    assert w.engine.pods() == ()
+    assert w.engine.state.pending.in_order() == ()
 
 
 def test_a_pod_waits_until_all_its_claims_exist() -> None:
@@ -491,7 +491,7 @@ def test_a_pod_waits_until_all_its_claims_exist() -> None:
     assert w.turns() == {"pod"}
     w.show(o.claim("two", "A"))
     assert w.turns() == {"pod"}
-    assert len(w.engine.assumed()) == 2
+    assert len(tuple(w.engine.state.assumed)) == 2
 
 
 def test_a_generated_claim_of_another_pod_is_not_used() -> None:
@@ -511,7 +511,7 @@ def test_pods_are_sorted_by_priority_age_and_name() -> None:
         o.pod("a"),
         o.pod("first", created="2026-01-03T00:00:00Z", priority=5),
     )
-    assert [name for _, name in w.engine.pods()] == ["first", "a", "b", "late"]
+    assert [name for _, name in w.engine.state.pending.in_order()] == ["first", "a", "b", "late"]
 
 
 def test_claim_with_an_unknown_field_is_refused_as_unsupported() -> None:
@@ -530,7 +530,7 @@ def test_pod_with_a_missing_device_class_is_refused_by_name_and_placed_once_it_e
     w.turns()
     w.show(o.device_class("gone"))
     assert w.turns() == {"pod"}
-    assert w.engine.assumed()
+    assert tuple(w.engine.state.assumed)
 
 
 def test_messages_do_not_name_claims_of_other_pods() -> None:

@@ -10,6 +10,7 @@ from harness.builders import objects as o
 from harness.engine.worlds import World, nics
 
 from sharing_affinity.engine import Placed, Reason
+from sharing_affinity.engine.reports.lock_table import lock_table
 
 JSON = dict[str, Any]
 SLICES: dict[str, tuple[JSON, JSON, str]] = {
@@ -65,7 +66,7 @@ CLAIMS: dict[str, tuple[JSON, str]] = {
 def test_a_pool_with_an_unknown_field_is_not_used_and_names_the_field(feature: str) -> None:
     spec, device, path = SLICES[feature]
     w = World(o.node(), o.device_class(), o.metadata_slice(), o.device_slice([o.device(**device)], **spec))
-    table = w.engine.lock_table()[0]
+    table = lock_table(w.engine.state)[0]
     assert (table.status, table.reason) == (False, "Unsupported")
     assert path in table.message
     assert path in w.refuse("pod", "A").message

@@ -67,9 +67,9 @@ def test_a_gpu_that_kube_scheduler_has_allocated_before_the_bind_counts_once():
 def test_pod_is_tried_again_when_a_gpu_is_deallocated():
     w = World(o.device_class(), CLASS, *o.equipped("c"), gpus("c"), in_use("old", "c"))
     w.show(o.claim("pod", "A"), o.pod("pod", **wanting()))
-    assert (w.turns(), w.engine.assumed()) == ({"pod"}, ())
+    assert (w.turns(), tuple(w.engine.state.assumed)) == ({"pod"}, ())
     w.gone("ResourceClaim", "old-gpu", "default")
-    assert (w.turns(), w.engine.pinned_node(("default", "pod"))) == ({"pod"}, "c")
+    assert (w.turns(), w.engine.state.pinned_if_whole(("default", "pod"))) == ({"pod"}, "c")
 
 
 def test_newest_device_class_wins_when_two_map_the_same_extended_resource():

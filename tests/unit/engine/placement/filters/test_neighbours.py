@@ -16,10 +16,10 @@ def test_labelling_a_namespace_requeues_the_pod_whose_affinity_selects_it():
     w.pod("cache", namespace="other", nodeName="n002")
     name = w.pod("web", **requires_pod("cache", **OF_TEAM))
     assert w.turns() == {name}
-    assert not w.engine.assumed()
+    assert not tuple(w.engine.state.assumed)
     w.show(namespace("other", team="red"))
     assert w.turns() == {name}
-    assert w.engine.pinned_node(("default", name)) == "n002"
+    assert w.engine.state.pinned_if_whole(("default", name)) == "n002"
 
 
 def test_namespace_selector_in_pod_affinity_excludes_no_node_if_no_namespace_is_known():
@@ -47,7 +47,7 @@ def test_spread_pod_waits_until_earlier_pods_in_the_other_zones_are_bound():
         assert w.decide(name).finding == Cause.EARLIER_BINDS()
         w.bind(placed)
     w.turns()
-    assert w.engine.pinned_node(("default", name)) == "n000"
+    assert w.engine.state.pinned_if_whole(("default", name)) == "n000"
 
 
 def test_pod_waiting_for_earlier_binds_is_retried_at_once_after_each_bind():
@@ -59,7 +59,7 @@ def test_pod_waiting_for_earlier_binds_is_retried_at_once_after_each_bind():
         w.bind(placed)
         w.now += 0.02
         assert name in [decided.pod[1] for decided in w.engine.work(w.now, w.new_uuid)]
-    assert w.engine.pinned_node(("default", name)) == "n000"
+    assert w.engine.state.pinned_if_whole(("default", name)) == "n000"
 
 
 def test_pod_waits_for_the_bind_of_its_affinity_target_only_until_a_timeout():

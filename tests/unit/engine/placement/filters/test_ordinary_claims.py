@@ -26,11 +26,11 @@ def test_ordinary_gpu_counts_as_taken_by_a_placed_pod_until_that_pod_is_deleted(
     assert [one.node for one in placed] == ["n001", "n002"]
     third = w.pod("train", claims=["c"])
     w.turns()
-    assert not w.engine.assumed()
+    assert not tuple(w.engine.state.assumed)
     assert isinstance(w.restarted().decide(third), Unplaced)
     w.gone("Pod", placed[1].pod[1], "default")
     assert w.turns() == {third}
-    assert w.engine.assumed()
+    assert tuple(w.engine.state.assumed)
 
 
 def test_network_device_needed_by_a_placed_pod_counts_as_taken_on_all_nodes():

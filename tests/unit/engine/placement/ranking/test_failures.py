@@ -16,9 +16,9 @@ def after(*phases, devices=("eth1", "eth2")):
     for number, phase in enumerate(phases):
         assert world.start(f"try-{number}", "a", restartPolicy="Never") == ["eth1"]
         world.end(f"try-{number}")
-        ended = world.engine.failures.next_to_read()
-        world.engine.failures.note(ended.key[0], ended.devices, world.now, has_failed=phase == "Failed")
-        assert world.engine.failures.next_to_read() is None
+        ended = world.engine.state.failures.next_to_read()
+        world.engine.state.failures.note(ended.key[0], ended.devices, world.now, has_failed=phase == "Failed")
+        assert world.engine.state.failures.next_to_read() is None
     return world
 
 
@@ -62,4 +62,4 @@ def test_deleted_pod_is_not_checked_for_a_failure():
     world.start("deleted", "a", restartPolicy="Never")
     world.change(("default", "deleted"), "metadata", deletionTimestamp="2026-01-01T00:01:00Z")
     world.end("deleted")
-    assert world.engine.failures.next_to_read() is None
+    assert world.engine.state.failures.next_to_read() is None

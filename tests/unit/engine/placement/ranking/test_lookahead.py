@@ -7,6 +7,7 @@ from harness.engine.placements import HOST
 from harness.engine.spreading import CARD, HALF, JOB, WHOLE, Cards, Gpus, asks, nodes_of
 
 from sharing_affinity.engine.placement.ranking.trials import Trials
+from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.engine.state.devices.node_index import NodeIndex
 
 NODE = [o.request(slots="4", count=4)]
@@ -74,7 +75,7 @@ def test_no_device_stays_idle_for_pending_pods_that_could_share_one(count):
     for number in range(count):
         w.show(o.claim("one", f"S{number}", namespace=f"t{number}"), o.pod("one", namespace=f"t{number}"))
     w.turns()
-    assert {len(row.holders) for pool in w.engine.lock_table() for row in pool.devices} == {2}
+    assert {len(row.holders) for pool in lock_table(w.engine.state) for row in pool.devices} == {2}
 
 
 @pytest.mark.parametrize(("priority", "used"), [(-1, 3), (0, 1), (1, 1)])

@@ -9,6 +9,7 @@ from harness.engine.worlds import World, devices
 
 from sharing_affinity.allocator.search import Search
 from sharing_affinity.engine import Applied, Placed
+from sharing_affinity.engine.reports.lock_table import driver_statuses, lock_table
 from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 
 TIER = {"name": "tier", "expression": 'parameters.?tier.orValue("")', "preferred": True}
@@ -39,7 +40,7 @@ def ask(w, tier, pod=None, **more):
 
 def conditions(w):
     w.show(o.fence_rule())  # the operator makes it, and Ready waits for it
-    (status,) = w.engine.driver_statuses(w.now)
+    (status,) = driver_statuses(w.engine.state, w.now)
     return {c["type"]: c for c in driver_view(status, rules_served=True)["conditions"]}
 
 
@@ -97,7 +98,7 @@ def test_preferred_key_takes_clean_devices_only_down_to_the_clean_reserve(nodes,
     w = world(nodes, nics, clean_reserve=reserve)
     for tier in ("gold", "silver", "bronze"):
         w.place(tier, **wants(tier))
-    assert sum(bool(row.holders) for table in w.engine.lock_table() for row in table.devices) == used
+    assert sum(bool(row.holders) for table in lock_table(w.engine.state) for row in table.devices) == used
 
 
 def test_preferred_key_is_not_stored_in_the_lock_but_still_applies_after_a_restart():
@@ -107,7 +108,7 @@ def test_preferred_key_is_not_stored_in_the_lock_but_still_applies_after_a_resta
     assert w.place("silver", **wants("silver")) == ["eth1"]
     w = w.restarted()
     assert w.locks() == {"eth0": "subnet=A", "eth1": "subnet=A"}
-    assert [name for name, _ in w.engine.lock_table()[0].extractors] == ["subnet"]
+    assert [name for name, _ in lock_table(w.engine.state)[0].extractors] == ["subnet"]
     assert [devices(ask(w, tier)) for tier in ("silver", "gold")] == [["eth1"], ["eth0"]]
 
 
@@ -132,7 +133,7 @@ def test_driver_with_only_preferred_keys_groups_pods_and_sets_no_lock():
     tiers = ("gold", "silver", "silver", "bronze")
     assert [w.place(f"p{i}", **wants(t))[0] for i, t in enumerate(tiers)] == ["eth0", "eth1", "eth1", "eth0"]
     assert w.place("without") == ["eth0"]
-    assert not any(row.keys for row in w.engine.lock_table()[0].devices)
+    assert not any(row.keys for row in lock_table(w.engine.state)[0].devices)
 
 
 def test_preferred_key_honours_its_default_and_the_config_precedence():

@@ -65,7 +65,7 @@ class Fleet(Zones):
 
 
 def pressure(world, *nodes):
-    found = world.engine._state.scarcity.pressures().get(o.DRIVER)
+    found = world.engine.state.scarcity.pressures().get(o.DRIVER)
     return found and [round(found.on(node), 3) for node in nodes]
 
 
@@ -155,7 +155,7 @@ def test_selector_makes_no_model_scarce_if_every_node_has_a_matching_device():
 def test_simulated_deallocation_lowers_model_scarcity_only_during_the_simulation():
     w = Fleet(T4=1, V100=3)
     placed = w.allocate("job", **w.spec(selects("T4")))
-    with WhatIf(w.engine._state) as what_if:
+    with WhatIf(w.engine.state) as what_if:
         what_if.hold(placed.writes[0].uid, ())
         assert w.pressure() is None
     assert w.pressure("T4-000") == [4]
@@ -204,8 +204,8 @@ def test_a_model_is_no_longer_scarce_when_its_pods_have_left():
     for name in ("T4-000", "V100-000", "V100-001", "V100-002"):
         w.gone("Node", name)
     assert w.pressure() is None
-    assert not w.engine._state.scarcity._drivers
-    kept = vars(w.engine._state.holders.selections)
+    assert not w.engine.state.scarcity._drivers
+    kept = vars(w.engine.state.holders.selections)
     assert not [
         name for name, value in kept.items() if isinstance(value, dict | set) and value and name != "_pools"
     ]
@@ -247,7 +247,7 @@ def test_decision_evaluates_no_selector_of_an_allocated_claim():
     w = Fleet(T4=1, V100=3)
     w.run()
     w.show(o.allocated(o.claim("old", "A", requests=[selects("T4")]), "gpu3", pool="T4-000", slots="16"))
-    selectors, name = w.engine._state.selectors, w.pod("job", **w.spec())
+    selectors, name = w.engine.state.selectors, w.pod("job", **w.spec())
     before = selectors.evaluations
     w.engine.decide(("default", name), w.now, w.new_uuid)
     assert selectors.evaluations == before
@@ -276,7 +276,7 @@ def test_many_distinct_selectors_make_a_model_scarce_with_a_bounded_number_of_ev
         assert w.run() == ["V100"]
         w.end("job-0")
         assert w.pressure("T4-000", "V100-000") == [4, 0]
-        return w.engine._state.selectors.evaluations
+        return w.engine.state.selectors.evaluations
 
     assert evaluations(200) == evaluations(50)
 
@@ -293,9 +293,9 @@ def test_expensive_selectors_of_allocated_claims_do_not_delay_a_new_pod():
         )
     name = w.pod("job", **w.spec())
     w.engine.decide(("default", name), w.now, w.new_uuid)
-    while w.engine._state.device_index.busy:
+    while w.engine.state.device_index.busy:
         w.engine.extract(1)
-    assert w.engine._state.scarcity.waiting
+    assert w.engine.state.scarcity.waiting
 
 
 def test_scarcity_is_looked_up_for_no_more_nodes_in_a_larger_cluster(monkeypatch):

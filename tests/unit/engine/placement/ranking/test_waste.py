@@ -218,7 +218,7 @@ def test_one_node_of_each_gpu_model_stays_empty_whatever_the_node_names(rare):
 
 def test_node_that_is_down_does_not_count_as_an_empty_node():
     w = Gpus(equal(2))
-    fill = w.engine._state.fill
+    fill = w.engine.state.fill
     for found, whole in ((taints(), ["n001"]), ([], ["n000", "n001"])):
         set_taints(w, "n000", found)
         fill.refresh()

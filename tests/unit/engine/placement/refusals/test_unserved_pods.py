@@ -5,6 +5,7 @@ from harness.builders import objects as o
 from harness.engine.worlds import World
 
 from sharing_affinity.engine import Placed
+from sharing_affinity.engine.reports.waiting import count_pending
 
 OTHER = {"schedulerName": "other"}
 ORDINARY = o.device_slice([o.device(fence=False)], pool="node-b")
@@ -29,7 +30,7 @@ def test_pod_with_another_scheduler_or_a_node_name_gets_a_message_and_no_device(
     message = told(w)["pod"]
     assert says in message
     assert "--scheduler-names" not in message
-    assert w.engine.assumed() == ()
+    assert tuple(w.engine.state.assumed) == ()
 
 
 def test_pod_of_another_scheduler_gets_no_message_if_an_ordinary_pool_can_serve_it():
@@ -38,10 +39,10 @@ def test_pod_of_another_scheduler_gets_no_message_if_an_ordinary_pool_can_serve_
 
 def test_pod_of_another_scheduler_gets_a_message_when_the_last_ordinary_pool_is_fenced():
     w = World(o.device_class(), o.node("node-b"), ORDINARY, o.claim("pod", "A"), o.pod("pod", **OTHER))
-    assert (told(w), w.engine.pending()) == ({"pod": ""}, 0)
+    assert (told(w), count_pending(w.engine.state)) == ({"pod": ""}, 0)
     w.show(o.affinity_driver(), o.fence_rule())
     assert "scheduler other" in told(w)["pod"]
-    assert w.engine.pending() == 1
+    assert count_pending(w.engine.state) == 1
 
 
 def test_pod_of_another_scheduler_gets_no_message_if_its_request_tolerates_the_fence():

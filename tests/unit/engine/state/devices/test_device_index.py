@@ -167,11 +167,11 @@ def test_a_taint_rule_for_all_pools_is_applied_in_steps_before_any_decision() ->
             },
         }
     )
-    assert len(large.engine._state.pool_cache.stale) == NODES
+    assert len(large.engine.state.pool_cache.stale) == NODES
     assert pending(large.decide("first"))
     large.settle()
     assert not large.placed("first")
-    assert not large.engine._state.pool_cache.stale
+    assert not large.engine.state.pool_cache.stale
 
 
 def test_an_expensive_selector_does_not_delay_other_namespaces(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -205,7 +205,7 @@ def test_a_pod_with_too_many_selectors_is_refused(monkeypatch: pytest.MonkeyPatc
     assert "different selectors" in refused.message
     w.release("four")
     assert w.place("three", "A", requests=kinds[:3])
-    assert len(w.engine._state.device_index._entries) <= 3
+    assert len(w.engine.state.device_index._entries) <= 3
 
 
 def test_the_device_index_drops_unused_selectors_when_it_is_full(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -213,7 +213,7 @@ def test_the_device_index_drops_unused_selectors_when_it_is_full(monkeypatch: py
     w = nics()
     for i in range(5):
         assert w.place(f"p{i}", "A", requests=[o.request(selectors=[o.cel(f"device.driver != '{i}'")])])
-        assert len(w.engine._state.device_index._entries) <= 2
+        assert len(w.engine.state.device_index._entries) <= 2
     assert w.place("again", "A", requests=[o.request(selectors=[o.cel("device.driver != '0'")])])
 
 
@@ -255,7 +255,7 @@ def test_unused_selectors_do_not_keep_deleted_pools_in_memory(monkeypatch: pytes
     monkeypatch.setattr(device_index, "AT_ONCE", 16)
     w = nics()
     w.place("pod", "A")
-    entries = w.engine._state.device_index._entries
+    entries = w.engine.state.device_index._entries
     assert entries
     for number in range(100):
         name = f"node-{number:03}"

@@ -12,6 +12,7 @@ from harness.builders import objects as o
 from harness.engine.worlds import World, nics
 
 from sharing_affinity.engine import Reason
+from sharing_affinity.engine.reports.lock_table import slice_status
 
 BROKEN = {"name": "subnet", "expression": "object.absent"}
 COSTLY = 'object.big.all(n, [1, 2, 3].all(x, x > 0) && [1, 2, 3].all(x, x > 0)) ? "x" : ""'
@@ -23,7 +24,7 @@ def canary(*extractors: dict[str, Any], **options: Any) -> World:
 
 
 def failures(w: World, name: str = "node-z-meta") -> tuple[tuple[str, str], ...] | None:
-    status = w.engine.slice_status(name)
+    status = slice_status(w.engine.state, name)
     assert status is not None
     return status.failures
 

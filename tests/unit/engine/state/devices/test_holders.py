@@ -9,6 +9,7 @@ from harness.engine import memory
 from harness.engine.worlds import World, announced, attempt, nics
 
 from sharing_affinity.engine import NotServed, Placed, Reason
+from sharing_affinity.engine.reports.lock_table import lock_table
 
 JSON = dict[str, Any]
 
@@ -23,7 +24,7 @@ def test_a_write_with_unknown_outcome_keeps_its_device_locked_and_its_capacity_u
     w = nics()
     w.show(by_another(w), o.pod("lost"))
     assert w.locks() == {"eth1": "subnet=A"}
-    [(_, consumed, _)] = w.engine.lock_table()[0].devices[0].capacity
+    [(_, consumed, _)] = lock_table(w.engine.state)[0].devices[0].capacity
     assert consumed != "0"
     assert w.place("other", "B") == ["eth2"]
     waits = w.decide("lost")
@@ -35,10 +36,10 @@ def test_removing_the_record_frees_the_devices_and_the_pod_is_tried_again() -> N
     w = nics()
     w.show(by_another(w), o.pod("lost"))
     w.turns()
-    assert list(w.engine.unsettled().values()) == [("default", "lost")]
+    assert list(w.engine.state.unsettled().values()) == [("default", "lost")]
     w.show(o.claim("lost", "A"))
     assert w.locks() == {}
-    assert w.engine.unsettled() == {}
+    assert w.engine.state.unsettled() == {}
     assert w.turns() == {"lost"}
 
 
@@ -58,7 +59,7 @@ def test_an_unanswered_write_that_succeeds_keeps_its_device_locked() -> None:
     w.show(raw)
     w.show(o.allocated(raw, "eth1"))
     assert w.locks() == {"eth1": "subnet=A"}
-    assert w.engine.unsettled() == {}
+    assert w.engine.state.unsettled() == {}
 
 
 def test_the_record_of_a_deallocated_claim_holds_no_devices() -> None:
@@ -69,8 +70,8 @@ def test_the_record_of_a_deallocated_claim_holds_no_devices() -> None:
     w.gone("Pod", "pod", "default")
     w.show({key: value for key, value in raw.items() if key != "status"})
     assert w.locks() == {}
-    assert w.engine.unsettled() == {}
-    assert list(w.engine.old_records().values()) == [("default", "pod")]
+    assert w.engine.state.unsettled() == {}
+    assert list(w.engine.state.old_records().values()) == [("default", "pod")]
 
 
 def test_a_newer_version_of_the_claim_frees_the_device_of_an_unanswered_write() -> None:
@@ -97,7 +98,7 @@ def test_a_failed_write_frees_its_device() -> None:
     w.engine.forget(write.uid, attempt(write))
     w.show(announced(w.objects["ResourceClaim", "default", "pod"], write))
     assert w.locks() == {}
-    assert w.engine.unsettled() == {}
+    assert w.engine.state.unsettled() == {}
 
 
 def test_a_write_without_an_answer_keeps_its_device() -> None:
@@ -106,7 +107,7 @@ def test_a_write_without_an_answer_keeps_its_device() -> None:
     w.engine.doubt(write.uid)
     assert w.locks() == {"eth1": "subnet=A"}
     assert isinstance(w.decide("pod"), NotServed)
-    assert list(w.engine.unsettled().values()) == [("default", "pod")]
+    assert list(w.engine.state.unsettled().values()) == [("default", "pod")]
     w.engine.forget(write.uid)
     assert w.locks() == {}
     assert "pod" in w.turns()
@@ -116,7 +117,7 @@ def test_a_late_failure_of_an_earlier_write_does_not_free_the_device_of_a_later_
     w = nics()
     [first] = w.assume("pod", "A").writes
     w.engine.doubt(first.uid)
-    lost = w.engine.lost(first.uid)
+    lost = w.engine.state.lost(first.uid)
     w.engine.refuted(first.uid, lost)
     assert w.locks() == {}
 

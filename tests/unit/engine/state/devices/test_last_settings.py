@@ -73,7 +73,7 @@ def test_a_device_on_which_the_pod_never_started_loses_its_setting_and_is_chosen
     w.now += w.options.grace
     for kind in order:
         w.gone(kind, name, "default")
-    assert (w.last(), w.engine._state.last_settings.uses) == ({"n001/d0": "B", "n002/d0": "C"}, {})
+    assert (w.last(), w.engine.state.last_settings.uses) == ({"n001/d0": "B", "n002/d0": "C"}, {})
     assert w.use("A") == "n001/d0"
 
 
@@ -84,7 +84,7 @@ def test_a_pod_that_is_deleted_before_its_bind_changes_no_setting(order):
     name = w.allocate("job", subnet="C").pod[1]
     for kind in order:
         w.gone(kind, name, "default")
-    assert (w.last(), w.engine._state.last_settings.uses) == ({"n000/d0": "A"}, {})
+    assert (w.last(), w.engine.state.last_settings.uses) == ({"n000/d0": "A"}, {})
 
 
 def test_a_last_setting_survives_a_new_pool_generation_with_the_same_extractors():
@@ -110,7 +110,7 @@ def test_a_last_setting_is_forgotten_when_its_device_or_pool_is_removed():
     assert w.last() == {"n001/d1": "B"}
     w.gone("ResourceSlice", "n001-dev")
     w.gone("SharingAffinitySlice", "n001-meta")
-    assert list(w.engine._state.last_settings.by_pool) == [(o.DRIVER, "n000")]
+    assert list(w.engine.state.last_settings.by_pool) == [(o.DRIVER, "n000")]
 
 
 def test_a_last_setting_survives_while_the_driver_unpublishes_an_allocated_device():
@@ -126,7 +126,7 @@ def test_memory_does_not_grow_with_the_number_of_different_settings():
     w = Warm(2)
     for number in range(50):
         w.use(f"s{number}-{'x' * 1000}")
-    state = w.engine._state
+    state = w.engine.state
     (matches,) = state.device_index._entries.values()
     assert [len(value) for value in w.last().values()] == [256] * 4
     assert len(matches.where.clean_settings.lists) <= 5
@@ -197,7 +197,7 @@ def test_a_damaged_device_entry_in_the_pool_status_restores_no_setting_for_that_
     views[1]["status"]["devices"].append("nonsense")
     w.restart(views)
     assert w.last() == {"n001/d1": "B"}
-    assert set(w.engine._state.last_settings.by_pool[o.DRIVER, "n001"].devices) <= {"d0", "d1"}
+    assert set(w.engine.state.last_settings.by_pool[o.DRIVER, "n001"].devices) <= {"d0", "d1"}
 
 
 @pytest.mark.parametrize(

@@ -74,18 +74,23 @@ _ANY_NODE: Final = NodeGroup(
 class NodePlanner:
     """Plans the nodes that pending pods need. It keeps the groups' samples from one plan to the next."""
 
-    def __init__(self, state: Handle, groups: NodeGroups) -> None:
-        self._state, self._groups = state, groups
+    def __init__(self, state: Handle, groups: NodeGroups, helps: Helps | None = None) -> None:
+        """``helps`` says for which pending pods repacking makes room. It is None if repacking is off."""
+        self._state, self._groups, self._helps = state, groups, helps
         self._samples: dict[Hashable, Samples] = {}
         self._refreshed_at = float("-inf")
         self._spare = SpareNode(state)
 
-    def plan(
-        self, now: float, resting: frozenset[str], helps: Helps | None, namespace: str
-    ) -> Steps[ScaleUp]:
+    def plan(self, now: float, resting: frozenset[str] = frozenset(), namespace: str = "") -> Steps[ScaleUp]:
+        """Plan the new nodes that refused pods need, in short steps. Events may come between two steps.
+
+        ``resting`` has the UIDs of the pods in a back-off. These pods, and pods equal to them, are left out.
+        If ``namespace`` (that of the placeholder pods) is given, the plan also has the parts that only the
+        operator acts on.
+        """
         state, groups = self._state, self._follow_groups()
-        waiting = parties(state, groups, resting, helps)
-        result = ScaleUp(undecided_since=undecided_since(state, helps))
+        waiting = parties(state, groups, resting, self._helps)
+        result = ScaleUp(undecided_since=undecided_since(state, self._helps))
         for group in groups:
             nodes = members(state, group) if waiting else ()
             held = (node.name for node in nodes if has_holder(state, group, node.name, now))
