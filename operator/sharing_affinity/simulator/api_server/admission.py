@@ -31,8 +31,8 @@ def manifests() -> list[Json]:
     if not folder.is_dir():  # an editable install: the policies are where the repository has them
         folder = Path(__file__).parents[4] / "manifests/policies"
     files = sorted(folder.iterdir(), key=lambda file: file.name)
-    texts = [file.read_text(encoding="utf-8") for file in files if file.name.endswith(".yaml")]
-    return [one for text in texts for one in yaml.safe_load_all(text) if one["kind"] != "Kustomization"]
+    texts = [file.read_text(encoding="utf-8") for file in files if not file.name.startswith("kustomiz")]
+    return [one for text in texts for one in yaml.safe_load_all(text)]
 
 
 def policies(installed: Iterable[Json] = ()) -> list[Json]:
