@@ -164,13 +164,18 @@ def read_driver_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extrac
     if precedence not in ("", LAST):
         unsupported.append(f"{spec.at(PRECEDENCE)}: {precedence}")
     return tuple(
-        replace(
-            _read(entry, unsupported, FIELD, POD_LABEL, DEFAULT, PREFERRED),
-            default=entry.text(DEFAULT),
-            last_only=precedence == LAST,
-            preferred=entry.flag(PREFERRED),
-        )
+        read_driver_extractor(entry, unsupported, last_only=precedence == LAST)
         for entry in spec.each("sharingAffinity")
+    )
+
+
+def read_driver_extractor(entry: Reader, unsupported: list[str], *, last_only: bool) -> Extractor:
+    """Read one entry of a SharingAffinityDriver's ``sharingAffinity``."""
+    return replace(
+        _read(entry, unsupported, FIELD, POD_LABEL, DEFAULT, PREFERRED),
+        default=entry.text(DEFAULT),
+        last_only=last_only,
+        preferred=entry.flag(PREFERRED),
     )
 
 

@@ -5,9 +5,9 @@ import yaml
 from harness.builders import objects as o
 from harness.builders.apps import template, workload
 from harness.cli.commands import Cli
+from harness.cli.extractors import parse_list
 from harness.engine.preempting import Preempting
 
-from sharing_affinity.affinity import extractors_file
 from sharing_affinity.affinity.extraction import CelEvaluator
 from sharing_affinity.api import parse_affinity_driver, parse_claim
 from sharing_affinity.commands.extractors.impact import impact, stranded
@@ -182,7 +182,7 @@ def test_expand_and_eval_say_that_a_label_has_no_expression(cli):
 def test_extractors_file_can_have_a_pod_label_key():
     listed = yaml.safe_dump({"sharingAffinity": [TIER]})
     expected = parse_affinity_driver(o.affinity_driver([TIER])).extractors
-    assert extractors_file.parse(listed, "list") == expected
+    assert parse_list(listed) == expected
 
 
 def test_explain_names_the_pod_label_only_for_the_key_that_reads_it(cli):

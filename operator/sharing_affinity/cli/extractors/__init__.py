@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import argparse
 
-from sharing_affinity.process.command_errors import CommandError
-
 _EPILOG = """\
 examples:
   sharing-affinity extractors status --driver nic.example.com
@@ -110,7 +108,6 @@ def _action(
 
 def run(args: argparse.Namespace) -> int:
     """0: done; 1: a device would take no new claims, or a pool was skipped; 2: bad input; 3: no access."""
-    from sharing_affinity.affinity.extractors_file import FileError
     from sharing_affinity.cli._cluster import _outage
     from sharing_affinity.cli.extractors.actions import ACTIONS
 
@@ -118,7 +115,4 @@ def run(args: argparse.Namespace) -> int:
         from sharing_affinity.cli.extractors import expand
 
         return expand.run(args.filename)
-    try:
-        return _outage.ask(args, lambda client: ACTIONS[args.action](client, args))
-    except FileError as error:
-        raise CommandError(str(error)) from error
+    return _outage.ask(args, lambda client: ACTIONS[args.action](client, args))

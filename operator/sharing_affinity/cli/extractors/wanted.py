@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import argparse
-import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from sharing_affinity.affinity import extractors_file
 from sharing_affinity.api import AffinityDriver, Extractor, names, parse_affinity_driver
 from sharing_affinity.api.extractors import expanded, label_keys
 from sharing_affinity.api.sharing.bounds import ACCEPTED_VALUES, LOCK_LIMITS
 from sharing_affinity.api.sharing.custom_objects import ALLOCATION_POLICY
 from sharing_affinity.api.sharing.last_settings import KEEPS_SETTING
 from sharing_affinity.commands import driver_manifests
+from sharing_affinity.commands.extractors import extractors_file
 from sharing_affinity.commands.extractors.pools import LivePool
 from sharing_affinity.process.command_errors import CommandError
 from sharing_affinity.simulator.files import documents, sources
@@ -46,14 +45,14 @@ class Wanted:
 
 
 def read(args: argparse.Namespace) -> Wanted:
-    """Raises `CommandError` and `extractors_file.FileError`."""
+    """Return the change that ``-f`` or ``--retire`` asks for. Raises `CommandError`."""
     if args.extractors is None:
         return Wanted(_driver(args), lambda name, pool: _without(name, pool, args.retire))
-    texts = sources.read([args.extractors])
-    if len(texts) == 1 and _is_list(texts[0].text):
-        listed = extractors_file.parse(texts[0].text, texts[0].file)
+    parsed = documents.parse(sources.read([args.extractors]))
+    if not any(map(extractors_file.is_manifest, parsed)):
+        listed = extractors_file.parse(parsed, args.extractors)
         return Wanted(_driver(args), lambda name, pool: _listed(name, pool, listed))
-    found = driver_manifests.accepted(documents.parse(texts), args.extractors)
+    found = driver_manifests.accepted(documents.unwrapped(parsed), args.extractors)
     chosen = [driver for name, driver in found.items() if args.driver in (None, name)]
     if len(chosen) != 1:
         raise CommandError(f"set --driver to a {names.DRIVER_KIND} of {args.extractors}: {', '.join(found)}")
@@ -64,13 +63,6 @@ def read(args: argparse.Namespace) -> Wanted:
         lambda _, pool: pool.extractors if pool.metadata else declared,
         chosen[0],
         chosen[0].by_namespace,
-    )
-
-
-def _is_list(text: str) -> bool:
-    """Whether a file is a list of extractors, valid or not. Its expressions may mention apiVersion."""
-    return "apiVersion" not in text or (
-        re.search(rf"(?m)^{extractors_file.FIELD}:|\A\s*{{\s*\"?{extractors_file.FIELD}", text) is not None
     )
 
 

@@ -57,8 +57,21 @@ class Document:
         """``file:line`` of a JSON path in the object, or of the nearest known parent."""
         if self.origin is None:
             return "cluster"
+        return f"{self.file}:{self.line(path)}"
+
+    def line(self, path: str) -> int:
+        """Return the line of a JSON path in the object, or of the nearest known parent. 0 without a file."""
+        if self.origin is None:
+            return 0
         lines, parsed = self.origin
         return lines.of(parsed, ".".join(filter(None, (self.path, path.lstrip("$.")))))
+
+    def repeated_fields(self) -> list[tuple[int, str]]:
+        """Return line and name of each field in the file's document that replaces an earlier one."""
+        if self.origin is None:
+            return []
+        lines, parsed = self.origin
+        return lines.repeated_fields(parsed)
 
     def spelling(self, path: str) -> str:
         """Return the scalar at a JSON path as the file has it. Empty if it is not known."""
@@ -103,12 +116,7 @@ def read(files: Iterable[str], recursive: bool = False, say: Warn = warn) -> lis
     for folder in filter(Path.is_dir, paths):
         unread = (folder.rglob if recursive else folder.glob)(kustomize.BARE_NAME)
         say(f"{file}: {kustomize.left_out(file.name, str(file))}" for file in unread if file.is_file())
-    return _unwrapped(_values(texts, say), say)
-
-
-def parse(texts: Iterable[sources.Source]) -> list[Document]:
-    """As :func:`read`, for files that were read already."""
-    return _unwrapped(_values(texts))
+    return unwrapped(parse(texts, say), say)
 
 
 def read_parameters(file: str, recursive: bool = False) -> tuple[list[Document], Any]:
@@ -117,20 +125,21 @@ def read_parameters(file: str, recursive: bool = False) -> tuple[list[Document],
 
     Raises :class:`InputError`.
     """
-    values = _values(sources.read([file], recursive))
+    values = parse(sources.read([file], recursive))
     heads = [value.raw for value in values if isinstance(value.raw, dict)]
     if any(
         str(raw.get("apiVersion")).startswith("resource.k8s.io/") or raw.get("kind") == "List"
         for raw in heads
     ):
-        return _unwrapped(values), None
+        return unwrapped(values), None
     values = [value for value in values if value.raw is not None] or values
     if len(values) != 1:
         raise InputError([f"{file}: has {len(values)} documents, not one"])
     return [], values[0].raw
 
 
-def _values(texts: Iterable[sources.Source], say: Warn = warn) -> list[Document]:
+def parse(texts: Iterable[sources.Source], say: Warn = warn) -> list[Document]:
+    """Return the documents of the texts, which can be any JSON values. Raises :class:`InputError`."""
     values: list[Document] = []
     problems: list[str] = []
     repeated = Repeated()
@@ -149,7 +158,8 @@ def _values(texts: Iterable[sources.Source], say: Warn = warn) -> list[Document]
     return values
 
 
-def _unwrapped(values: Iterable[Document], say: Warn = warn) -> list[Document]:
+def unwrapped(values: Iterable[Document], say: Warn = warn) -> list[Document]:
+    """Return the Kubernetes objects in documents and their lists. Raises :class:`InputError`."""
     documents: list[Document] = []
     problems: dict[str, str] = {}
     for value in values:

@@ -41,9 +41,14 @@ class Lines:
         """``file:line`` of an offset in the text."""
         return f"{self.file}:{self._line(offset)}"
 
-    def of(self, document: Parsed, path: str) -> str:
-        """``file:line`` of a JSON path in a document, or of the nearest parent that exists."""
-        return f"{self.file}:{self._find(document, path)[0]}"
+    def of(self, document: Parsed, path: str) -> int:
+        """Return the line of a JSON path in a document, or of the nearest parent that exists."""
+        return self._find(document, path)[0]
+
+    def repeated_fields(self, document: Parsed) -> list[tuple[int, str]]:
+        """Return line and name of each field that replaces an earlier one of the same object."""
+        _, repeated = self._parse_again(document.offset)
+        return [(self._line(document.offset) + below, name) for below, name in repeated]
 
     def spelling(self, document: Parsed, path: str) -> str:
         """Return the scalar at a JSON path as it is written. Empty if there is none."""
@@ -71,18 +76,26 @@ class Lines:
 
     def _fields_at(self, offset: int) -> _Fields:
         if offset not in self._fields:
-            fields = self._fields[offset] = {}
-            line = self._line(offset)
-            column = offset - (self._breaks[line - 2] + 1 if line > 1 else 0)
-            next_event = yaml_values.events(self._text, offset, 0 if self._text[offset] == "{" else column)
-            # What follows the object need not be valid from here.
-            with suppress(yaml.YAMLError):
-                next_event(), next_event()
-                _note(next_event, next_event(), fields)
+            self._fields[offset], _ = self._parse_again(offset)
         return self._fields[offset]
 
+    def _parse_again(self, offset: int) -> tuple[_Fields, list[tuple[int, str]]]:
+        """Return the fields of the object at an offset, and the repeated ones. Lines count from its start."""
+        fields: _Fields = {}
+        repeated: list[tuple[int, str]] = []
+        line = self._line(offset)
+        column = offset - (self._breaks[line - 2] + 1 if line > 1 else 0)
+        next_event = yaml_values.events(self._text, offset, 0 if self._text[offset] == "{" else column)
+        # What follows the object need not be valid from here.
+        with suppress(yaml.YAMLError):
+            next_event(), next_event()
+            _note(next_event, next_event(), fields, repeated)
+        return fields, repeated
 
-def _note(next_event: Callable[[], Any], start: Any, fields: _Fields) -> None:
+
+def _note(
+    next_event: Callable[[], Any], start: Any, fields: _Fields, repeated: list[tuple[int, str]]
+) -> None:
     """Add the fields of the value that begins with an event."""
     if not isinstance(start, yaml.CollectionStartEvent):
         return
@@ -91,5 +104,7 @@ def _note(next_event: Callable[[], Any], start: Any, fields: _Fields) -> None:
         below: _Fields = {}
         key = getattr(event, "value", "") if is_key else f"[{len(fields)}]"
         value = next_event() if is_key else event
+        if key in fields:
+            repeated.append((event.start_mark.line, key))
         fields[key] = event.start_mark.line, below, getattr(value, "value", "")
-        _note(next_event, value, below)
+        _note(next_event, value, below, repeated)

@@ -6,12 +6,13 @@ import pytest
 import yaml
 from harness.builders import objects as o
 from harness.cli.commands import Cli
+from harness.cli.extractors import parse_list
 from harness.engine.warm import Warm
 
-from sharing_affinity.affinity import extractors_file
 from sharing_affinity.affinity.extraction import CelEvaluator, Extracted, SliceError, Unsatisfied, extract
 from sharing_affinity.api import BadObject, DeviceConfig, names, parse_affinity_driver, parse_metadata_slice
 from sharing_affinity.api.sharing.config_fields import plain_field
+from sharing_affinity.simulator.files.errors import InputError
 
 DEEPEST = ".".join(["a-" * 31 + "a"] * 16)
 EQUAL = [
@@ -88,10 +89,8 @@ def test_the_schema_and_the_operator_refuse_the_same(cli, entry, said):
         parse_affinity_driver(driver(entry))
     code, out, _ = cli.run("lint", "-f", cli.file(driver(entry)))
     assert (code, out.count(said)) == (1, 1)
-    with pytest.raises(
-        extractors_file.FileError, match=r"network\.vlan|one of field, expression and podLabel"
-    ):
-        extractors_file.parse(yaml.dump(driver(entry)["spec"]))
+    with pytest.raises(InputError, match=r"network\.vlan|one of field, expression and podLabel"):
+        parse_list(yaml.dump(driver(entry)["spec"]))
 
 
 def test_a_slice_has_no_field():
@@ -105,7 +104,7 @@ def test_a_field_is_written_back_as_a_field():
     raw = driver({"kind": "NICConfig", "field": "a.b", "default": "0"})
     extractors = parse_affinity_driver(raw).extractors
     assert [extractor.as_json() for extractor in extractors] == raw["spec"]["sharingAffinity"]
-    assert extractors_file.parse(yaml.dump(raw["spec"])) == extractors
+    assert parse_list(yaml.dump(raw["spec"])) == extractors
 
 
 def test_expand_changes_only_the_fields(cli):

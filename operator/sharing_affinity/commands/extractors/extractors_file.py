@@ -1,0 +1,111 @@
+"""Checks a file that has only the extractors of a SharingAffinityDriver.
+
+    sharingAffinity:
+      - name: subnet
+        apiGroup: networking.example.com
+        kind: NICConfig
+        expression: parameters.subnetID
+
+The rules are those of a SharingAffinityDriver. So an entry can also have ``field``, ``podLabel``, ``default``
+and ``preferred``, and ``configPrecedence`` can stand beside the list. Every mistake is reported with its
+line.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from sharing_affinity.affinity.cost_advice import cost_advice, estimated_cost
+from sharing_affinity.affinity.extraction import CelEvaluator
+from sharing_affinity.api import BadObject, Extractor, names
+from sharing_affinity.api.extractors import LAST, PRECEDENCE, extractor_problems, read_driver_extractor
+from sharing_affinity.api.parsing.reader import Reader
+from sharing_affinity.simulator.files.documents import Document, InputError
+
+FIELD: Final = "sharingAffinity"
+_ENTRY_FIELDS: Final = ("name", "field", "expression", "podLabel", "apiGroup", "kind", "default", "preferred")
+_EXPECTED: Final = f"the file needs one field, {FIELD}: a list of name and expression"
+
+_Problem = tuple[int, str]
+"""A line and a message."""
+
+
+def is_manifest(document: Document) -> bool:
+    """Return whether a document is meant as a Kubernetes object, and not as a list of extractors."""
+    return isinstance(document.raw, dict) and "apiVersion" in document.raw and FIELD not in document.raw
+
+
+def parse(documents: Sequence[Document], file: str) -> tuple[Extractor, ...]:
+    """Return the extractors in the documents of a file, sorted by name. Raises :class:`InputError`."""
+    filled = [document for document in documents if document.raw is not None]
+    if not filled:
+        raise InputError([f"{file}:1: {_EXPECTED}"])
+    if len(filled) > 1:
+        raise InputError([f"{filled[1].locate()}: a list of extractors must be the only document"])
+    document = filled[0]
+    if not _has_entries(document.raw):
+        raise InputError([f"{document.locate()}: {_EXPECTED}"])
+
+    # A forgotten dash joins two entries, and the first extractor would be removed from the cluster.
+    problems = [(line, f"{name}: is set twice") for line, name in document.repeated_fields()]
+    last_only = PRECEDENCE in document.raw
+    if last_only and document.raw[PRECEDENCE] != LAST:
+        problems.append((document.line(PRECEDENCE), f"{PRECEDENCE}: must be {LAST}"))
+    found: list[tuple[int, Extractor]] = []
+    for index, entry in enumerate(document.raw[FIELD]):
+        path = f"{FIELD}[{index}]"
+        try:
+            found.append((document.line(path), _extractor(entry, last_only)))
+        except BadObject as error:
+            problems.append((document.line(f"{path}.{error.path}"), _message(error)))
+    problems += _extractor_problems(found)
+    if problems:
+        raise InputError(f"{document.file}:{line}: {problem}" for line, problem in sorted(problems))
+    return tuple(sorted((extractor for _, extractor in found), key=lambda extractor: extractor.name))
+
+
+def _has_entries(raw: object) -> bool:
+    if not isinstance(raw, dict) or raw.keys() - {PRECEDENCE} != {FIELD}:
+        return False
+    return isinstance(raw[FIELD], list) and len(raw[FIELD]) > 0
+
+
+def _extractor(raw: object, last_only: bool) -> Extractor:
+    """Read one entry as the operator does, but refuse unknown fields. Raises `BadObject`."""
+    entry = Reader(raw if isinstance(raw, dict) else {}, "", (names.DRIVER_KIND, "", ""))
+    if unknown := entry.unknown(*_ENTRY_FIELDS):
+        raise entry.fail(unknown[0], f"unknown field; an entry can have {', '.join(_ENTRY_FIELDS)}")
+    return read_driver_extractor(entry, [], last_only=last_only)
+
+
+def _message(error: BadObject) -> str:
+    if error.path == "$":
+        return error.problem
+    if error.problem.endswith("not a string"):
+        return f"{error.path}: must be a string; put it in quotes"
+    return f"{error.path}: {error.problem}"
+
+
+def _extractor_problems(found: Sequence[tuple[int, Extractor]]) -> Iterator[_Problem]:
+    """Yield repeated names, invalid expressions, and the first extractor that exceeds the cost budget."""
+    evaluator = CelEvaluator()
+    first: dict[str, int] = {}
+    total = 0
+    for line, extractor in found:
+        if extractor.name in first:
+            yield line, f"{extractor.name}: already declared in line {first[extractor.name]}"
+        first.setdefault(extractor.name, line)
+        if problems := extractor_problems([extractor]):
+            yield line, problems[0]
+        elif problem := evaluator.problem(extractor.expression):
+            yield line, f"{extractor.name}: {problem.splitlines()[0]}"
+        else:
+            total += evaluator.estimate(extractor.expression) or 0
+            if total > names.POOL_COST_BUDGET:
+                yield (
+                    line,
+                    f"{extractor.name}: for the extractors up to here, {estimated_cost(total)}, over "
+                    f"the budget of {names.POOL_COST_BUDGET}; {cost_advice(extractor.expression)}",
+                )
+                return
