@@ -23,7 +23,7 @@ from typing import Any
 
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import NoAnswerError
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 PARENT = os.getppid()
 

@@ -33,7 +33,7 @@ from e2e.controlplane import FEW_CONTROLLERS
 from e2e.product import MANIFESTS, allow_evictions
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import NODE_GROUPS
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 GROWTH = 1.05
 PERIOD, SAMPLE, PROGRESS = 40, 5, 120

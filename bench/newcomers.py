@@ -37,7 +37,7 @@ from bench._runs import DEVICES, SUBNETS, Bench, Json, cpu_seconds, mebibytes, r
 from e2e import local
 from e2e.product import allow_evictions
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 PATIENCE = 60.0
 """Seconds after the last newcomer; who has no allocation then counts as having waited until then."""

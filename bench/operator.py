@@ -43,7 +43,7 @@ from e2e import local, versions
 from e2e.cluster import Cluster
 from e2e.controlplane import FEW_CONTROLLERS
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 LIMITED = ("controller-manager", "scheduler", "operator")
 OPERATOR_CPU = 0.85

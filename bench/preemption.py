@@ -32,7 +32,7 @@ from bench._runs import DEVICES, Bench, running, show, until
 from e2e import local
 from e2e.product import allow_evictions
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 SLOTS, BACKLOG = 4, 8
 SHORTEST, LONGEST = 4.0, 8.0

@@ -36,7 +36,7 @@ from sharing_affinity.api.sharing.placeholders import ASK, KEEP, NAMESPACE, ROLE
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import NODE_GROUPS
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.runtime.replica import tune_collector
 
 CPU, ASKED, P99 = 2.0, 5.0, 1.0

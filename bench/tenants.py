@@ -43,7 +43,7 @@ from e2e import local
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Placed
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 NEWCOMERS, PATIENCE = 10, 30.0
 RESOURCES = "/apis/resource.k8s.io/v1"

@@ -35,7 +35,7 @@ from bench.newcomers import Newcomers
 from e2e import local
 from sharing_affinity.engine import Applied, Engine, Gone, Options, Placed
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 DECISION_MS, NEWCOMER_S = 50.0, 1.0
 CHIP, GPU, NIC = "chip.example.com", "gpu.example.com", objects.DRIVER

@@ -9,7 +9,8 @@ from typing import Any
 
 from e2e.errors import ApiError, ClusterError
 from sharing_affinity.kubeconfig import AccessError
-from sharing_affinity.kubeconfig.blocking import Login, Session
+from sharing_affinity.kubeconfig.blocking import Session
+from sharing_affinity.kubeconfig.login import Login
 
 MERGE_PATCH = "application/merge-patch+json"
 STRATEGIC_PATCH = "application/strategic-merge-patch+json"
@@ -22,11 +23,11 @@ class ApiClient:
     """Talks to one API server as the user of one kubeconfig. Safe for threads."""
 
     def __init__(self, kubeconfig: Path, timeout: float = 15) -> None:
+        login = Login(kubeconfig)
         try:
-            login = Login(kubeconfig)
+            found = login.blocking_credentials()
         except AccessError as error:
             raise ClusterError(str(error)) from None
-        found = login.found
         if found.tls is None:
             raise ClusterError(f"{kubeconfig}: server {found.server} is not an https address")
         self.url = found.server

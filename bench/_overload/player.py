@@ -21,7 +21,7 @@ from bench._runs import SELF_TAINTING, failed_attempts, serve_webhook
 from e2e import local
 from e2e.cluster import Cluster
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 PATIENCE: Final = 180
 """Seconds after which an unbound pod counts with its wait so far."""

@@ -15,8 +15,8 @@ from urllib3.exceptions import HTTPError
 
 from sharing_affinity.api.parsing.decoding import decode
 from sharing_affinity.kubeconfig import AccessError as AccessError
-from sharing_affinity.kubeconfig.blocking import Login as Login
 from sharing_affinity.kubeconfig.blocking import Session
+from sharing_affinity.kubeconfig.login import Login as Login
 
 from .json_types import JsonObject
 

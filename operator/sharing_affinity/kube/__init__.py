@@ -1,4 +1,4 @@
-"""Talks to the API server: login, requests, lists and watches.
+"""Talks to the API server: requests, lists and watches.
 
 A throttled API server answers with 429. A request is then repeated after its ``Retry-After``, but after 60
 seconds at the latest. A list starts again only if its continue token has expired. The limits differ:

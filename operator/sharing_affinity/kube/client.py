@@ -25,8 +25,9 @@ from sharing_affinity.api.parsing.decoding import decode
 from sharing_affinity.api.parsing.json_numbers import as_in_go
 from sharing_affinity.kube.connections import UnreachableError, open_session
 from sharing_affinity.kube.errors import THROTTLED, ApiError, NoAnswerError, error_of
-from sharing_affinity.kube.login import Credentials, Login
 from sharing_affinity.kubeconfig import AccessError as AccessError
+from sharing_affinity.kubeconfig import Credentials
+from sharing_affinity.kubeconfig.login import Login
 
 MERGE_PATCH: Final = "application/merge-patch+json"
 STRATEGIC_PATCH: Final = "application/strategic-merge-patch+json"
@@ -184,17 +185,16 @@ class Client:
         timeout: aiohttp.ClientTimeout = _NO_TIMEOUT,
         accept: str = "",
     ) -> Any:
-        found = credentials.found
         headers = {"Content-Type": content_type} if data is not None else {}
         if accept:
             headers["Accept"] = accept
         return self._open(credentials.proxy).request(
             method,
-            found.server + path,
+            credentials.server + path,
             params=params,
             data=data,
-            headers=[*headers.items(), *found.headers],
-            ssl=True if credentials.ssl is None else credentials.ssl,
+            headers=[*headers.items(), *credentials.headers],
+            ssl=credentials.ssl_context or True,
             allow_redirects=False,
             timeout=timeout,
         )

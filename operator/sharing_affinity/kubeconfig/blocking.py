@@ -5,63 +5,28 @@ Answers stay raw, because the typed models drop the fields that they do not know
 
 from __future__ import annotations
 
-import contextlib
-import threading
-import time
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote, urlsplit
 
 import urllib3
 from urllib3.exceptions import HTTPError, ProtocolError
 
-from sharing_affinity.kubeconfig import AccessError, Credentials, find
+from sharing_affinity.kubeconfig import Credentials
+from sharing_affinity.kubeconfig.login import Login
 
 if TYPE_CHECKING:
     from kubernetes.client.api_client import ApiClient
-
-
-class Login:
-    """Credentials for the API server. They are read again after a while, because tokens and authorities are
-    renewed. Safe for threads."""
-
-    def __init__(self, kubeconfig: Path | None = None, context: str | None = None) -> None:
-        """Raises `AccessError`."""
-        self._where = (None if kubeconfig is None else str(kubeconfig), context)
-        self._lock = threading.Lock()
-        self._read()
-        self._read_at = time.monotonic()
-
-    def _find(self) -> Credentials:
-        return find(*self._where)
-
-    def _read(self) -> None:
-        found = self._find()
-        self.tls = None if found.tls is None else found.tls.context()
-        self.found = found
-
-    def credentials(self, *, rejected: Credentials | None = None) -> Credentials:
-        """Return the current credentials. ``rejected`` ones are replaced at once. The previous ones stay in
-        use while the new ones are unusable."""
-        with self._lock:
-            if rejected is self.found or time.monotonic() - self._read_at > self.found.lifetime:
-                with contextlib.suppress(AccessError):
-                    self._read()
-                self._read_at = time.monotonic()
-            return self.found
-
-    def authorization(self) -> str:
-        """The header to send; empty without one."""
-        return self.credentials().authorization
 
 
 class Session:
     """Connections to the server of a login. Safe for threads."""
 
     def __init__(self, login: Login, socket_options: Sequence[tuple[int, int, int]] | None = None) -> None:
+        """Log in. Raises `AccessError`."""
         self._login, self._socket_options = login, socket_options
-        self._opened = (login.found, self._open(login.found))
+        found = login.blocking_credentials()
+        self._opened = (found, self._open(found))
 
     def request(
         self,
@@ -96,7 +61,7 @@ class Session:
             response: urllib3.BaseHTTPResponse = answer.response
             return response
 
-        found = self._login.credentials()
+        found = self._login.blocking_credentials()
         try:
             try:
                 response = send(found)
@@ -104,7 +69,9 @@ class Session:
                 if method != "GET":  # it may have been applied
                     raise
                 response = send(found)
-            return send(self._login.credentials(rejected=found)) if response.status == 401 else response
+            if response.status == 401:
+                return send(self._login.blocking_credentials(rejected=found))
+            return response
         except ApiException as error:  # a TLS error, in several lines
             raise ConnectionError(str(error.reason).replace("\n", ": ")) from error
         except HTTPError as error:
@@ -121,7 +88,6 @@ class Session:
         from kubernetes.client.api_client import ApiClient
         from kubernetes.client.configuration import Configuration
 
-        context = None if found.tls is None else found.tls.context()
         proxy = urlsplit(found.proxy)
         proxy_headers = None
         if proxy.username and proxy.scheme != "socks5h":
@@ -135,12 +101,12 @@ class Session:
                 proxy=found.proxy,
                 no_proxy="",
                 proxy_headers=proxy_headers,
-                proxy_ssl_context=context,
+                proxy_ssl_context=found.ssl_context,
                 retries=False,
                 connection_pool_maxsize=32,
                 socket_options=self._socket_options,
             )
         )
         # Configuration takes no SSL context, and its own does not verify as kubectl does.
-        client.rest_client.pool_manager.connection_pool_kw["ssl_context"] = context
+        client.rest_client.pool_manager.connection_pool_kw["ssl_context"] = found.ssl_context
         return client

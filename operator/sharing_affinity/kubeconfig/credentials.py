@@ -95,6 +95,8 @@ class Credentials:
     lifetime: float = LIFETIME
     """Seconds until the credentials should be read again."""
     impersonation: tuple[tuple[str, str], ...] = ()
+    ssl_context: ssl.SSLContext | None = field(default=None, repr=False, compare=False)
+    """The context for ``tls``, which `Login` adds."""
 
     @property
     def headers(self) -> list[tuple[str, str]]:

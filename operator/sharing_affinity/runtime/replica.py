@@ -32,8 +32,8 @@ from sharing_affinity.engine.types import uses_evictions
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import RestoredError
 from sharing_affinity.kube.kinds import CLAIMS, FEEDS, NODE_GROUPS, TAINT_RULES, Kind
-from sharing_affinity.kube.login import Login
 from sharing_affinity.kube.reflector import Reflector
+from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.process import clock, memory
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.process.probes import Probes

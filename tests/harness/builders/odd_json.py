@@ -3,7 +3,8 @@
 import json
 
 from sharing_affinity.kube import wire
-from sharing_affinity.kubeconfig.blocking import Login, Session
+from sharing_affinity.kubeconfig.blocking import Session
+from sharing_affinity.kubeconfig.login import Login
 
 #: Stands for the odd text in the body of a request.
 HERE = "the odd text"

@@ -12,7 +12,7 @@ import aiohttp
 from affinity_driver import kube
 from sharing_affinity.cli._cluster import _access
 from sharing_affinity.kube.client import AccessError
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.process.command_errors import CommandError
 from sharing_affinity.runtime.app.kopf_app import Sessions
 

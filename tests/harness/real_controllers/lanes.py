@@ -15,7 +15,7 @@ from harness.real_controllers.webhook_states import webhook_for
 from harness.week.feed import follow
 from sharing_affinity.api.sharing.placeholders import GROUP_LABEL
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 _WATCHED = {"Pod": "/api/v1/pods", "ResourceClaim": "/apis/resource.k8s.io/v1/resourceclaims"}
 

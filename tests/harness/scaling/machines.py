@@ -18,7 +18,7 @@ from harness.week.kubelets import Kubelets
 from harness.week.manifests import METADATA, NODES, SLICES
 from sharing_affinity.api.sharing.placeholders import GROUP_LABEL
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 Json = dict[str, Any]
 

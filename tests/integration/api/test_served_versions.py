@@ -11,7 +11,7 @@ from e2e.options import Options
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import POD_GROUPS
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 

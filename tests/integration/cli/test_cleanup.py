@@ -30,7 +30,7 @@ from sharing_affinity.api.sharing import policy_parameter
 from sharing_affinity.api.stored.plans import StoredPlan, storing
 from sharing_affinity.commands import cleanup as leftovers
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 NAMESPACE = "t-cleanup"
 RULES = "/apis/resource.k8s.io/v1/devicetaintrules"

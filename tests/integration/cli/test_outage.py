@@ -10,7 +10,7 @@ from harness.control_plane.operator import ROOT, SUBNET, command, eventually, ru
 
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import Kind
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.runtime.reporting import live_status
 
 DOWN = "warning: no operator leads"

@@ -20,7 +20,7 @@ from e2e.cluster import PATIENCE, Cluster
 from e2e.errors import ApiError
 from sharing_affinity.engine import Applied, Engine
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.runtime.writes import policy_parameter
 from sharing_affinity.runtime.writes.policy_parameter import PolicyParameter
 

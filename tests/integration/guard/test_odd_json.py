@@ -13,8 +13,8 @@ from sharing_affinity.api.stored.marks import GUARD_ENTRY
 from sharing_affinity.api.stored.record import Record
 from sharing_affinity.engine import ClaimWrite, Deallocation
 from sharing_affinity.kube.client import APPLY, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, Client
-from sharing_affinity.kube.login import Login
 from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.writes.writer import Writer
 

@@ -32,7 +32,7 @@ from e2e.cluster import Cluster
 from e2e.controlplane import FEW_CONTROLLERS
 from e2e.product import allow_evictions
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 pytestmark = pytest.mark.integration
 

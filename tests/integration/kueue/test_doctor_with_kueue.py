@@ -12,7 +12,7 @@ from sharing_affinity.commands.doctor import objects
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.types import LockPreemption
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 KINDS = {
     "ResourceFlavor": ("resourceflavors", "Cluster"),

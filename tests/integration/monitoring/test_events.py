@@ -12,7 +12,7 @@ from harness.control_plane.background import in_background
 from e2e.cluster import PATIENCE, Cluster
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.events import About
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.reporting.events import Recorder
 

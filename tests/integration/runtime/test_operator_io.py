@@ -36,9 +36,9 @@ from sharing_affinity.kube import wire
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import CLAIMS, PODS, Kind
-from sharing_affinity.kube.login import Login
 from sharing_affinity.kube.outcome import Outcome
 from sharing_affinity.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
+from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.process.clock import elapsed
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime import preflight

@@ -19,8 +19,8 @@ from sharing_affinity.kube.client import Client, CommandClient
 from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.kube.events import About
 from sharing_affinity.kube.kinds import CONFIG_MAPS
-from sharing_affinity.kube.login import Login
 from sharing_affinity.kube.reflector import Reflector
+from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.reporting.events import Recorder
 

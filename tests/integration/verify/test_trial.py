@@ -19,7 +19,7 @@ from sharing_affinity.commands.verify import planning, trial
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import CommandClient
 from sharing_affinity.kube.kinds import ESSENTIAL
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("operator")]
 FLAGS = ("--fence-settle=0", "--cool-down=1")

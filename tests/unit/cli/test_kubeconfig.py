@@ -11,7 +11,7 @@ import yaml
 
 from sharing_affinity.cli import main
 from sharing_affinity.kube.client import AccessError
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 JSON = dict[str, Any]
 CONTEXT = {"cluster": "c", "user": "u", "namespace": "team"}

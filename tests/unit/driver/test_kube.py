@@ -53,11 +53,11 @@ def test_a_binary_kubeconfig(tmp_path: Path) -> None:
     path = tmp_path / "kubeconfig"
     path.write_bytes(b"\x80\xfe")
     with pytest.raises(AccessError, match="is not a valid kubeconfig"):
-        Login(path)
+        KubeClient(Login(path))
 
 
 def test_a_kubeconfig_user_without_credentials() -> None:
-    assert anonymous("http://127.0.0.1:1").authorization() == ""
+    assert anonymous("http://127.0.0.1:1").blocking_credentials().authorization == ""
 
 
 def anonymous(server: str) -> Login:
@@ -67,7 +67,9 @@ def anonymous(server: str) -> Login:
             f"clusters: [{{name: c, cluster: {{server: '{server}'}}}}], users: [{{name: u, user: null}}]}}"
         )
         file.flush()
-        return Login(Path(file.name))
+        login = Login(Path(file.name))
+        login.blocking_credentials()  # while the file exists
+        return login
 
 
 @contextmanager

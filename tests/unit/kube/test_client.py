@@ -7,18 +7,17 @@ from typing import Any, cast
 
 import pytest
 
-from sharing_affinity import kubeconfig
 from sharing_affinity.kube import client
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import NoAnswerError
-from sharing_affinity.kube.login import Credentials
+from sharing_affinity.kubeconfig import Credentials
 
 pytestmark = pytest.mark.real_time
 
 
 class Login:
     def __init__(self, port: int) -> None:
-        self._credentials = Credentials(kubeconfig.Credentials(f"http://127.0.0.1:{port}"))
+        self._credentials = Credentials(f"http://127.0.0.1:{port}")
 
     async def credentials(self, **_: Any) -> Credentials:
         return self._credentials

@@ -27,9 +27,9 @@ from e2e.api import ApiClient
 from sharing_affinity import kubeconfig
 from sharing_affinity.kube.client import Client, CommandClient
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.kube.login import Login
-from sharing_affinity.kubeconfig import addresses, blocking
+from sharing_affinity.kubeconfig import addresses
 from sharing_affinity.kubeconfig.credentials import Tls
+from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.process.command_errors import CommandError
 from sharing_affinity.runtime.app.kopf_app import Sessions
 
@@ -114,7 +114,7 @@ def test_the_driver_follows_a_rotated_authority(
     endpoints: Endpoints, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     clock = SimpleNamespace(monotonic=lambda: 0)
-    monkeypatch.setattr(blocking, "time", clock)
+    monkeypatch.setattr("sharing_affinity.kubeconfig.login.time", clock)
     api = kube.KubeClient(kube.Login(Path(write(endpoints.server("eks")))))
     with pytest.raises(kube.ApiError, match="certificate verify failed"):
         api.get("/version")

@@ -50,7 +50,7 @@ def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
     """
     from sharing_affinity.kube.client import AccessError, CommandClient
     from sharing_affinity.kube.errors import ApiError, NoAnswerError, RestoredError
-    from sharing_affinity.kube.login import Login
+    from sharing_affinity.kubeconfig.login import Login
     from sharing_affinity.process import logs
 
     async def run() -> T:

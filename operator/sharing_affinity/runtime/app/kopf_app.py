@@ -31,7 +31,8 @@ from sharing_affinity.kube.client import AccessError, Client
 from sharing_affinity.kube.connections import UnreachableError, open_session
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import DRIVERS, NODE_GROUPS, POD_WEBHOOK, SERVICES, TAINT_RULES, Kind
-from sharing_affinity.kube.login import Credentials, Login
+from sharing_affinity.kubeconfig import Credentials
+from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.runtime.app.driver_handlers import Fences
 from sharing_affinity.runtime.app.driver_handlers import make_registry as make_driver_registry
 from sharing_affinity.runtime.preflight import UnfitServerError
@@ -251,8 +252,7 @@ class Sessions:
         if self._credentials is not None:
             # After a 401, the new credentials may be refused as well.
             await asyncio.sleep(1.0)
-        credentials = self._credentials = await self._login.credentials(rejected=self._credentials)
-        found = credentials.found
+        found = self._credentials = await self._login.credentials(rejected=self._credentials)
 
         async def close_if_outdated(
             request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
@@ -261,12 +261,12 @@ class Sessions:
             try:
                 return await send(request)
             except UnreachableError:
-                now = (await self._login.credentials()).found
+                now = await self._login.credentials()
                 if (now.server, now.tls, now.proxy) != (found.server, found.tls, found.proxy):
                     await request.session.close()
                 raise
 
-        opened = open_session(credentials.proxy, found.headers, credentials.ssl, [close_if_outdated])
+        opened = open_session(found.proxy, found.headers, found.ssl_context, [close_if_outdated])
         expiration = datetime.datetime.now(datetime.UTC) + datetime.timedelta(minutes=10)
         return kopf.AiohttpSession(server=found.server, aiohttp_session=opened, expiration=expiration)
 

@@ -23,8 +23,8 @@ from sharing_affinity.kube import wire
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import NoAnswerError, RestoredError
 from sharing_affinity.kube.kinds import CLAIMS
-from sharing_affinity.kube.login import Login
 from sharing_affinity.kube.reflector import Reflector
+from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.process.clock import elapsed
 
 

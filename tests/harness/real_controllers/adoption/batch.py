@@ -23,7 +23,7 @@ from harness.real_controllers.timeline import timeline
 from harness.week.feed import Change, follow
 from sharing_affinity.engine import Options
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.login import Login
+from sharing_affinity.kubeconfig.login import Login
 
 
 @dataclass

@@ -25,8 +25,8 @@ from sharing_affinity.api import names
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import METADATA
-from sharing_affinity.kube.login import Login
 from sharing_affinity.kube.reflector import Reflector
+from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.process.probes import Probes
 from sharing_affinity.runtime.app import kopf_app
 from sharing_affinity.runtime.app.webhook import judging
