@@ -21,6 +21,7 @@ import structlog
 
 from sharing_affinity import __version__
 from sharing_affinity.process._boolean_flags import BooleanParser
+from sharing_affinity.process.terminal import escaped_output
 
 from . import _command, node_status
 from .hardware import MockDevices, boot_id
@@ -108,6 +109,7 @@ def parser() -> argparse.ArgumentParser:
     return top
 
 
+@escaped_output()
 def main(argv: Sequence[str] | None = None) -> int:
     arguments = parser().parse_args(argv)
     code: int = GOOD

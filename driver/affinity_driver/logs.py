@@ -5,6 +5,8 @@ import sys
 
 import structlog
 
+from sharing_affinity.process import terminal
+
 
 def configure(form: str = "auto", level: str = "info") -> None:
     """Set up structlog. ``form`` is ``json``, ``console``, or ``auto`` for console on a terminal."""
@@ -18,10 +20,11 @@ def configure(form: str = "auto", level: str = "info") -> None:
             structlog.processors.add_log_level,
             structlog.processors.TimeStamper(fmt="iso", utc=True),
             structlog.processors.StackInfoRenderer(),
-            *([] if console else [structlog.processors.format_exc_info]),
+            structlog.processors.format_exc_info,
+            *([terminal.escape_log_entry] if console else []),
             renderer,
         ],
         wrapper_class=structlog.make_filtering_bound_logger(getattr(logging, level.upper())),
-        logger_factory=structlog.PrintLoggerFactory(sys.stderr),
+        logger_factory=structlog.PrintLoggerFactory(terminal.unescaped(sys.stderr)),
         cache_logger_on_first_use=False,
     )

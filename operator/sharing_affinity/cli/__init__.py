@@ -32,6 +32,7 @@ from sharing_affinity import __version__
 from sharing_affinity.cli._flags import _help
 from sharing_affinity.process._boolean_flags import BooleanParser
 from sharing_affinity.process.command_errors import BAD_INPUT, GOOD, CommandError, suggestion
+from sharing_affinity.process.terminal import escaped_output
 
 _EPILOG = """\
 examples:
@@ -57,10 +58,6 @@ class Subcommand(Protocol):
 
 class Parser(BooleanParser):
     """The parser of a command. It suggests the nearest choice for a misspelt one."""
-
-    def __init__(self, **options: Any) -> None:
-        super().__init__(**options)
-        self.color = False  # as in kubectl; Python 3.14 would color only the parts that argparse formats
 
     def format_help(self) -> str:
         return _help.of_command(self)
@@ -176,6 +173,11 @@ def main(argv: Sequence[str] | None = None) -> int:
     if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.encoding.lower() != "utf-8":
         # As kubectl does. On Windows, a pipe has a code page that lacks most characters.
         sys.stdout.reconfigure(encoding="utf-8", errors=sys.stdout.errors)
+    with escaped_output():
+        return _run(argv)
+
+
+def _run(argv: Sequence[str] | None) -> int:
     parser, known = make_parser()
     if "_ARGCOMPLETE" in os.environ:
         from argcomplete import autocomplete

@@ -13,6 +13,7 @@ import sys
 from collections.abc import Iterable, Sequence
 
 from sharing_affinity.process.command_errors import FINDINGS, GOOD, CommandError
+from sharing_affinity.process.terminal import safe_message
 
 _EPILOG = """\
 examples:
@@ -113,7 +114,7 @@ def run(args: argparse.Namespace) -> int:
         print(json.dumps(content, indent=2, ensure_ascii=False))
         return code
     for finding in findings:
-        print(finding)
+        print(safe_message(str(finding)))
     sys.stdout.flush()
     also = f", but {len(doubts)} warning(s)" if doubts and not findings else ""
     print(f"{count} object(s) checked, {len(findings) or 'no'} problem(s) found{also}", file=sys.stderr)

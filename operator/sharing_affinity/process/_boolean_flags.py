@@ -32,6 +32,10 @@ def _is_switch(action: argparse.Action) -> bool:
 class BooleanParser(argparse.ArgumentParser):
     """Takes all three forms for every boolean flag. The last mention of a flag counts."""
 
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        self.color = False  # Python 3.14 would add colours, which `terminal.escaped_output` prints as text
+
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
         given = list(sys.argv[1:] if args is None else args)
         words: list[str] = []

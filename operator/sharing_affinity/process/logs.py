@@ -8,13 +8,15 @@ from typing import Any, TextIO
 
 import structlog
 
+from sharing_affinity.process import terminal
+
 
 def configure(form: str = "auto", level: str = "info", stream: TextIO | None = None) -> None:
     """Send all logs, including those of libraries, to ``stream``. ``form`` is auto, json or text.
 
     ``auto`` is text on a terminal and JSON otherwise.
     """
-    target = stream or sys.stderr
+    target = stream or terminal.unescaped(sys.stderr)
     as_json = form == "json" or (form == "auto" and not target.isatty())
     number = logging.getLevelNamesMapping()[level.upper()]
     shared: list[Any] = [
@@ -30,7 +32,9 @@ def configure(form: str = "auto", level: str = "info", stream: TextIO | None = N
         colours = target.isatty() and sys.platform != "win32"
         # If the package rich is installed, the default prints local variables, and so credentials.
         final = [
-            structlog.dev.ConsoleRenderer(colors=colours, exception_formatter=structlog.dev.plain_traceback)
+            structlog.processors.format_exc_info,
+            terminal.escape_log_entry,
+            structlog.dev.ConsoleRenderer(colors=colours, exception_formatter=structlog.dev.plain_traceback),
         ]
     structlog.configure(
         processors=[*shared, *final],

@@ -103,6 +103,7 @@ def test_help_imports_only_the_standard_library() -> None:
     assert {name.split(".", 2)[2] for name in ours if ".process." in name} == {
         "_boolean_flags",
         "command_errors",
+        "terminal",
     }
     assert not {"yaml", "aiohttp", "kubernetes_cel", "asyncio"} & set(found.split())
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from sharing_affinity.api import BadObject
+from sharing_affinity.process.terminal import safe_message
 from sharing_affinity.simulator.files import kustomize, naming, parsing, sources
 from sharing_affinity.simulator.files.errors import InputError as InputError
 from sharing_affinity.simulator.files.lines import Lines
@@ -100,7 +101,7 @@ class Document:
 def warn(lines: Iterable[str]) -> None:
     """Print warnings on standard error."""
     for line in lines:
-        print(f"warning: {line}", file=sys.stderr)
+        print(f"warning: {safe_message(line)}", file=sys.stderr)
 
 
 def read(files: Iterable[str], recursive: bool = False, say: Warn = warn) -> list[Document]:
