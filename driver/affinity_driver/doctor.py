@@ -7,15 +7,14 @@ nothing. The cluster's side is checked by ``sharing-affinity doctor``.
 import errno
 import json
 import os
-import shutil
 import socket
-import sys
-import textwrap
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
 import grpc
+
+from sharing_affinity.process import tables
 
 from .cdi import CdiDirectory
 from .disk import Disk
@@ -72,10 +71,12 @@ def show(findings: Sequence[Finding], output: str) -> int:
     if output == "json":
         print(json.dumps({"healthy": healthy, "findings": [asdict(f) for f in findings]}, indent=2))
     else:
+        rows = []
         for finding in findings:
-            _print_row(f"{finding.verdict:8} {finding.check:18} ", finding.found)
+            rows.append((finding.verdict, finding.check, finding.found))
             if finding.remedy:
-                _print_row(f"{'':27} -> ", finding.remedy)
+                rows.append(("", "", f"-> {finding.remedy}"))
+        tables.show("", ("VERDICT", "CHECK", "FOUND"), rows)
     return 0 if healthy else 1
 
 
@@ -155,11 +156,3 @@ def _api_server(node: str, api: Callable[[], KubeClient]) -> Finding:
         remedy = "check --node-name, the network and the driver's rights"
         return Finding("API server", WRONG, str(error), remedy)
     return Finding("API server", OK, f"Node {node} can be read")
-
-
-def _print_row(start: str, text: str) -> None:
-    if sys.stdout.isatty():
-        room = max(shutil.get_terminal_size().columns - len(start), 1)
-        lines = textwrap.wrap(text, room, break_long_words=False, break_on_hyphens=False)
-        text = f"\n{' ' * len(start)}".join(lines)
-    print(start + text)

@@ -4,12 +4,12 @@ It reads the checkpoint and the devices, and names the claims that hold them.
 """
 
 import json
-import shutil
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from pathlib import Path
 
 from sharing_affinity.api import keys
+from sharing_affinity.process import tables
 
 from .disk import Disk
 from .hardware import MockDevices
@@ -60,30 +60,19 @@ def show(directory: Path, output: str, hardware: MockDevices) -> int:
     if output == "json":
         print(json.dumps(found, indent=2))
         return 0
-    rows = [("DEVICE", "LOCK", "HOLDERS", "PROGRAMMED", "FAULT")]
+    rows = []
     for device, seen in found["hardware"].items():
         holders = str(len(state.holders(device)))
         rows.append((device, _pairs(seen["lock"]), holders, _pairs(seen["programmed"]), seen["fault"] or "-"))
-    _table(rows)
-    print()
-    shares = [("DEVICE", "KEYS", "CLAIM", "REQUEST", "SHARE", "PHASE")]
+    tables.show("", ("DEVICE", "LOCK", "HOLDERS", "PROGRAMMED", "FAULT"), rows)
+    shares = []
     for device, entries in found["devices"].items():
         for e in entries:
             claim = f"{e['namespace']}/{e['claim']}"
             shares.append((device, _pairs(e["keys"]), claim, e["request"], e["shareID"] or "-", e["phase"]))
-    _table(shares)
+    tables.show("", ("DEVICE", "KEYS", "CLAIM", "REQUEST", "SHARE", "PHASE"), shares)
     return 0
 
 
 def _pairs(values: Mapping[str, str] | None) -> str:
     return keys.render(tuple((values or {}).items())) or "-"
-
-
-def _table(rows: Sequence[Sequence[str]]) -> None:
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    if sys.stdout.isatty() and sum(widths) + 3 * (len(widths) - 1) > shutil.get_terminal_size().columns:
-        for row in rows[1:]:
-            print("\n  ".join(f"{column}: {cell}" for column, cell in zip(rows[0], row, strict=True)))
-        return
-    for row in rows:
-        print("   ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())

@@ -85,6 +85,7 @@ def _show(
     cordoned: Sequence[DeviceName],
 ) -> None:
     from sharing_affinity.cli._printing import formats
+    from sharing_affinity.process import tables
 
     listed = [
         {
@@ -107,7 +108,7 @@ def _show(
         for one, problem in zip(found, problems, strict=True)
     ]
     if rows:
-        formats.table("", ("KIND", "NAME", "ACTION"), rows)
+        tables.show("", ("KIND", "NAME", "ACTION"), rows)
     elif not cordoned:
         print("nothing found")
     for device in cordoned:

@@ -129,8 +129,9 @@ def _warn_of_cost(expressions: Iterable[str]) -> None:
 def _claims(documents: Iterable[Document], slices: Iterable[MetadataSlice], args: argparse.Namespace) -> int:
     """Print a row for each request of the claims and templates among the documents."""
     from sharing_affinity.api.keys import key_map, render
-    from sharing_affinity.cli._printing import claim_keys, formats
+    from sharing_affinity.cli._printing import claim_keys
     from sharing_affinity.commands.explain import missing_keys
+    from sharing_affinity.process import tables
     from sharing_affinity.simulator.files.request_keys import requests
 
     found = [missing_keys.as_json(request) for _, request in requests(documents, slices, args.expression)]
@@ -144,7 +145,7 @@ def _claims(documents: Iterable[Document], slices: Iterable[MetadataSlice], args
             (r["claim"], r["request"], r["driver"], "-" if r["keys"] is None else render(key_map(r["keys"])))
             for r in found
         ]
-        formats.table("", ("CLAIM", "REQUEST", "DRIVER", "KEYS"), rows)
+        tables.show("", ("CLAIM", "REQUEST", "DRIVER", "KEYS"), rows)
         for request in found:
             if request["keys"] is None:
                 claim_keys.show(request)

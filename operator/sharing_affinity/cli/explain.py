@@ -210,6 +210,7 @@ def _explain_pending(
         show_ranking,
     )
     from sharing_affinity.commands.explain.explanation import explanation
+    from sharing_affinity.process import tables
 
     pending = question.pods(simulation)
     first = [pod.key for pod in sorted(pending, key=lambda pod: -pod.priority)[:_SUGGESTIONS]]
@@ -219,7 +220,7 @@ def _explain_pending(
         sys.stdout.write(formats.as_text({"pods": pods, "unseen": unseen}, form))
     elif pods:
         rows = [(f"{p['namespace']}/{p['name']}", event_reason(p) or "-", outcome(p)) for p in pods]
-        formats.table("", ("POD", "REASON", "NODE OR MESSAGE"), rows)
+        tables.show("", ("POD", "REASON", "NODE OR MESSAGE"), rows)
         show_preemption(pods)
         for pod in pods:
             show_ranking(pod)

@@ -104,10 +104,10 @@ def run(args: argparse.Namespace) -> int:
 def _from_files(args: argparse.Namespace) -> None:
     from sharing_affinity.checks import named_holders
     from sharing_affinity.cli import simulate
-    from sharing_affinity.cli._printing import formats
     from sharing_affinity.commands.cluster import unstarted_holders
     from sharing_affinity.commands.lock_view import LockView
     from sharing_affinity.engine.types import LockPreemption, Options
+    from sharing_affinity.process import terminal
 
     # The engine only reads the plans that pods have stored.
     options = Options(rule_fences=args.rule_fences, lock_preemption=LockPreemption.CLOSE)
@@ -130,7 +130,7 @@ def _from_files(args: argparse.Namespace) -> None:
             f"{unplaced} pod(s) of the files have no devices yet, and `locks` places no pods. "
             "`simulate` and `capacity` show the devices after these pods are placed."
         )
-        print(formats.wrap(text), end="\n\n")
+        print(terminal.wrap(text), end="\n\n")
     _show(view, engine, [], args)
 
 
@@ -206,6 +206,7 @@ def _drivers(engine: Engine) -> list[str]:
 
 def _show(view: LockView, engine: Engine, unseen: list[dict[str, Any]], args: argparse.Namespace) -> None:
     from sharing_affinity.cli._printing import formats, locks
+    from sharing_affinity.process import terminal
 
     if args.watch and args.output != "json":
         print("---" if args.output == "yaml" else time.strftime("\n%H:%M:%S"))
@@ -218,5 +219,5 @@ def _show(view: LockView, engine: Engine, unseen: list[dict[str, Any]], args: ar
         print("no such devices found")
     else:
         flags = " or ".join(f"--driver={name}" for name in _drivers(engine))
-        print(formats.wrap("no affinity pools found" + (flags and f"; to see other devices, add {flags}")))
+        print(terminal.wrap("no affinity pools found" + (flags and f"; to see other devices, add {flags}")))
     sys.stdout.flush()

@@ -160,7 +160,7 @@ class _Loader:
 
 
 def _tell(line: str) -> None:
-    from sharing_affinity.cli._printing.formats import safe
+    from sharing_affinity.process.terminal import safe
 
     with contextlib.suppress(OSError):  # the open moves have to be undone also without a terminal
         print(safe(line), file=sys.stderr, flush=True)

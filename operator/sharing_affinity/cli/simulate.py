@@ -185,6 +185,7 @@ def _fail_on_pending(simulation: Simulation, stalled: int, fewer_in_turn: bool) 
 def _show(simulation: Simulation, args: argparse.Namespace, checked: dict[str, Any]) -> None:
     from sharing_affinity.cli._printing import formats, plans, pods, rankings
     from sharing_affinity.engine import Placed
+    from sharing_affinity.process import tables
 
     content = simulation.as_json() | {name: rows for name, rows in checked.items() if rows}
     if args.output in ("json", "yaml"):
@@ -197,7 +198,7 @@ def _show(simulation: Simulation, args: argparse.Namespace, checked: dict[str, A
     pods.show(simulation, content["pods"], wide=args.output == "wide")
     plans.show(content["pods"])
     plans.show_moves(simulation.moves)
-    formats.table(
+    tables.show(
         "Claims",
         ("CLAIM", "DEVICES"),
         ((f"{c['namespace']}/{c['name']}", _devices(c["allocation"])) for c in content["claims"]),
@@ -205,7 +206,7 @@ def _show(simulation: Simulation, args: argparse.Namespace, checked: dict[str, A
     _show_devices(content["devices"])
     if keys := checked["keys"]:
         columns = ("DRIVER", "KEY", "READS", "WITH VALUE", "WITH DEFAULT", "WITHOUT")
-        formats.table("Claims of each key", columns, (tuple(map(str, key.values())) for key in keys))
+        tables.show("Claims of each key", columns, (tuple(map(str, key.values())) for key in keys))
     if (starts := content.get("starts")) and any(starts.values()):
         print(f"Changes of setting: {starts['cold']}. Warm starts: {starts['warm']}.\n")
     for key, decision in simulation.decisions.items():
@@ -214,7 +215,8 @@ def _show(simulation: Simulation, args: argparse.Namespace, checked: dict[str, A
 
 
 def _show_devices(devices: Sequence[Any]) -> None:
-    from sharing_affinity.cli._printing import formats, plans
+    from sharing_affinity.cli._printing import plans
+    from sharing_affinity.process import tables
 
     settings = {"LOCK": "lock"}
     if any("lastSetting" in device for device in devices):
@@ -223,7 +225,7 @@ def _show_devices(devices: Sequence[Any]) -> None:
         (d["driver"], d["pool"], d["device"], plans.state(d), *(_lock(d.get(f)) for f in settings.values()))
         for d in devices
     )
-    formats.table("Devices", ("DRIVER", "POOL", "DEVICE", "STATE", *settings), rows)
+    tables.show("Devices", ("DRIVER", "POOL", "DEVICE", "STATE", *settings), rows)
 
 
 def _devices(allocation: Any) -> str:

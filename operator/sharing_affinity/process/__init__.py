@@ -1,1 +1,1 @@
-"""What any long-running process needs: clocks, rate limits, logs, probes, and its memory limit."""
+"""What any process needs: clocks, rate limits, logs, probes, its memory limit, and terminal output."""

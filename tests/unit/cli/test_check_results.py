@@ -5,11 +5,12 @@ import json
 import pytest
 
 from sharing_affinity.checks.findings import UNKNOWN, WARNING, WRONG, CheckResult
-from sharing_affinity.cli._printing import check_results, formats
+from sharing_affinity.cli._printing import check_results
+from sharing_affinity.process import terminal
 
 
 def test_a_long_finding_is_wrapped_with_its_remedy(monkeypatch, capsys):
-    monkeypatch.setattr(formats, "width", lambda: 80)
+    monkeypatch.setattr(terminal, "width", lambda: 80)
     assert (
         check_results.show(
             [CheckResult("workloads", WRONG, "a pod would wait " * 12, "add a default")], "table"

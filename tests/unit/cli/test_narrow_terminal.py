@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from harness.cli.commands import Cli
 
-from affinity_driver import doctor, node_status
-from sharing_affinity.cli._printing import formats
+from affinity_driver import doctor
+from sharing_affinity.process import tables, terminal
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 
@@ -26,7 +26,7 @@ def test_commands(cli: Cli, monkeypatch: pytest.MonkeyPatch, command: str, examp
     file = cli.folder / "objects.yaml"
     file.write_text((EXAMPLES / f"{example}.yaml").read_text().replace("node-a", node))
     piped = cli.run(*command.split(), "-f", str(file))[1]
-    monkeypatch.setattr(formats, "width", lambda: 80)
+    monkeypatch.setattr(terminal, "width", lambda: 80)
     shown = cli.run(*command.split(), "-f", str(file))[1]
     assert max(map(len, shown.splitlines())) <= 80, shown
     if command == "locks":  # it keeps a device on one line instead
@@ -37,9 +37,9 @@ def test_commands(cli: Cli, monkeypatch: pytest.MonkeyPatch, command: str, examp
 def test_columns_without_room_go_below_their_row(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(formats, "width", lambda: 30)
+    monkeypatch.setattr(terminal, "width", lambda: 30)
     rows = [("eth1", "subnet=a", "default/web-1, default/web-2"), ("eth2", "", "")]
-    formats.table("", ("DEVICE", "LOCK", "CLAIMS"), rows)
+    tables.show("", ("DEVICE", "LOCK", "CLAIMS"), rows)
     assert capsys.readouterr().out.splitlines() == [
         "DEVICE  LOCK",
         "eth1    subnet=a",
@@ -50,19 +50,11 @@ def test_columns_without_room_go_below_their_row(
     ]
 
 
-def test_the_status_of_a_driver(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("COLUMNS", "20")
-    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
-    node_status._table([("DEVICE", "CLAIM"), ("eth1", "default/a")])
-    assert capsys.readouterr().out == "DEVICE   CLAIM\neth1     default/a\n"
-    node_status._table([("DEVICE", "CLAIM"), ("eth1", "default/web-1")])
-    assert capsys.readouterr().out == "DEVICE: eth1\n  CLAIM: default/web-1\n"
-
-
 def test_the_doctor_of_a_driver(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setenv("NO_COLOR", "1")
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
-    doctor.show([doctor.CheckResult("socket", doctor.WRONG, "word " * 20, "word " * 20)], "table")
+    doctor.show([doctor.Finding("socket", doctor.WRONG, "word " * 20, "word " * 20)], "table")
     shown = capsys.readouterr().out
     assert max(map(len, shown.splitlines())) <= 80
     assert shown.count("word") == 40

@@ -12,8 +12,8 @@ from harness.login import certificates, clients
 from harness.login.endpoints import Endpoints
 
 from sharing_affinity import cli
-from sharing_affinity.cli._printing import formats
 from sharing_affinity.kubeconfig import plugin
+from sharing_affinity.process import tables
 
 EXAMPLE = Path(__file__).parents[3] / "examples/nic-subnet.yaml"
 
@@ -48,7 +48,7 @@ def test_a_credential_plugin_may_be_a_batch_file(tmp_path):
 def test_tables_have_no_escape_sequences(capsys, monkeypatch):
     monkeypatch.delenv("NO_COLOR", raising=False)
     with mock.patch("sys.platform", "win32"), mock.patch.object(sys.stdout, "isatty"):
-        formats.table("", ("STATE",), [("Locked",)])
+        tables.show("", ("STATE",), [("Locked",)])
     assert capsys.readouterr().out == "STATE\nLocked\n\n"
 
 

@@ -6,7 +6,7 @@ import re
 import pytest
 from harness.builders import objects as o
 
-from sharing_affinity.cli._printing import formats
+from sharing_affinity.process import terminal
 
 TIER = "example.com/tier"
 DRIVER = f"--driver={o.DRIVER}"
@@ -148,7 +148,7 @@ def test_narrow_table_has_one_line_per_device_and_distinct_node_names(
         objects += node(name := pattern.format(number))
         for app, tier in ("chat-completions-api", "online"), ("nightly-reports", "offline"), ("ranker", ""):
             objects += replica(app, tier, number, name)
-    monkeypatch.setattr(formats, "width", lambda: width)
+    monkeypatch.setattr(terminal, "width", lambda: width)
     out = cli.run("locks", "-f", cli.file(*objects), DRIVER, "-L", TIER)[1]
     rows = out.partition("\n\n")[0].splitlines()[1:]
     assert max(map(len, out.splitlines())) <= width, out
@@ -157,7 +157,7 @@ def test_narrow_table_has_one_line_per_device_and_distinct_node_names(
 
 
 def test_wide_characters_count_as_two_columns_in_the_table(cli, monkeypatch):
-    monkeypatch.setattr(formats, "width", lambda: 80)
+    monkeypatch.setattr(terminal, "width", lambda: 80)
     file = cli.file(*node(), o.affinity_driver(), o.allocated(o.claim("a", "東" * 40)))
     row = cli.run("locks", "-f", file)[1].splitlines()[1]
     assert 70 < len(row) + row.count("東") <= 80
@@ -202,5 +202,5 @@ def test_preferred_column_is_hidden_if_it_repeats_the_label_column(cli):
 def test_long_workload_name_keeps_both_ends_and_a_node_is_selected_without_its_domain(cli, monkeypatch):
     name = "ip-10-120-130-140.eu-central-1.compute.internal"
     objects = *node(name), *replica("product-recommendation-service-of-the-shop-training", "", on=name)
-    monkeypatch.setattr(formats, "width", lambda: 80)
+    monkeypatch.setattr(terminal, "width", lambda: 80)
     assert re.search("product.*….*training$", shown(cli, objects, DRIVER, "--node=ip-10-120-130-140")[1])

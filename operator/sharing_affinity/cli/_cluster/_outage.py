@@ -11,10 +11,10 @@ from typing import Final, TypeVar
 
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.cli._cluster import _access
-from sharing_affinity.cli._printing import formats
 from sharing_affinity.commands.cluster import leadership
 from sharing_affinity.kube.client import AccessError, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.process import terminal
 
 T = TypeVar("T")
 
@@ -47,9 +47,9 @@ async def warn(client: Client, lease: str | None, known: Finding | None = None) 
         return known
     outage = leadership.outage(leader)
     if outage and (not known or outage.cause is not known.cause):
-        print(f"warning: {formats.safe(outage.sentence)}", file=sys.stderr)
+        print(f"warning: {terminal.safe(outage.sentence)}", file=sys.stderr)
     elif known and not outage:
-        print(f"note: operator {formats.safe(leader.identity)} allocates now", file=sys.stderr)
+        print(f"note: operator {terminal.safe(leader.identity)} allocates now", file=sys.stderr)
     return outage
 
 

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from sharing_affinity.api import keys
 from sharing_affinity.api.parsing import quantity
-from sharing_affinity.cli._printing import formats
+from sharing_affinity.process import tables, terminal
 
 JSON = Mapping[str, Any]
 
@@ -26,7 +26,7 @@ def show(content: JSON, *, wide: bool) -> None:
     for driver in content["drivers"]:
         print(f"Driver {driver['driver']}\n" if driver["driver"] else "No known driver\n")
         if driver["driver"]:
-            formats.table("", ("RESOURCE", "TOTAL", "USE", ""), _totals(driver))
+            tables.show("", ("RESOURCE", "TOTAL", "USE", ""), _totals(driver))
         if withdrawn := driver["unusable"].get("Withdrawn"):
             print(f"{withdrawn} device(s) are in use, but no longer published. `locks` has the holders.\n")
         if down := driver["unusable"].get("DownNode"):
@@ -49,7 +49,7 @@ def show(content: JSON, *, wide: bool) -> None:
         print(f"{content['fittingPods']} pending pod(s) fit, and do not count as waiting.")
     if not content["drainsComplete"] and "devicesOnly" not in content:
         print("The search for drains stopped at its limit; further drains may free more devices.")
-    print(_LEGEND if len(_LEGEND) <= formats.width() else _LEGEND.replace("   ", "\n"))
+    print(_LEGEND if len(_LEGEND) <= terminal.width() else _LEGEND.replace("   ", "\n"))
 
 
 def bar(parts: Mapping[str, int], total: int, size: int = BAR) -> str:
@@ -99,8 +99,8 @@ def _lock_rows(locks: Sequence[JSON], bar_size: int) -> Iterator[tuple[str, ...]
 def _show_locks(locks: Sequence[JSON], wide: bool) -> None:
     columns = ("LOCK", "DEVICES", "CLAIMS", "RESOURCE", "USED", "STRANDED", "USE")
     if shown := locks if wide else locks[:LOCKS]:
-        size = BAR if formats.fits([columns, *_lock_rows(shown, BAR)]) else BAR // 2
-        formats.table("", columns, _lock_rows(shown, size))
+        size = BAR if tables.fits([columns, *_lock_rows(shown, BAR)]) else BAR // 2
+        tables.show("", columns, _lock_rows(shown, size))
     if not wide and locks[LOCKS:]:
         print(f"{len(locks) - LOCKS} more lock(s) are shown with -o wide.\n")
 
@@ -110,12 +110,12 @@ def _show_bounds(driver: JSON, wide: bool) -> None:
         (one["namespace"], str(one["devices"]), str(one["limit"])) for one in driver.get("lockLimits", ())
     ]
     if rows:
-        formats.table("", ("NAMESPACE", "DEVICES", "LOCK LIMIT"), rows if wide else rows[:LOCKS])
+        tables.show("", ("NAMESPACE", "DEVICES", "LOCK LIMIT"), rows if wide else rows[:LOCKS])
     if not wide and rows[LOCKS:]:
         print(f"{len(rows) - LOCKS} more namespace(s) are shown with -o wide.\n")
     if locks := [_lock(lock) for lock in driver.get("notAccepted", ())]:
         listed = ", ".join(locks) if wide else keys.some(locks)
-        print(formats.wrap(f"No claim can join locks whose values are not accepted: {listed}."), end="\n\n")
+        print(terminal.wrap(f"No claim can join locks whose values are not accepted: {listed}."), end="\n\n")
 
 
 def _pod(pod: JSON) -> str:
@@ -128,26 +128,26 @@ def _show_never_started(found: JSON, wide: bool) -> None:
     text = f"{len(pods)} pod(s) hold devices, but never started: {listed}."
     if found["devices"]:
         text += f" Without them, {found['devices']} device(s) would be clean."
-    print(formats.wrap(f"{text} For the reason run `explain pod {pods[0]}`."), end="\n\n")
+    print(terminal.wrap(f"{text} For the reason run `explain pod {pods[0]}`."), end="\n\n")
 
 
 def _show_short_of_room(found: Sequence[JSON], wide: bool) -> None:
     pods = [_pod(pod) for pod in found]
     listed = ", ".join(pods) if wide else keys.some(pods)
     text = f"Room is short for {len(pods)} pod(s) with several devices: {listed}."
-    print(formats.wrap(f"{text} Smaller pods leave nodes free, and may miss a warm device."), end="\n\n")
+    print(terminal.wrap(f"{text} Smaller pods leave nodes free, and may miss a warm device."), end="\n\n")
 
 
 def _show_waiting(driver: JSON) -> None:
     rows = [(str(w["pods"]), w["category"], _pod(w["example"]), w["reason"]) for w in driver["waiting"]]
     if rows:
-        formats.table("", ("WAITING", "CATEGORY", "EXAMPLE", "CAUSE"), rows)
+        tables.show("", ("WAITING", "CATEGORY", "EXAMPLE", "CAUSE"), rows)
     if "notShareable" in driver:
         text = (
             "No device of this driver is shareable, so each claim takes a whole one. Before you add nodes, "
             "check whether the driver can publish its devices with allowMultipleAllocations: true."
         )
-        print(formats.wrap(text))
+        print(terminal.wrap(text))
     if nodes := driver["scaleUp"]["nodes"]:
         print(f"{nodes} more node(s) would serve {driver['scaleUp']['pods']} pod(s).\n")
     elif not rows:

@@ -8,6 +8,7 @@ from typing import Final, NoReturn
 
 from sharing_affinity.checks.findings import UNKNOWN, WARNING, WRONG, CheckResult
 from sharing_affinity.cli._printing import formats
+from sharing_affinity.process import tables, terminal
 from sharing_affinity.process.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
 
 _OTHER_COLUMNS: Final = 50
@@ -52,14 +53,14 @@ def show(
 def _table(findings: Sequence[CheckResult], *, wrap: bool) -> None:
     widths = (max((len(getattr(f, column)) for f in findings), default=0) for column in ("found", "remedy"))
     is_wide = wrap and sum(widths) > _LONG_ROW
-    if is_wide or any(len(finding.found) > formats.width() - _OTHER_COLUMNS for finding in findings):
+    if is_wide or any(len(finding.found) > terminal.width() - _OTHER_COLUMNS for finding in findings):
         # Only the last column is wrapped.
         texts = [(f.verdict, f.check, f.sentence + f.tag) for f in findings]
         most = _WRAPPED if is_wide else sys.maxsize
-        formats.table("", ("VERDICT", "CHECK", "FOUND, AND WHAT TO DO"), texts, most)
+        tables.show("", ("VERDICT", "CHECK", "FOUND, AND WHAT TO DO"), texts, most)
     else:
         rows = [(f.verdict, f.check, f.found, f.remedy + f.tag) for f in findings]
-        formats.table("", ("VERDICT", "CHECK", "FOUND", "WHAT TO DO"), rows)
+        tables.show("", ("VERDICT", "CHECK", "FOUND", "WHAT TO DO"), rows)
     for manifest in (one for finding in findings for one in finding.manifests):
         print(_DRAFT)
         sys.stdout.write(formats.as_text(manifest, "yaml"))

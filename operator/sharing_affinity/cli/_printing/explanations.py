@@ -10,8 +10,9 @@ from typing import Any, Final
 from sharing_affinity.api.findings import CORRECTABLE, Actor, Cause
 from sharing_affinity.api.keys import NAMESPACE_KEY, key_map, render, some
 from sharing_affinity.api.name_order import natural_order
-from sharing_affinity.cli._printing import claim_keys, formats, plans, rankings
+from sharing_affinity.cli._printing import claim_keys, plans, rankings
 from sharing_affinity.commands.explain.explanation import OUTAGE, is_fine
+from sharing_affinity.process import tables, terminal
 
 _SUGGESTIONS: Final = ("hidden", "suggestion")
 _SERVE_AT_ONCE: Final = (Cause.COULD_REPACK.name, Cause.COULD_EVICT.name)
@@ -39,7 +40,7 @@ def show_groups(content: Mapping[str, Any], wide: bool, running: Running = ()) -
         parts[0] = f"{stuck} of {count} pods never started"
         parts[0] += f", and {count - fine - stuck} cannot be placed" if count > fine + stuck else ""
     name = f"{workload['kind']} {plans.pod_name(workload)}: " if workload else ""
-    print(formats.wrap(name + "; ".join(filter(None, parts)), "  ", ""))
+    print(terminal.wrap(name + "; ".join(filter(None, parts)), "  ", ""))
     for group in groups:
         print()
         show(group["answer"], wide, group["pods"], running)
@@ -70,11 +71,11 @@ def show(
         never = ", but never started" if "neverStarted" in content else ""
         hosts = sorted({one["node"] for one in alike or [content]})
         noun = "nodes" if len(hosts) > 1 else "node"
-        print(formats.wrap(f"{pod}: {reason} on {noun} {listed(hosts)}{never}", "  ", ""))
+        print(terminal.wrap(f"{pod}: {reason} on {noun} {listed(hosts)}{never}", "  ", ""))
         if finding:
-            print(formats.wrap(f"{_text(finding)}; {finding['advice']}", "  "))
+            print(terminal.wrap(f"{_text(finding)}; {finding['advice']}", "  "))
         for changed in content.get("changedLabels", ()):
-            print(formats.wrap(_changed_label(changed), "  "))
+            print(terminal.wrap(_changed_label(changed), "  "))
         _show_devices(alike or [content], wide)
         show_ranking(content)
         return
@@ -87,7 +88,7 @@ def show(
         message += f"; also, {finding['reason']}" if finding else ""
     elif content["reason"] == "AlreadyAllocated":
         message = outcome(content)
-    print(formats.wrap(": ".join(filter(None, (pod, reason, message))), "  ", ""))
+    print(terminal.wrap(": ".join(filter(None, (pod, reason, message))), "  ", ""))
     print()
     keyless = [request for request in content["requests"] if request["keys"] is None]
     for request in keyless:
@@ -99,7 +100,7 @@ def show(
             for entry in rest
         ]
         if rows:
-            formats.table("", ("NODE", "DEVICE", "REASON"), rows)
+            tables.show("", ("NODE", "DEVICE", "REASON"), rows)
     reasons = [d for n in nodes for d in (n, *_decisive(n))] + list(rest)
     # Nodes without devices are of interest only where no other node has any.
     reasons = [entry for entry in reasons if entry["cause"] != "NO_DEVICE"] or reasons
@@ -122,7 +123,7 @@ def show(
     if reserved := [
         (f"{one['pool']}/{one['device']}", one["reason"]) for one in content.get("reservations", ())
     ]:
-        formats.table("Reserved devices", ("DEVICE", "REASON"), reserved)
+        tables.show("Reserved devices", ("DEVICE", "REASON"), reserved)
     plans.show([content])
     if "outlook" in content:
         advice = {_with_reason(content["outlook"]): None} | advice
@@ -147,7 +148,7 @@ def show(
     if advice:
         print("What to do:")
     for actor, text in advice:
-        print(formats.wrap(text if actor == "nobody" else f"{text} ({actor})", "    ", "  - "))
+        print(terminal.wrap(text if actor == "nobody" else f"{text} ({actor})", "    ", "  - "))
 
 
 def _changed_label(changed: Mapping[str, str]) -> str:
@@ -168,10 +169,10 @@ def _show_devices(pods: Sequence[Mapping[str, Any]], wide: bool) -> None:
     print()
     header = ("REQUEST", "DEVICE", "DRIVER", "SETTING")
     if not pods[1:]:
-        formats.table("", header, counts)
+        tables.show("", header, counts)
         return
     rows = [(*row[:3], str(count), row[3]) for row, count in sorted(counts.items())]
-    formats.table("", (*header[:3], "PODS", header[3]), rows if wide else rows[:_DEVICES])
+    tables.show("", (*header[:3], "PODS", header[3]), rows if wide else rows[:_DEVICES])
     if rows[_DEVICES:] and not wide:
         print(f"and {len(rows) - _DEVICES} more; -o wide lists all")
 
@@ -193,7 +194,7 @@ def show_preemption(pods: Sequence[Mapping[str, Any]]) -> None:
     plans.show(pods)
     for field in (_STUCK, _HOLDERS, *_SUGGESTIONS):
         for pod in {pod[field]["cause"]: pod for pod in reversed(pods) if field in pod}.values():
-            print(formats.wrap(f"pod {plans.pod_name(pod)}: {_with_reason(pod[field])[1]}", "  ", ""))
+            print(terminal.wrap(f"pod {plans.pod_name(pod)}: {_with_reason(pod[field])[1]}", "  ", ""))
 
 
 def show_ranking(content: Mapping[str, Any]) -> None:

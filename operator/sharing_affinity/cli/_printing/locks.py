@@ -11,11 +11,12 @@ from sharing_affinity.affinity.locks import DeviceId, several
 from sharing_affinity.api import Quantity, keys
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.name_order import natural_order
-from sharing_affinity.cli._printing import fitted_table, formats, lock_notes, plans
-from sharing_affinity.cli._printing.fitted_table import Column
+from sharing_affinity.cli._printing import lock_notes, plans
 from sharing_affinity.commands.lock_view import LockView, Row
 from sharing_affinity.engine.idle_devices import IdleReason, Why
 from sharing_affinity.engine.reports.capacity import DeviceUse, Obstacle
+from sharing_affinity.process import tables, terminal
+from sharing_affinity.process.tables import Column
 
 _BAR: Final = 4
 _SETTINGS: Final = {"LOCK": "lock", "PREFERRED": "preferred", "LAST SETTING": "lastSetting"}
@@ -36,7 +37,7 @@ def show(view: LockView, labels: Sequence[str], *, wide: bool) -> None:
         if number:
             print()
         if len(drivers) > 1 and not wide:
-            print(formats.wrap(f"Driver {driver}"))
+            print(terminal.wrap(f"Driver {driver}"))
         rows = [
             row
             for pool in pools
@@ -44,21 +45,21 @@ def show(view: LockView, labels: Sequence[str], *, wide: bool) -> None:
         ]
         if rows and wide:
             columns = [*_wide_columns(rows, labels)]
-            formats.table("", [c.title for c in columns], zip(*(c.cells for c in columns), strict=True))
+            tables.show("", [c.title for c in columns], zip(*(c.cells for c in columns), strict=True))
         elif rows:
-            print(*fitted_table.lines([*_columns(rows, labels, view.consumed[driver])]), "", sep="\n")
+            tables.show_shortened([*_columns(rows, labels, view.consumed[driver])])
         for line in lock_notes.lines([pool.locks for pool in pools], rows, wide=wide):
-            print(formats.wrap(line, "  ", ""))
+            print(terminal.wrap(line, "  ", ""))
         seen = [user.labels for row in rows for user in row.users if user.labels is not None]
         for label in (one for one in labels if seen and not any(one in of_pod for of_pod in seen)):
-            print(formats.wrap(f"None of these pods has the label {label}."))
+            print(terminal.wrap(f"None of these pods has the label {label}."))
         if _could_rebalance([row for row in rows if not row.pool.ordinary], view.why_idle, labels):
             print(
-                formats.wrap(
+                terminal.wrap(
                     "To see which pods could move apart, run `sharing-affinity rebalance --dry-run`."
                 )
             )
-        print(formats.wrap(_summary(rows, view.why_idle, by_label=bool(labels))))
+        print(terminal.wrap(_summary(rows, view.why_idle, by_label=bool(labels))))
 
 
 def _columns(rows: Sequence[Row], labels: Sequence[str], consumed: Collection[str]) -> Iterator[Column]:
@@ -95,18 +96,16 @@ def _repeated(rows: Sequence[Row], labels: Sequence[str]) -> set[str]:
 
 
 def _devices(rows: Sequence[Row], hidden: Collection[str] = ()) -> Iterator[Column]:
-    yield fitted_table.names("NODE", [row.node or "-" for row in rows])
+    yield tables.names("NODE", [row.node or "-" for row in rows])
     # Most drivers name their pools after the node.
-    yield fitted_table.names(
-        "DEVICE", ["/".join(r.use.id[2 if r.use.id[1] == r.node else 1 :]) for r in rows]
-    )
+    yield tables.names("DEVICE", ["/".join(r.use.id[2 if r.use.id[1] == r.node else 1 :]) for r in rows])
     yield Column("STATE", [*map(_state, rows)])
     for title, field in _SETTINGS.items():
         settings = ((row.fields.get(field) or {}).items() for row in rows)
         left_out = () if field == "lastSetting" else hidden
         cells = [" ".join(f"{k}={keys.shorten(v)}" for k, v in one if k not in left_out) for one in settings]
         if any(cells):
-            yield fitted_table.values(title, cells)
+            yield tables.values(title, cells)
 
 
 def _state(row: Row) -> str:
@@ -131,7 +130,7 @@ def _used(rows: Sequence[Row], consumed: Collection[str]) -> Column:
 def _loads(use: DeviceUse, shown: Collection[str]) -> tuple[str, str, str]:
     """Describe how full a device is, from the longest form to the shortest."""
     loads = {
-        (f"{formats.safe(name)} " if len(shown) > 1 else "") + _amount(total, used): used / total.nano
+        (f"{terminal.safe(name)} " if len(shown) > 1 else "") + _amount(total, used): used / total.nano
         for name, total, used in use.capacity
         if name in shown and total.nano > 0
     }
@@ -156,7 +155,7 @@ def _users(rows: Sequence[Row], labels: Sequence[str]) -> Iterator[Column]:
         found = (
             {"?" if u.labels is None else u.labels.get(label) or "<none>" for u in r.users} for r in rows
         )
-        yield fitted_table.lists(label.rpartition("/")[2].upper(), [sorted(one) for one in found], ",")
+        yield tables.lists(label.rpartition("/")[2].upper(), [sorted(one) for one in found], ",")
     namesakes = Counter(name for _, name in {user.workload[1:] for row in rows for user in row.users})
 
     def name(workload: Ref, pods: int) -> str:
@@ -165,7 +164,7 @@ def _users(rows: Sequence[Row], labels: Sequence[str]) -> Iterator[Column]:
         return f"{kind}{namespace}{workload.name}{f' ({pods})' if pods > 1 else ''}"
 
     counts = (Counter(user.workload for user in row.users) for row in rows)
-    yield fitted_table.lists("WORKLOADS", [sorted(name(*pair) for pair in one.items()) for one in counts])
+    yield tables.lists("WORKLOADS", [sorted(name(*pair) for pair in one.items()) for one in counts])
 
 
 def _could_rebalance(rows: Sequence[Row], why_idle: Collection[DeviceId], labels: Sequence[str]) -> bool:

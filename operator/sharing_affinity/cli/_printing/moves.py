@@ -12,6 +12,7 @@ from sharing_affinity.cli._printing import formats
 from sharing_affinity.commands.rebalance.procedure import names_of
 from sharing_affinity.engine.features.rebalancing.planner import Move, RebalancePlan
 from sharing_affinity.engine.features.rebalancing.scope import Scope
+from sharing_affinity.process import tables, terminal
 from sharing_affinity.simulator.preemption import pod_fields
 
 
@@ -24,19 +25,19 @@ def show(plan: RebalancePlan, scope: Scope, form: str, *, dry_run: bool) -> None
             ("/".join(m.pod.key), names_of(m.source), names_of(m.destination.devices), _why(m))
             for m in plan.moves
         )
-        formats.table("", ("POD", "FROM", "TO", "WHY"), rows)
+        tables.show("", ("POD", "FROM", "TO", "WHY"), rows)
     stays: dict[str, list[str]] = defaultdict(list)
     for key, reason in plan.stays.items():
         stays[reason].append("/".join(key))
     for reason, pods in stays.items():
         subject = f"Each of {len(pods)} pods ({some(pods)})" if pods[1:] else f"Pod {pods[0]}"
-        print(formats.wrap(f"{subject} stays: {reason}.", "  ", ""))
+        print(terminal.wrap(f"{subject} stays: {reason}.", "  ", ""))
     count, (mixed, sharing) = len(plan.moves), zip(plan.before, plan.after, strict=True)
     figures = "Mixed devices: {}, then {}. Pods that share: {}, then {}.".format(*mixed, *sharing)
     summary = "1 move" if count == 1 else f"{count} moves"
     if scope.failed:
         summary += f", and failed ones of {some(sorted(map(str, scope.failed)))}"
-    print(formats.wrap(f"{summary}. {figures}"))
+    print(terminal.wrap(f"{summary}. {figures}"))
 
 
 def _why(move: Move) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from sharing_affinity.cli._printing import formats
+from sharing_affinity.process import tables
 
 
 def pod_name(pod: Mapping[str, Any]) -> str:
@@ -35,9 +35,9 @@ def show(pods: Iterable[Mapping[str, Any]]) -> None:
         if (plan := pod.get("plan"))
     ]
     if rows:
-        formats.table("Preemption of locks", ("POD", "CLOSED", "HOLDERS", "VICTIMS"), rows)
+        tables.show("Preemption of locks", ("POD", "CLOSED", "HOLDERS", "VICTIMS"), rows)
 
 
 def show_moves(moves: Iterable[Mapping[str, Any]]) -> None:
     if rows := [(pod_name(m), m["oldNode"], m["newNode"] or "-", pod_name(m["for"])) for m in moves]:
-        formats.table("Repacking", ("MOVED", "FROM", "TO", "FOR"), rows)
+        tables.show("Repacking", ("MOVED", "FROM", "TO", "FOR"), rows)

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from sharing_affinity.cli._printing import explanations, formats, plans
+from sharing_affinity.cli._printing import explanations, plans
 from sharing_affinity.commands.explain.grouped_answers import without_own_names
 from sharing_affinity.engine import Placed
 from sharing_affinity.engine.types import PodKey
+from sharing_affinity.process import tables
 from sharing_affinity.simulator.simulation import Simulation
 
 JSON = Mapping[str, Any]
@@ -16,7 +17,7 @@ JSON = Mapping[str, Any]
 
 def show(simulation: Simulation, pods: Sequence[JSON], *, wide: bool) -> None:
     """Print a row for each pod. Except with ``wide``, waiting replicas with equal messages share one."""
-    formats.table("Pods", ("POD", "NODE", "REASON", "MESSAGE"), _rows(simulation, pods, wide))
+    tables.show("Pods", ("POD", "NODE", "REASON", "MESSAGE"), _rows(simulation, pods, wide))
 
 
 def _rows(simulation: Simulation, pods: Sequence[JSON], wide: bool) -> Iterator[tuple[str, ...]]:

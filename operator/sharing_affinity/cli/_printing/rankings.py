@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from sharing_affinity.cli._printing import formats
 from sharing_affinity.engine.types import Ranking
+from sharing_affinity.process import tables, terminal
 
 _SHOWN: Final = 4
 _WASTE: Final = (
@@ -26,7 +26,7 @@ _WASTE: Final = (
 def show(pod: str, node: str, ranking: Ranking) -> None:
     if not ranking.why:
         return
-    print(formats.wrap(f"{node} wins for pod {pod}: {ranking.why}", "  ", ""))
+    print(terminal.wrap(f"{node} wins for pod {pod}: {ranking.why}", "  ", ""))
     nodes = ranking.nodes[:_SHOWN]
     if not nodes:
         print()
@@ -41,4 +41,4 @@ def show(pod: str, node: str, ranking: Ranking) -> None:
         parts = [(title, part) for title, part in _WASTE if part != "scarce" or any(w.scarce for w in wastes)]
         rows += [(title, *(f"{getattr(w, part):z.3f}" for w in wastes)) for title, part in parts]
     more = f" ({_SHOWN} of {len(ranking.nodes)} nodes)" if len(ranking.nodes) > _SHOWN else ""
-    formats.table("", (f"SCORE{more}", *(n.node for n in nodes)), rows)
+    tables.show("", (f"SCORE{more}", *(n.node for n in nodes)), rows)

@@ -185,6 +185,7 @@ async def _hold(client: Client, args: argparse.Namespace) -> int:
 async def _status(client: Client, args: argparse.Namespace) -> int:
     from sharing_affinity.cli._printing import formats
     from sharing_affinity.cli.extractors import printing
+    from sharing_affinity.process import tables
 
     now = await _read(client, args)
     _warn_of_leftovers(now)
@@ -199,7 +200,7 @@ async def _status(client: Client, args: argparse.Namespace) -> int:
         counted = ", ".join(f"{states.count(state)} {state}" for state in sorted(set(states)))
         progress = _progress(now.pools[change.pool])
         rows.append((change.pool, _names(change.before), progress or "-", counted or "none"))
-    formats.table("", ("POOL", "KEYS", "ROLLED OUT", "DEVICES"), rows)
+    tables.show("", ("POOL", "KEYS", "ROLLED OUT", "DEVICES"), rows)
     return GOOD
 
 

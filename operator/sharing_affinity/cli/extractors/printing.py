@@ -9,9 +9,9 @@ from sharing_affinity.affinity.locks import Occupancy
 from sharing_affinity.api import Extractor, keys
 from sharing_affinity.api.extractors import PRECEDENCE
 from sharing_affinity.api.sharing.custom_objects import SHARE_WITHIN
-from sharing_affinity.cli._printing import formats
 from sharing_affinity.commands.extractors.impact import DeviceChange, PoolChange, StrandedClaim
 from sharing_affinity.commands.extractors.pools import LivePool
+from sharing_affinity.process import tables
 
 REMEDY = """\
 Do one of these:
@@ -28,7 +28,7 @@ def show(changes: Iterable[PoolChange], stranded: Sequence[StrandedClaim]) -> No
             now, then = lock(device.before, change.before), lock(device.after, change.after)
             count = str(len(device.before.holds))
             rows.append((change.pool, device.device, now, "unchanged" if now == then else then, count))
-    formats.table("", ("POOL", "DEVICE", "NOW", "THEN", "HOLDERS"), rows)
+    tables.show("", ("POOL", "DEVICE", "NOW", "THEN", "HOLDERS"), rows)
     for change in changes:
         print(f"pool {change.pool}: {difference(change)}")
         print("".join(_problems(change)), end="")
