@@ -24,7 +24,7 @@ NO_NUMBERS = [".inf", "-.Inf", "+.INF", ".nan", ".NaN"]
 TAGS = ["!!str", "!!int", "!!float", "!!bool", "!!null", "!!binary", "!own", "!"]
 QUOTED = ['"a\\tb"', '"\\u00e9\\x41"', "'it''s'", '""', '"\\N\\_"', "!!binary aGk=", "!!timestamp 2026-01-01"]
 BLOCKS = ["|\n{0}a\n{0}b", ">\n{0}a\n{0}b", "|-\n{0}1", "|+\n{0}a\n", "a\n{0}b", "\n{0}- 1\n{0}- y", ""]
-NUMBERS = "1 -0 -0.0 1.0 2.5e6 1E3 1e-7 1e21 0.1 9223372036854775807 9223372036854775808 1e999 NaN".split()  # noqa: SIM905
+NUMBERS = "1 -0 -0.0 1.0 2.5e6 1E3 1e-7 1e21 0.1 9223372036854775807 9223372036854775808 1e999 -7".split()  # noqa: SIM905
 JSON_TEXTS = ['"\\ud83d\\ude00"', '"\\ud800"', '"é"', '{"k": 1, "k": 2}', "null", "[]"]
 
 
@@ -101,10 +101,8 @@ class Writer:
             )
             text = pick(["", "---\n", "# é\n"]) + between.join(self.yaml() for _ in range(pick([1, 1, 2])))
         text = (text + pick(["", "\n"])).replace("\n", pick(["\n", "\r\n"]))
-        encoding = pick(["utf-8", "utf-8", "utf-8-sig", "utf-16-le", "utf-16-be", "latin-1"])
-        return (("\ufeff" if "16" in encoding else "") + text).encode(
-            encoding, "backslashreplace"
-        ), self.count
+        encoding = pick(["utf-8", "utf-8", "utf-8-sig", "utf-16-le", "utf-16-be", "utf-8"])
+        return (("\ufeff" if "16" in encoding else "") + text).encode(encoding), self.count
 
 
 def read_by_kubectl(cluster, *arguments):

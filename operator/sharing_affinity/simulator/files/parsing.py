@@ -1,4 +1,7 @@
-"""Splits a text into documents: JSON values, YAML, or one JSON value and then YAML, as in kubectl.
+"""Splits a text into documents. Leading JSON objects go to `json`, and the rest of the text is YAML.
+
+libyaml also reads JSON, but needs over twice the CPU time for a dump. It also refuses objects that follow
+each other without ``---``, as kubectl and jq print them.
 
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/apimachinery/pkg/util/yaml/decoder.go
 """
@@ -16,7 +19,9 @@ from sharing_affinity.simulator.files.yaml_values import TOO_DEEP, Builder, Pars
 
 _VISIBLE: Final = re.compile(r"[^\s\ufeff]|\Z")
 _AFTER_PUNCTUATION: Final = re.compile(r"[^\s,:]")
-_JSON_OBJECT: Final = re.compile(r'\{\s*["/]')
+_JSON_OBJECT: Final = re.compile(r'(\[\s*)?\{\s*["/}]')
+"""The start of a JSON object, or of a list of them. A slash begins a comment, for which JSON has the better
+message."""
 _SURROGATE: Final = re.compile(r"\\u[dD][89a-fA-F]")
 
 
@@ -30,34 +35,38 @@ _decode: Final = json.JSONDecoder(
 
 
 def documents(text: str, repeated: Repeated) -> Iterator[Parsed]:
-    """Raises :class:`TextError`."""
-    end = count = 0
-    not_json: TextError | None = None
-    while (offset := _next(_VISIBLE, text, end)) < len(text) and text[offset] in '{["':
-        try:
-            value, after = _decode(text, offset)
-        except json.JSONDecodeError as error:
-            not_json = TextError(max(error.pos, offset), f"not JSON: {error.msg}")
-            break
-        except RecursionError:
-            raise TextError(offset, TOO_DEEP) from None
-        except ValueError as error:
-            raise TextError(offset, str(error)) from None
-        if text.startswith(":", _next(_VISIBLE, text, after)):
-            break  # a YAML key in quotes
-        if _is_too_deep(value):
-            raise TextError(offset, TOO_DEEP)
-        end, count = after, count + 1
-        yield Parsed(_mended(value) if _SURROGATE.search(text, offset, end) else value, offset)
-    if offset == len(text):
-        return
-    if not_json and count > 1:
-        raise not_json
-    try:
+    """Yield the documents of a text. Raises :class:`TextError`."""
+    end = 0
+    while _JSON_OBJECT.match(text, offset := _next(_VISIBLE, text, end)):
+        value, end = _json_value(text, offset)
+        yield Parsed(value, offset)
+    if offset < len(text):
         yield from Builder(text, end, repeated).documents()
-    except TextError as error:
-        meant_json = _JSON_OBJECT.match(text, offset) and text.find("\n---", offset) < 0
-        raise (not_json if not_json and meant_json and str(error).startswith("not YAML") else error) from None
+
+
+def _json_value(text: str, offset: int) -> tuple[Any, int]:
+    """Return the JSON value at an offset, and the offset of its end."""
+    try:
+        value, end = _decode(text, offset)
+    except json.JSONDecodeError as error:
+        raise TextError(max(error.pos, offset), f"not JSON: {_cause(error)}") from None
+    except RecursionError:
+        raise TextError(offset, TOO_DEEP) from None
+    except ValueError as error:
+        raise TextError(offset, str(error)) from None
+    if _is_too_deep(value):
+        raise TextError(offset, TOO_DEEP)
+    if _SURROGATE.search(text, offset, end):
+        value = _mended(value)
+    return value, end
+
+
+def _cause(error: json.JSONDecodeError) -> str:
+    """Return the decoder's message. Before Python 3.13, that does not name a trailing comma."""
+    before = error.doc[max(error.pos - 1000, 0) : error.pos]
+    if error.doc.startswith(("}", "]"), error.pos) and before.rstrip().endswith(","):
+        return "Illegal trailing comma before this bracket"
+    return error.msg
 
 
 def _next(pattern: re.Pattern[str], text: str, offset: int) -> int:

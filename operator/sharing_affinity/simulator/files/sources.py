@@ -6,9 +6,9 @@ Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io
 
 from __future__ import annotations
 
-import codecs
 import glob
 import io
+import json
 import re
 import sys
 from collections.abc import Iterable, Iterator
@@ -20,9 +20,12 @@ from sharing_affinity.simulator.files.errors import InputError
 from sharing_affinity.simulator.files.kustomize import Rendered
 
 _EXTENSIONS: Final = (".json", ".yaml", ".yml")
+_ENCODINGS: Final = ("utf-8", "utf-8-sig", "utf-16")
+"""What kubectl reads. `json.detect_encoding` answers ``utf-16`` only for a byte order mark."""
 _PIECE: Final = 1 << 20
 _NO_PUNCTUATION: Final = bytes(set(range(256)) - set(b",[{\n"))
 _SMALLER: Final = "Leave out objects, or read the cluster without a dump"
+_OTHER_ENCODING: Final = "not UTF-8, or UTF-16 with a byte order mark. Save the file as UTF-8"
 
 
 class Source(NamedTuple):
@@ -47,7 +50,7 @@ def read(arguments: Iterable[str], recursive: bool = False) -> list[Source]:
             problems.append(f"{file}: {error.strerror or error}")
     if problems:
         raise InputError(problems)
-    return [Source(str(file), _decoded(content)) for file, content in contents]
+    return [Source(str(file), _decoded(file, content)) for file, content in contents]
 
 
 def files(arguments: Iterable[str], recursive: bool) -> list[str]:
@@ -137,14 +140,27 @@ def _values_in(piece: bytes) -> int:
     return len(marks.replace(b",\n", b",").replace(b"{\n", b"{")) + piece.count(b"- ")
 
 
-def _decoded(content: bytearray) -> str:
-    """Decode UTF-8, or UTF-16 with a byte order mark. Invalid bytes become U+FFFD. Empties ``content``."""
-    wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    if content and not wide and not content.endswith(b"\n"):
-        content += b"\n"
-    text = content.decode("utf-16" if wide else "utf-8-sig", "replace")
+def _decoded(file: str, content: bytearray) -> str:
+    """Return the text of a file, and empty ``content`` to free its memory. Raises :class:`InputError`."""
+    encoding = json.detect_encoding(content)
+    if encoding not in _ENCODINGS:
+        raise InputError([f"{file}:1: {_OTHER_ENCODING}"])
+    try:
+        text = content.decode(encoding)
+    except UnicodeDecodeError as error:
+        line = error.object[: error.start].decode(error.encoding).count("\n") + 1
+        raise InputError([f"{file}:{line}: {_OTHER_ENCODING}"]) from None
     content.clear()
-    # Joined files have further marks, and kubectl takes "---#" for the start of a document.
+    return _as_kubectl_splits(text)
+
+
+def _as_kubectl_splits(text: str) -> str:
+    """Return a text in which libyaml finds the documents that kubectl finds.
+
+    kubectl cuts a file into documents before it parses them. So each can have a byte order mark, as in joined
+    files, ``---#`` separates them too, and the last line always ends. libyaml alone would silently take the
+    mark for a part of the next key.
+    """
     if "\ufeff" in text:
         text = re.sub("(?m)^\ufeff+", "", text)
     text = text.replace("\n---#", "\n--- #")

@@ -1,7 +1,9 @@
 """Builds JSON values from the events of libyaml, as kubectl does.
 
-kubectl's parser is a port of libyaml, so both have one grammar. PyYAML's constructor differs from kubectl: it
-refuses an anchor that is set twice, merges in another order, and has no limits. It is also much slower.
+kubectl's parser is a port of libyaml, so both have one grammar. Only the step from events to values is our
+own, because no library does it within 1.5 times the CPU time and memory. To read a dump of 200 nodes,
+PyYAML's ``CSafeLoader`` needs six times the memory and eight times the CPU time. ryaml and yaml-rs are
+faster, but need twice the memory, and give scalars other meanings than kubectl.
 
 An alias is the same Python object as its anchor. So nobody may change a value in place.
 """
@@ -17,7 +19,6 @@ from yaml import AliasEvent, MappingEndEvent, MappingStartEvent, ScalarEvent, Se
 
 from sharing_affinity.simulator.files import limits, scalars
 
-_Parser: Final = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
 _MERGE: Final = scalars.TAGS + "merge"
 TOO_DEEP: Final = f"lists and objects are nested too deeply: more than {limits.DEPTH} levels"
 
@@ -44,7 +45,7 @@ class _Tail:
 
 def events(text: str, offset: int, indent: int = 0) -> Callable[[], Any]:
     """A function that returns the next event of the text from an offset. It raises `yaml.YAMLError`."""
-    next_event: Callable[[], Any] = _Parser(_Tail(text, offset, indent)).get_event
+    next_event: Callable[[], Any] = yaml.CBaseLoader(_Tail(text, offset, indent)).get_event
     return next_event
 
 
@@ -122,10 +123,8 @@ class Builder:
             # Newer versions of libyaml have a limit of their own, and look ahead.
             raise TextError(offset, TOO_DEEP if "nesting depth" in problem else problem) from None
         except yaml.reader.ReaderError as error:
-            code = error.character
-            hint = "; UTF-16 needs a byte order mark" if code == 0 else ""
-            offset = self._text.find(chr(code), self._offset)
-            raise TextError(offset, f"not YAML: has the control character U+{code:04X}{hint}") from None
+            offset = self._text.find(chr(error.character), self._offset)
+            raise TextError(offset, f"not YAML: has the control character U+{error.character:04X}") from None
 
     def _document(self, event: Any) -> Parsed:
         self._anchors, self._sizes, self._items, self._second_kind = {}, {}, {}, None

@@ -75,6 +75,26 @@ def test_joined_files_with_byte_order_marks(text, encoding):
     assert [document.raw for document in documents] == [{"kind": "A", "name": "größe"}, {"kind": "B"}]
 
 
+@pytest.mark.parametrize(
+    ("content", "line"),
+    [
+        (A.encode("cp1252"), 2),
+        (b"\xef\xbb\xbf" + A.encode("cp1252"), 2),
+        (A.encode("utf-16")[:-1], 2),
+        (A.encode("utf-16-le"), 1),
+        (A.encode("utf-32"), 1),
+    ],
+    ids=["Windows-1252", "wrong mark", "cut UTF-16", "UTF-16 without a mark", "UTF-32"],
+)
+def test_file_in_another_encoding_is_refused_with_name_and_line(content, line):
+    message = f"in.yaml:{line}: not UTF-8, or UTF-16 with a byte order mark. Save the file as UTF-8"
+    assert refusal(write(content)) == message
+
+
+def test_braces_after_a_separator_are_read_as_yaml():
+    assert value('---\n{"a": yes,}') == {"a": True}
+
+
 def test_yaml_may_follow_json():
     assert kinds(write(f'{{"kind": "C"}}\n{A}---\n{{"kind": "B"}}')) == "CAB"
 
@@ -102,10 +122,8 @@ def test_directories():
         ("a: 1\n~: 1\n", "2: a key must be text, a number or a boolean; put it in quotes"),
         ("a: 1\nb: .inf\n", "2: inf is not a JSON number"),
         ("a: 1\nb: \x1b\n", "2: not YAML: has the control character U+001B"),
-        (
-            "a: 1".encode("utf-16-le"),
-            "1: not YAML: has the control character U+0000; UTF-16 needs a",
-        ),
+        ('{"kind": "A",\n "b": 1, }', "2: not JSON: Illegal trailing comma before"),
+        ('{"kind": "A",\n "b": yes}', "2: not JSON: Expecting value"),
         ('{"kind": "A",\n "b": 1\n "c": 2}', "3: not JSON: Expecting ',' delimiter"),
         ('{\n // note\n "a": 1,\n "b": 2 3: 4}', "2: not JSON"),
         ("a:\n\tb: 1\n", "2: not YAML: found character that cannot start any token; indent with blanks"),
