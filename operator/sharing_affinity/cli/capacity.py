@@ -7,8 +7,6 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from sharing_affinity.engine.reports.capacity import device_uses
-from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.process.command_errors import GOOD
 
 if TYPE_CHECKING:
@@ -80,6 +78,8 @@ def _of_files(args: argparse.Namespace) -> dict[str, Any]:
     from sharing_affinity.cli import simulate
     from sharing_affinity.commands import capacity
     from sharing_affinity.commands.cluster import workloads
+    from sharing_affinity.engine.reports.capacity import device_uses
+    from sharing_affinity.engine.reports.lock_table import affinity_pools
     from sharing_affinity.simulator import controller_manager, foresight, offline
     from sharing_affinity.simulator.files.documents import warn
 
@@ -97,6 +97,8 @@ def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
     from sharing_affinity.commands import capacity
     from sharing_affinity.commands.cluster import down_nodes, partial_view
     from sharing_affinity.engine import Applied
+    from sharing_affinity.engine.reports.capacity import device_uses
+    from sharing_affinity.engine.reports.lock_table import affinity_pools
     from sharing_affinity.simulator import foresight, offline
     from sharing_affinity.simulator.files.documents import warn
 

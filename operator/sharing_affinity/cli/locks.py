@@ -12,12 +12,6 @@ import sys
 import time
 from typing import TYPE_CHECKING, Any
 
-from sharing_affinity.engine.idle_devices import why_idle
-from sharing_affinity.engine.reports.capacity import device_uses
-from sharing_affinity.engine.reports.device_users import pool_users
-from sharing_affinity.engine.reports.inventory import inventory
-from sharing_affinity.engine.reports.lock_table import affinity_pools
-from sharing_affinity.engine.reports.reservations import reserved_devices
 from sharing_affinity.process.command_errors import GOOD, CommandError, suggestion
 
 if TYPE_CHECKING:
@@ -106,6 +100,11 @@ def _from_files(args: argparse.Namespace) -> None:
     from sharing_affinity.cli import simulate
     from sharing_affinity.commands.cluster import unstarted_holders
     from sharing_affinity.commands.lock_view import LockView
+    from sharing_affinity.engine.idle_devices import why_idle
+    from sharing_affinity.engine.reports.capacity import device_uses
+    from sharing_affinity.engine.reports.device_users import pool_users
+    from sharing_affinity.engine.reports.lock_table import affinity_pools
+    from sharing_affinity.engine.reports.reservations import reserved_devices
     from sharing_affinity.engine.types import LockPreemption, Options
     from sharing_affinity.process import terminal
 
@@ -199,6 +198,7 @@ def _select(view: LockView, engine: Engine, args: argparse.Namespace) -> None:
 
 def _drivers(engine: Engine) -> list[str]:
     from sharing_affinity.api import ResourceSlice
+    from sharing_affinity.engine.reports.inventory import inventory
 
     slices = dict(inventory(engine.state).setting)["ResourceSlice"]
     return sorted({one.driver for one in slices if isinstance(one, ResourceSlice)})

@@ -9,7 +9,6 @@ import sys
 from typing import TYPE_CHECKING
 
 from sharing_affinity.cli._flags import _arguments
-from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.process.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError, suggestion
 
 if TYPE_CHECKING:
@@ -168,6 +167,8 @@ def _tell(line: str) -> None:
 
 def _check(simulation: Simulation, scope: Scope) -> None:
     """Refuse a mistyped driver or namespace, which would look like a cluster in balance."""
+    from sharing_affinity.engine.reports.lock_table import affinity_pools
+
     drivers = sorted({driver for driver, _ in affinity_pools(simulation.engine.state)})
     if not drivers or scope.driver not in ("", *drivers):
         subject = f'driver "{scope.driver}" has no' if scope.driver else "no driver has"

@@ -6,7 +6,6 @@ slice, and then rest in proportion to their share.
 
 from __future__ import annotations
 
-from functools import partial
 from typing import NamedTuple
 
 from sharing_affinity.engine.types import Review
@@ -39,6 +38,9 @@ class Paced:
         self._spend(self.pace.decision if decided else 0.0)
         return decided
 
+    def _judge_rollouts(self, now, more):
+        self.engine.rollouts.stalls.review(now, more, only_owed=True)
+
     def take_planning_steps(self, after_step):
         engine = self.engine
         if self._is_behind() and engine.rollouts.stalls.owed_at() <= self.now:
@@ -47,7 +49,7 @@ class Paced:
                 if tuple(engine.state.pending.unanswered())
                 else plan_turns.BESIDE_RETRIES_SHARE
             )
-            self._slice(partial(engine.rollouts.stalls.review, only_owed=True), share, 1.0)
+            self._slice(self._judge_rollouts, share, 1.0)
         self._slice(engine.plan, plan_turns.BEHIND_SHARE, plan_turns.PLANNING_SHARE, after_step)
         after_step()
 

@@ -10,7 +10,7 @@ from harness.engine.spreading import CARD, HALF, JOB, SPREAD, WHOLE, Cards, Gpus
 
 from sharing_affinity.api.sharing.node_groups import parse_node_group
 from sharing_affinity.api.sharing.placeholders import Placeholders
-from sharing_affinity.engine import core
+from sharing_affinity.engine import idle_devices
 from sharing_affinity.engine.state.devices import device_index
 
 SIT_BADLY = "Pods share while a device is idle."
@@ -115,12 +115,12 @@ def test_search_for_idle_reasons_ends_after_few_rounds_with_many_devices(cli, mo
         for app in apps:
             w.start(app=app, nodeSelector={HOST: node})
     w.queue(3, requests=[o.request(slots="4", count=2, selectors=[o.cel("true")])])
-    rounds, ask = itertools.count(), core.idle_reasons
+    rounds, ask = itertools.count(), idle_devices.idle_reasons
 
     def counted(*arguments):
         assert next(rounds) < 5
         return ask(*arguments)
 
-    monkeypatch.setattr(core, "idle_reasons", counted)
+    monkeypatch.setattr(idle_devices, "idle_reasons", counted)
     monkeypatch.setattr(device_index, "AT_ONCE", 4)
     assert reason(cli, w) == "6 stay idle because the sharing pods need or prefer others."

@@ -12,7 +12,7 @@ from harness.engine.worlds import START, World, nics
 
 from sharing_affinity.api import Allocation, Claim
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.engine import Unplaced, audit, releases
+from sharing_affinity.engine import Unplaced, audit, deallocations
 from sharing_affinity.engine.reports.inventory import inventory
 
 JSON = dict[str, Any]
@@ -49,7 +49,7 @@ WANTED = "its pod stayed unscheduled while another pod needs the device or the n
 
 def test_allocation_of_a_waiting_pod_is_kept_and_examined_only_after_a_change() -> None:
     w = placed()
-    with mock.patch.object(releases, "_reason", wraps=releases._reason) as examine:
+    with mock.patch.object(deallocations, "_reason", wraps=deallocations._reason) as examine:
         w.place("second", "A")
         for _ in range(3):
             assert reasons(w) == []
@@ -463,6 +463,6 @@ def test_the_claim_of_a_pod_that_is_bound_to_its_nominated_node_is_not_examined_
     node = w.engine.state.pinned_if_whole(("default", "pod"))
     change(w, "Pod", "pod", status={"nominatedNodeName": node})
     change(w, "Pod", "pod", spec={"nodeName": node})
-    with mock.patch.object(releases, "is_own", wraps=releases.is_own) as examine:
+    with mock.patch.object(deallocations, "is_own", wraps=deallocations.is_own) as examine:
         assert reasons(w) == []
     assert examine.call_count == 0

@@ -20,8 +20,9 @@ from sharing_affinity.engine.adoption import effects
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle
 from sharing_affinity.engine.adoption.replay import Replay
 from sharing_affinity.engine.adoption.trial import Entry, Trial
-from sharing_affinity.engine.placement.candidates.mixed_devices import open_to, values_of
+from sharing_affinity.engine.placement.candidates.mixed_devices import open_to
 from sharing_affinity.engine.reports.inventory import Inventory
+from sharing_affinity.engine.state.departures import values_of
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import Unplaced
 from sharing_affinity.engine.workloads.objects import WorkloadObjects
