@@ -3,11 +3,14 @@
 One authority signs everything but the client certificate of the front proxy. Without a separate authority for
 that, controller-manager and scheduler log warnings about a missing `requestheader-client-ca-file`. Keys are
 P-256. Each `up` creates new certificates, because they contain addresses.
+
+`sign` makes the certificates of all other tests too. trustme cannot: it puts every user into a group, and
+never leaves out an extension.
 """
 
 import datetime
 import ipaddress
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -19,14 +22,31 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 LIFETIME = datetime.timedelta(days=30)
 CONTEXT = "dra-e2e"
+CLIENT_AND_SERVER = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.CLIENT_AUTH, ExtendedKeyUsageOID.SERVER_AUTH])
+AUTHORITY_USAGE = x509.KeyUsage(
+    digital_signature=True,
+    content_commitment=False,
+    key_encipherment=False,
+    data_encipherment=False,
+    key_agreement=False,
+    key_cert_sign=True,
+    crl_sign=True,
+    encipher_only=False,
+    decipher_only=False,
+)
 
 
 @dataclass(frozen=True, slots=True)
-class Authority:
-    """A certificate authority that can sign."""
+class Identity:
+    """A certificate and its private key."""
 
     certificate: x509.Certificate
     key: ec.EllipticCurvePrivateKey
+
+    def write(self, folder: Path, name: str) -> None:
+        """Write NAME.crt and NAME.key, readable by their owner only."""
+        _write(folder / f"{name}.crt", _pem(self.certificate))
+        _write(folder / f"{name}.key", _private(self.key))
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +54,7 @@ class Pki:
     """The folder with all keys, certificates and kubeconfigs of one cluster."""
 
     folder: Path
-    authority: Authority
+    authority: Identity
 
     @property
     def ca(self) -> Path:
@@ -58,8 +78,8 @@ def create(folder: Path, url: str, service_ip: str, addresses: Sequence[str]) ->
     certificate.
     """
     folder.mkdir(mode=0o700)
-    authority = _authority("dra-e2e-ca")
-    front = _authority("dra-e2e-front-proxy-ca")
+    authority = sign("dra-e2e-ca", is_authority=True)
+    front = sign("dra-e2e-front-proxy-ca", is_authority=True)
     pki = Pki(folder, authority)
     _write(pki.ca, _pem(authority.certificate))
     _write(pki.certificate("front-proxy-ca"), _pem(front.certificate))
@@ -99,26 +119,11 @@ def issue(
     *,
     group: str | None = None,
     hosts: Sequence[str] = (),
-    authority: Authority | None = None,
+    authority: Identity | None = None,
     url: str | None = None,
 ) -> None:
     """Write NAME.key and NAME.crt (client and server certificate in one) and, with `url`, NAME.kubeconfig."""
-    signer = authority or pki.authority
-    key = ec.generate_private_key(ec.SECP256R1())
-    subject = [x509.NameAttribute(NameOID.COMMON_NAME, user)]
-    if group is not None:
-        subject.insert(0, x509.NameAttribute(NameOID.ORGANIZATION_NAME, group))
-    usage = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.CLIENT_AUTH, ExtendedKeyUsageOID.SERVER_AUTH])
-    builder = _builder(x509.Name(subject), signer.certificate.subject, key).add_extension(
-        usage, critical=False
-    )
-    authority_key = x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.key.public_key())
-    builder = builder.add_extension(authority_key, critical=False)
-    if hosts:
-        names = x509.SubjectAlternativeName([_general_name(host) for host in hosts])
-        builder = builder.add_extension(names, critical=False)
-    _write(pki.key(name), _private(key))
-    _write(pki.certificate(name), _pem(builder.sign(signer.key, hashes.SHA256())))
+    sign(user, authority or pki.authority, group=group, hosts=hosts).write(pki.folder, name)
     if url is not None:
         user_files = {"client-certificate": str(pki.certificate(name)), "client-key": str(pki.key(name))}
         write_kubeconfig(pki.kubeconfig(name), url, {"certificate-authority": str(pki.ca)}, user_files)
@@ -143,42 +148,49 @@ def write_kubeconfig(
     _write(path, yaml.safe_dump(config).encode())
 
 
-def _authority(name: str) -> Authority:
+def sign(
+    user: str,
+    signer: Identity | None = None,
+    *,
+    group: str | None = None,
+    hosts: Sequence[str] = (),
+    is_authority: bool = False,
+    lifetime: datetime.timedelta = LIFETIME,
+    without: Collection[type[x509.ExtensionType]] = (),
+) -> Identity:
+    """Create a key and its certificate, for both clients and servers. Without `signer`, it signs itself.
+
+    `without` leaves out extensions. Python 3.13 and later need them all, but some real clusters lack them.
+    """
     key = ec.generate_private_key(ec.SECP256R1())
-    subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
-    builder = _builder(subject, subject, key)
-    builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
-    # Python 3.13 and later verify strictly: key usage and key identifiers must be there.
-    usage = x509.KeyUsage(
-        digital_signature=True,
-        content_commitment=False,
-        key_encipherment=False,
-        data_encipherment=False,
-        key_agreement=False,
-        key_cert_sign=True,
-        crl_sign=True,
-        encipher_only=False,
-        decipher_only=False,
-    )
-    builder = builder.add_extension(usage, critical=True)
-    identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
-    builder = builder.add_extension(identifier, critical=False)
-    return Authority(builder.sign(key, hashes.SHA256()), key)
-
-
-def _builder(
-    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePrivateKey
-) -> x509.CertificateBuilder:
+    attributes = [x509.NameAttribute(NameOID.COMMON_NAME, user)]
+    if group is not None:
+        attributes.insert(0, x509.NameAttribute(NameOID.ORGANIZATION_NAME, group))
+    subject = x509.Name(attributes)
+    issuer, issuer_key = (signer.certificate.subject, signer.key) if signer else (subject, key)
+    extensions: list[x509.ExtensionType] = [
+        x509.BasicConstraints(ca=is_authority, path_length=None),
+        x509.SubjectKeyIdentifier.from_public_key(key.public_key()),
+        x509.AuthorityKeyIdentifier.from_issuer_public_key(issuer_key.public_key()),
+        AUTHORITY_USAGE if is_authority else CLIENT_AND_SERVER,
+    ]
+    if hosts:
+        extensions.append(x509.SubjectAlternativeName([_general_name(host) for host in hosts]))
     now = datetime.datetime.now(datetime.UTC)
-    return (
+    builder = (
         x509.CertificateBuilder()
         .subject_name(subject)
         .issuer_name(issuer)
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - datetime.timedelta(hours=1))
-        .not_valid_after(now + LIFETIME)
+        .not_valid_before(now - datetime.timedelta(days=2))
+        .not_valid_after(now + lifetime)
     )
+    for extension in extensions:
+        if type(extension) not in without:
+            critical = isinstance(extension, x509.BasicConstraints | x509.KeyUsage)
+            builder = builder.add_extension(extension, critical)
+    return Identity(builder.sign(issuer_key, hashes.SHA256()), key)
 
 
 def _general_name(host: str) -> x509.GeneralName:
