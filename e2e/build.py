@@ -65,9 +65,9 @@ def ensure(*components: Component) -> list[Path]:
 
 def source_dir(component: Component, module: str) -> Path:
     """The folder of a Go module that the component pins. A missing module is downloaded."""
-    go = toolchain.find_go(component.module)
+    go = toolchain.find_go()
     command = [str(go), "mod", "download", "-json", module]
-    return Path(json.loads(_output(command, component.module, toolchain.environment(go)))["Dir"])
+    return Path(json.loads(_output(command, component.module, toolchain.environment()))["Dir"])
 
 
 @contextmanager
@@ -94,8 +94,8 @@ def _build(component: Component, target: Path) -> None:
     partial = target.with_name(f"{target.name}.partial-{os.getpid()}")
     partial.mkdir()
     try:
-        go = toolchain.find_go(component.module)
-        environment = {**toolchain.environment(go), "CGO_ENABLED": str(int(component.cgo))}
+        go = toolchain.find_go()
+        environment = {**toolchain.environment(), "CGO_ENABLED": str(int(component.cgo))}
         packages = _tools(go, component, environment)
         title = f"{component.name} {component.version}"
         print(f"building {title} into {target}", flush=True)

@@ -229,21 +229,21 @@ def resume(name: str) -> Cluster:
 def _ready(name: str) -> Cluster:
     """Wait for the nodes, and provide kubectl."""
     cluster = attach(name)
-    provide_kubectl(f"{kind_name(name)}-control-plane", cluster.kubernetes, cluster.folder / "bin/kubectl")
+    provide_kubectl(f"{kind_name(name)}-control-plane", cluster.folder / "bin/kubectl")
     for node in cluster.nodes():
         wait_for(f"node {node.name} is ready", functools.partial(_heartbeat, cluster, node.name), 180)
     return cluster
 
 
-def provide_kubectl(node: str, minor: str, target: Path) -> None:
+def provide_kubectl(node: str, target: Path) -> None:
     """Copy the node's kubectl to `target` if this host can run it. Otherwise link one for this host."""
     target.parent.mkdir(exist_ok=True)
-    target.unlink(missing_ok=True)  # it may be on PATH
+    target.unlink(missing_ok=True)
     machine = _shell(node, "uname -m").strip()
     if versions.host() == ("linux", versions.ARCHITECTURES.get(machine, machine)):
         docker.save(["docker", "exec", node, "cat", "/usr/bin/kubectl"], target, 0o755)
     else:
-        target.symlink_to(kindprogram.find_kubectl(minor).absolute())
+        target.symlink_to(kindprogram.find_kubectl().absolute())
 
 
 def attach(name: str) -> Cluster:

@@ -1,13 +1,10 @@
 """The programs `kind` and `kubectl` for this host's system and architecture.
 
-A suitable program on PATH comes first, then the binary of its release. `kind` can also be built from its
-module. Node images need a `kind` of their own release or newer to load other images into them.
+Each is the binary of its pinned release, checked by SHA-256. A build would need Go, which `make kind-up` does
+not.
 """
 
 import hashlib
-import re
-import shutil
-import subprocess
 import sys
 import time
 import urllib.request
@@ -15,50 +12,30 @@ from http.client import HTTPException, HTTPResponse
 from pathlib import Path
 from typing import BinaryIO
 
-from e2e import build, paths, versions
+from e2e import paths, versions
 from e2e.errors import ClusterError
 from e2e.locking import exclusive
 
 RELEASE = f"https://github.com/kubernetes-sigs/kind/releases/download/v{versions.KIND.version}"
 KUBECTL_RELEASE = f"https://dl.k8s.io/release/v{versions.KUBECTL}/bin"
+SUPPORTED = "use Linux or macOS, on amd64 or arm64"
 
 
 def find() -> Path:
-    """The `kind` to use; downloads or builds it once."""
-    on_path = shutil.which("kind")
-    if on_path is not None and _version(on_path, "-q") >= _numbers(versions.KIND.version):
-        return Path(on_path)
+    """Return the path of `kind`. The first call downloads it."""
     system, architecture = host = versions.host()
     if host not in versions.KIND_BINARIES:
-        raise ClusterError(
-            f"no download of kind for {system}/{architecture}: put kind {versions.KIND.version} on PATH"
-        )
-    built = build.output_dir(versions.KIND) / "kind"
-    if built.exists():
-        return built
-    try:
-        return download(f"{RELEASE}/kind-{system}-{architecture}", versions.KIND_BINARIES[host], cached())
-    except ClusterError as error:
-        print(f"{error}; building kind from its source", flush=True)
-        build.ensure(versions.KIND)
-        return built
+        raise ClusterError(f"no download of kind for {system}/{architecture}: {SUPPORTED}")
+    return download(f"{RELEASE}/kind-{system}-{architecture}", versions.KIND_BINARIES[host], cached())
 
 
-def find_kubectl(minor: str) -> Path:
-    """A `kubectl` for a cluster of this version. Kubernetes supports a difference of one minor version."""
-    wanted = _numbers(minor)[1]
-    on_path = shutil.which("kubectl")
-    if on_path is not None and _version(on_path, "--client")[1:2] in [(wanted + n,) for n in (-1, 0, 1)]:
-        return Path(on_path)
+def find_kubectl() -> Path:
+    """Return the path of a `kubectl` that fits all node images. The first call downloads it."""
     system, architecture = host = versions.host()
-    advice = f"put kubectl {minor} on PATH"
     if host not in versions.KUBECTL_BINARIES:
-        raise ClusterError(f"no download of kubectl for {system}/{architecture}: {advice}")
+        raise ClusterError(f"no download of kubectl for {system}/{architecture}: {SUPPORTED}")
     url = f"{KUBECTL_RELEASE}/{system}/{architecture}/kubectl"
-    try:
-        return download(url, versions.KUBECTL_BINARIES[host], cached("kubectl", versions.KUBECTL))
-    except ClusterError as error:
-        raise ClusterError(f"{error}; {advice}") from None
+    return download(url, versions.KUBECTL_BINARIES[host], cached("kubectl", versions.KUBECTL))
 
 
 def cached(name: str = "kind", version: str = versions.KIND.version) -> Path:
@@ -98,15 +75,3 @@ def _copy(answer: HTTPResponse, file: BinaryIO, name: str) -> str:
             shown = time.monotonic()
             print(f"\r{done / 1e6:.0f} of {size:.0f} MB", end="\r", flush=True)
     return digest.hexdigest()
-
-
-def _version(program: str, flag: str) -> tuple[int, ...]:
-    try:
-        run = subprocess.run([program, "version", flag], capture_output=True, text=True, timeout=20)
-    except (OSError, subprocess.TimeoutExpired):
-        return ()
-    return _numbers(run.stdout)
-
-
-def _numbers(text: str) -> tuple[int, ...]:
-    return tuple(int(part) for part in re.findall(r"\d+", text)[:3])

@@ -102,7 +102,6 @@ def down() -> None:
 def write_activation(folder: Path) -> None:
     """Write the file that a shell reads to use the cluster. `.venv` stays off PATH, with its `python`."""
     programs = folder / "bin"
-    (programs / "kind").unlink(missing_ok=True)  # it may be on PATH
     targets = {"kind": kindprogram.find(), **{name: Path(sys.executable).parent / name for name in COMMANDS}}
     for name, target in targets.items():
         (programs / name).unlink(missing_ok=True)

@@ -85,7 +85,7 @@ def push(version: str, registry: str, target: Path = TARGET) -> None:
     for name in APPLICATIONS:
         _run(crane, "push", "--index", str(target / "images" / name), f"{registry}/{name}:{version}")
     (package,) = target.glob("*.tgz")
-    _run(_helm(), "push", str(package), f"oci://{registry}/charts", *_plain_http(registry))
+    _run(str(helm.program()), "push", str(package), f"oci://{registry}/charts", *_plain_http(registry))
 
 
 def _copy_sources(tree: Path, version: str) -> None:
@@ -121,7 +121,7 @@ def _write_chart(tree: Path, version: str, registry: str, reference: str, target
     text = values.read_text().replace(images.OPERATOR.rpartition(":")[0], repository)
     text = text.replace('docsUrl: ""', f'docsUrl: "{_home(registry)}/blob/v{version}/"')
     values.write_text(text.replace('tag: ""', f'tag: "{version}{tag}"', 1))
-    command = [_helm(), "package", str(tree / chart.CHART), "--destination", str(target)]
+    command = [str(helm.program()), "package", str(tree / chart.CHART), "--destination", str(target)]
     _run(*command, "--version", version, "--app-version", version)
 
 
@@ -242,10 +242,6 @@ def _plain_http(registry: str) -> list[str]:
     except ValueError:
         private = registry.startswith("localhost")
     return ["--plain-http"] if private else []
-
-
-def _helm() -> str:
-    return str(helm.program(oldest=3))
 
 
 def _run(*command: str, cwd: Path = ROOT) -> None:

@@ -125,8 +125,8 @@ def examples_archive(folder: Path) -> Path:
 def _test_program_for(architecture: str) -> bytes:
     """Compile the test program for Linux on an architecture."""
     module = versions.TEST_PROGRAM.module
-    go = toolchain.find_go(module)
-    environment = {**toolchain.environment(go), "GOOS": "linux", "GOARCH": architecture}
+    go = toolchain.find_go()
+    environment = {**toolchain.environment(), "GOOS": "linux", "GOARCH": architecture}
     with tempfile.TemporaryDirectory() as folder:
         command = [str(go), "build", "-ldflags=-s -w", "-o", f"{folder}/test"]
         run = subprocess.run(command, cwd=module, env=environment, capture_output=True, text=True)

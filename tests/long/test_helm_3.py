@@ -5,6 +5,7 @@ import subprocess
 
 from compatibility import manual
 from harness.builders.rendered import by_key
+from harness.machines import conda
 from harness.manual.transcripts import File, Script, sections, steps
 
 from e2e import helm
@@ -32,7 +33,7 @@ def test_both_versions_render_the_same(tmp_path):
         return by_key((tmp_path / "install.yaml").read_text())
 
     for script in scripts:
-        assert rendered(helm.version_3(), script) == rendered(helm.program(), script) != {}
+        assert rendered(conda.helm_3(), script) == rendered(helm.program(), script) != {}
 
 
 def test_helm_4_upgrades_and_rolls_back_what_helm_3_has_installed(own_control_plane):
@@ -41,7 +42,7 @@ def test_helm_4_upgrades_and_rolls_back_what_helm_3_has_installed(own_control_pl
         spec = own_control_plane.request("GET", path)["spec"]
         return spec["replicas"], spec["template"]["spec"]["containers"][0]["image"].rpartition(":")[2]
 
-    manual.run(own_control_plane, INSTALL, programs=[helm.version_3()])
+    manual.run(own_control_plane, INSTALL, programs=[conda.helm_3()])
     upgrade, rollback = manual.steps("Upgrade the operator")[-1], manual.steps("Undo")[-1]
     for script, tag in ((upgrade, "new"), (rollback, "old"), (upgrade, "new")):
         script = script.replace(" --wait", "")  # no pod runs without nodes

@@ -9,6 +9,7 @@ import pytest
 import yaml
 from compatibility import manual
 from harness.control_plane.history import History
+from harness.machines import conda
 from harness.nodes.own_nodes import own_nodes
 from harness.nodes.pods import Pods
 from harness.real_controllers.progress import fewest_replicas
@@ -54,7 +55,7 @@ def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
         undo_operator = f"cd {old}\nTAG={release}\n{with_kubectl}"
 
     install = with_kubectl if tool == "kubectl" else INSTALL
-    first_helm = helm.version_3() if tool == "helm3" else helm.program()
+    first_helm = conda.helm_3() if tool == "helm3" else helm.program()
     run(install, upgrade_driver[0], checkout=old, programs=[first_helm], TAG=release)
     pods = Pods(cluster, "default")
     for subnet in "ab":

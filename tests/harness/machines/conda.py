@@ -26,3 +26,8 @@ def program(name: str, package: str, version: str) -> Path:
                 raise ClusterError(f"no {package} from conda-forge: {run.stderr.strip()}")
             (root / "complete").touch()
     return root / "env/bin" / name
+
+
+def helm_3() -> Path:
+    """Return the path of Helm 3, for tests of what it has installed. Raises ClusterError."""
+    return program("helm", "kubernetes-helm", "3.19.0")

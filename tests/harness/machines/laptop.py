@@ -15,14 +15,16 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
-from e2e import cgroups, kindprogram, paths, versions
+from e2e import build, cgroups, kindprogram, paths, versions
 from e2e.cluster import wait_for
 from harness.machines import debian
 from harness.stand_in_images import node, python
 from harness.stand_in_images.image import Image
 
 PROGRAMS = ("mmdebstrap", "slirp4netns", "unshare", "nsenter")
-PACKAGES = "ca-certificates,docker-buildx,docker-cli,docker.io,git,iproute2,iptables,make,pipx,procps"
+PACKAGES = (
+    "ca-certificates,docker-buildx,docker-cli,docker.io,git,golang-go,iproute2,iptables,make,pipx,procps"
+)
 NODE_IMAGE = os.environ.get("LAPTOP_NODE_IMAGE", "")
 """A file of `docker save` that replaces kind's node image, or its stand-in."""
 BASE_IMAGE = os.environ.get("LAPTOP_BASE_IMAGE", "")
@@ -76,6 +78,12 @@ def docker_hub_answers() -> bool:
     return True
 
 
+def _built_kind() -> Path:
+    """Return the stand-in for the released kind, which is built from its Go module."""
+    (folder,) = build.ensure(versions.KIND)
+    return folder / "kind"
+
+
 class Laptop:
     """Runs from entering the context to leaving it. ``root`` is its file system, seen from here."""
 
@@ -119,7 +127,7 @@ class Laptop:
         """Put kind and kubectl into a folder that is not on the user's PATH, and return the folder."""
         folder = "opt/programs"
         (self.root / folder).mkdir(exist_ok=True)
-        shutil.copy(kindprogram.find(), self.root / folder / "kind")
+        shutil.copy(_built_kind(), self.root / folder / "kind")
         copy = f"docker run --rm --entrypoint=cat {NODE_TAG} /usr/bin/kubectl >/{folder}/kubectl"
         self.run(f"{copy} && chmod 755 /{folder}/kubectl", user="root").check_returncode()
         return f"/{folder}"
@@ -155,7 +163,7 @@ class Laptop:
             profile.write(f"export E2E_KIND_IMAGE={NODE_TAG}\n")
         cache = f".cache/{paths.PROJECT}/bin"
         self.run(f"mkdir -p {cache}").check_returncode()
-        shutil.copy(kindprogram.find(), home / cache / kindprogram.cached().name)
+        shutil.copy(_built_kind(), home / cache / kindprogram.cached().name)
 
     def _boot(self) -> None:
         debian.unpack(debian.file_system("laptop", PACKAGES, CUSTOMIZE), self.root)

@@ -38,8 +38,8 @@ def image_names(kubeadm: Path, version: str) -> list[str]:
 
 def _add_kubeadm(module: Path) -> None:
     """Add the tool, and the modules that only kubeadm imports, in the versions that Kubernetes requires."""
-    go = toolchain.find_go(module)
+    go = toolchain.find_go()
     for arguments in (("mod", "edit", f"-tool={PACKAGE}"), ("list", "-mod=mod", "-deps", PACKAGE)):
         subprocess.run(
-            [go, *arguments], cwd=module, env=toolchain.environment(go), stdout=subprocess.DEVNULL, check=True
+            [go, *arguments], cwd=module, env=toolchain.environment(), stdout=subprocess.DEVNULL, check=True
         )

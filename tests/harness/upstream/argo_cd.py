@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
-from e2e import helm, namespaces
+from e2e import namespaces
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ClusterError
 from e2e.product import Process
@@ -87,10 +87,8 @@ def differences(cluster: Cluster, name: str) -> list[str]:
 
 
 def _environment(cluster: Cluster, home: Path) -> dict[str, str]:
-    helm_3 = helm.version_3()
-    assert helm_3
     return {
-        "PATH": f"{helm_3.parent}:{os.defpath}",
+        "PATH": f"{conda.helm_3().parent}:{os.defpath}",
         "HOME": str(home),
         "TMPDIR": str(home),
         "KUBECONFIG": str(cluster.kubeconfig),

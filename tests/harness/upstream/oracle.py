@@ -45,11 +45,11 @@ class OracleError(Exception):
 
 def module_directory(module: str) -> Path:
     """Where the module cache holds the sources of ``module`` (one of the oracle's own pins)."""
-    go = toolchain.find_go(PROGRAM.module)
+    go = toolchain.find_go()
     done = subprocess.run(
         [go, "mod", "download", "-json", module],
         cwd=PROGRAM.module,
-        env=toolchain.environment(go),
+        env=toolchain.environment(),
         capture_output=True,
         text=True,
         timeout=300,

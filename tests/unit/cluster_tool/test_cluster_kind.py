@@ -90,19 +90,6 @@ def test_failed_download_names_the_address(tmp_path: Path, monkeypatch: pytest.M
         kindprogram.download("http://127.0.0.1:1/kind", "00", tmp_path / "kind")
 
 
-@pytest.mark.parametrize(("version", "taken"), [("0.33.0", True), ("0.34.1", True), ("0.9.0", False)])
-def test_program_on_path_is_taken_if_new_enough(
-    version: str, taken: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    program = tmp_path / "kind"
-    program.write_text(f"#!/bin/sh\necho {version}\n")
-    program.chmod(0o755)
-    monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
-    monkeypatch.setattr(kindprogram, "download", lambda url, sha256, target: Path("downloaded"))
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    assert kindprogram.find() == (program if taken else Path("downloaded"))
-
-
 @pytest.fixture
 def pretend(tmp_path, monkeypatch):
     """Pretend to be another machine, with nothing on PATH. Returns the list of downloads."""
@@ -134,7 +121,7 @@ def pretend(tmp_path, monkeypatch):
 )
 def test_programs_are_fetched_for_the_host(pretend, system, machine, host):
     downloads = pretend(system, machine)
-    kept = kindprogram.find(), kindprogram.find_kubectl("1.37")
+    kept = kindprogram.find(), kindprogram.find_kubectl()
     assert downloads == [
         (f"{kindprogram.RELEASE}/kind-{'-'.join(host)}", versions.KIND_BINARIES[host]),
         (f"{kindprogram.KUBECTL_RELEASE}/{'/'.join(host)}/kubectl", versions.KUBECTL_BINARIES[host]),
@@ -142,23 +129,12 @@ def test_programs_are_fetched_for_the_host(pretend, system, machine, host):
     assert all(path.name.endswith("-".join(host)) for path in kept)
 
 
-def test_a_host_without_downloads_is_told_what_to_install(pretend):
+def test_a_host_without_downloads_is_told_which_hosts_have_them(pretend):
     pretend("FreeBSD", "amd64")
-    with pytest.raises(ClusterError, match=r"kind for freebsd/amd64: put kind 0\.\d+\.\d+ on PATH"):
+    with pytest.raises(ClusterError, match=r"kind for freebsd/amd64: use Linux or macOS"):
         kindprogram.find()
-    with pytest.raises(ClusterError, match=r"kubectl for freebsd/amd64: put kubectl 1\.37 on PATH"):
-        kindprogram.find_kubectl("1.37")
-
-
-@pytest.mark.parametrize(
-    ("version", "taken"), [("1.35.9", False), ("1.36.0", True), ("1.38.1", True), ("1.39.0", False)]
-)
-def test_kubectl_on_path_is_taken_within_one_minor_version(pretend, tmp_path, version, taken):
-    pretend("Darwin", "arm64")
-    program = tmp_path / "kubectl"
-    program.write_text(f"#!/bin/sh\necho Client Version: v{version}\necho Kustomize Version: v5.8.1\n")
-    program.chmod(0o755)
-    assert (kindprogram.find_kubectl("1.37") == program) is taken
+    with pytest.raises(ClusterError, match=r"kubectl for freebsd/amd64: use Linux or macOS"):
+        kindprogram.find_kubectl()
 
 
 @pytest.mark.parametrize(
@@ -172,7 +148,7 @@ def test_kubectl_comes_from_the_node_only_if_the_host_can_run_it(pretend, tmp_pa
     docker.chmod(0o755)
     target = tmp_path / "bin" / "kubectl"
     for _ in range(2):
-        kind.provide_kubectl("node", "1.37", target)
+        kind.provide_kubectl("node", target)
     if copied:
         assert target.read_text() == "copied\n"
         assert target.stat().st_mode & 0o111

@@ -177,19 +177,16 @@ def test_the_forecast_needs_no_packages(tmp_path):
     assert "minutes" in said
 
 
-def test_only_kubernetes_1_38_needs_a_second_go(monkeypatch, tmp_path):
-    go = tmp_path / "go"
-    go.write_text("#!/bin/sh\necho go1.26.8\n")
-    go.chmod(0o755)
-    monkeypatch.setenv("PATH", str(tmp_path))
-    monkeypatch.setattr(toolchain, "_wheel", lambda needed: f"wheel for {needed}")
+def test_only_kubernetes_1_38_needs_a_second_go():
     modules = [path.parent for folder in ("e2e", "tests") for path in (ROOT / folder).rglob("go.mod")]
-    chosen = {str(module.relative_to(ROOT)): toolchain.find_go(module) for module in modules}
-    assert chosen["e2e/go/k8s-1.37"] == chosen["tests/oracle"] == go
-    assert {module: other for module, other in chosen.items() if other != go} == {
-        "e2e/go/k8s-1.38": "wheel for 1.27.0",
-        "tests/oracle/1.38": "wheel for 1.27.0",
-    }
+    newer = {str(module.relative_to(ROOT)) for module in modules if versions.go_needed(module) > (1, 26, 8)}
+    assert newer == {"e2e/go/k8s-1.38", "tests/oracle/1.38"}
+
+
+def test_a_host_without_go_is_told_what_to_install(monkeypatch, tmp_path):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(ClusterError, match=r"install Go 1\.21 or newer"):
+        toolchain.find_go()
 
 
 def test_the_stages_of_ci_build_one_kubernetes_and_no_karpenter(monkeypatch):

@@ -110,14 +110,13 @@ def test_activation_works_in_any_folder_and_twice(tmp_path, monkeypatch):
     program = tmp_path / "kind"
     program.write_text(f"#!/bin/sh\necho {versions.KIND.version}\n")
     program.chmod(0o755)
-    monkeypatch.setenv("PATH", f"{folder / 'bin'}:{tmp_path}")  # as in a shell that has read the file
+    monkeypatch.setattr(kindprogram, "find", lambda: program)
     for _ in range(2):
         quickstart.write_activation(folder)
     script = '. "$1/activate"; echo "$KUBECONFIG"; command -v sharing-affinity; kind'
     output = subprocess.check_output(["/bin/sh", "-ec", script, "sh", folder], env={}, text=True)
     shown = [folder / "kubeconfig", folder / "bin/sharing-affinity", versions.KIND.version]
     assert output.splitlines() == list(map(str, shown))
-    assert kindprogram.find().resolve() == program
 
 
 @pytest.fixture(scope="module")

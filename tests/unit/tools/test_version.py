@@ -85,11 +85,3 @@ def test_a_pre_release_has_the_notes_of_its_release(monkeypatch, tmp_path):
     monkeypatch.setattr(release, "ROOT", tmp_path)
     (tmp_path / "CHANGELOG.md").write_text("## 0.7.0\nnew\n## 0.6.0\nold\n")
     assert release._notes("0.7.0-rc.3", "ghcr.io/team/name", {}, tmp_path).startswith("new\n")
-
-
-def test_a_release_uses_an_installed_helm(monkeypatch, tmp_path):
-    (tmp_path / "helm").write_text("#!/bin/sh\necho v3.19.0\n")
-    (tmp_path / "helm").chmod(0o755)
-    monkeypatch.setenv("PATH", str(tmp_path))
-    monkeypatch.setattr(release.build, "ensure", lambda *_: pytest.fail("Helm is compiled"))
-    assert release._helm() == str(tmp_path / "helm")
