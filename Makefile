@@ -1,4 +1,4 @@
-# Everything starts here and needs only make and Python >= 3.11: the first target that needs packages makes .venv.
+# Everything starts here and needs make and Python >= 3.11 with venv. The first target that needs packages makes .venv.
 #   make try                  who shares a device and who waits, without a cluster
 #   make kind-up              a kind cluster with the operator and the example driver; needs Docker
 #   make demo                 the story, on a real cluster of its own
@@ -11,22 +11,13 @@ SHELL := /bin/sh
 .DELETE_ON_ERROR:
 MAKEFLAGS += --no-print-directory --no-builtin-rules
 
-# The first interpreter that is new enough; PYTHON=... on the command line decides otherwise.
-PYTHON ?= $(shell for p in python3 python3.11 python3.12 python3.13 python3.14 python3.15 python; do \
-	"$$p" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && { command -v "$$p"; exit; }; done; \
-	command -v python3)
+PYTHON ?= python3
 ROOT := $(CURDIR)
 PY := $(ROOT)/.venv/bin/python
 
 # A missing or read-only home: tools get one under .cache instead of writing to a folder named "~".
 ifeq ($(shell [ -n "$$HOME" ] && [ -d "$$HOME" ] && [ -w "$$HOME" ] && echo yes),)
 export HOME := $(ROOT)/.cache/home
-endif
-# Machines without certificate authorities: the ones that the set-up found, see tools/bootstrap.py.
-ifneq ($(wildcard $(ROOT)/.cache/ca-certificates.crt),)
-ifeq ($(SSL_CERT_FILE)$(wildcard /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt /etc/ssl/cert.pem),)
-export SSL_CERT_FILE := $(ROOT)/.cache/ca-certificates.crt
-endif
 endif
 # Local clusters are never reached through a proxy.
 comma := ,
@@ -44,7 +35,6 @@ help: ## this list
 	@echo '  variables: PYTHON=, FILE= (try), CLUSTER=auto|local|kind|current, KEEP=1 (demo), STAGES="unit integration", ARGS="-k word" (test)'
 
 python:
-	@if [ -z "$(PYTHON)" ]; then echo 'Python 3.11 or newer is needed and none was found. Debian, Ubuntu: apt-get install -y python3' >&2; exit 2; fi
 	@"$(PYTHON)" -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { \
 		echo 'Python 3.11 or newer is needed, and $(PYTHON) is not. Name one: make PYTHON=/path/to/python3.11' >&2; exit 2; }
 	@mkdir -p "$(ROOT)/.cache/home"

@@ -4,16 +4,16 @@
 ARG BASE=python:3.13-slim-trixie
 
 FROM ${BASE} AS dependencies
-# For a mirror of PyPI: --build-arg UV_INDEX_URL=https://mirror.example.com/simple
-ARG UV_DEFAULT_INDEX
-ARG UV_INDEX_URL
-ARG UV_EXTRA_INDEX_URL
-ARG UV_INSECURE_HOST
+# For a mirror of PyPI: --build-arg PIP_INDEX_URL=https://mirror.example.com/simple
+ARG PIP_INDEX_URL
+ARG PIP_EXTRA_INDEX_URL
+ARG PIP_TRUSTED_HOST
+ENV PIP_NO_CACHE_DIR=1
 WORKDIR /src
 COPY pyproject.toml uv.lock ./
-COPY tools/uv.py tools/
-RUN python -c 'from tools import uv; uv.install(uv.export("--extra=driver"), "--target=/app", "--no-cache")' \
- && rm -rf /app/bin /app/.lock
+COPY tools/bootstrap.py tools/
+RUN python -c 'from tools.bootstrap import create, export, install; create(); install(export("--extra=driver"), "--target=/app")' \
+ && rm -rf /app/bin
 
 FROM ${BASE}
 ENV PYTHONPATH=/app PYTHONDONTWRITEBYTECODE=1

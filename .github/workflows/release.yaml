@@ -34,7 +34,7 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl gh git make python3 qemu-user
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl gh git golang-go make python3 python3-venv qemu-user
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false

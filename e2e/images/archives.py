@@ -19,12 +19,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from packaging.markers import Marker
+
 from e2e import build, debian, images, paths, progress, toolchain, versions
 from e2e.errors import ClusterError
 from e2e.images import bytecode, docker
 from e2e.locking import exclusive
 from e2e.oci import ImageConfig, Layer, write_archive, write_layout
-from tools import uv
+from tools import bootstrap
 
 ROOT = Path(__file__).parents[2]
 #: Archives of one application that stay in the cache: revisions that are compared, and other clones.
@@ -249,23 +251,42 @@ def _place(name: str) -> str | None:
 
 def _requirements(application: Application, root: Path) -> str:
     """The pins of a revision. A tree that was extracted without its lock file gets the present ones."""
-    return uv.export(f"--extra={application.name}", project=root if (root / "uv.lock").exists() else ROOT)
+    project = root if (root / "uv.lock").exists() else ROOT
+    return bootstrap.export(f"--extra={application.name}", project=project)
 
 
 def _wheels_layer(requirements: str, python: str, machine: str) -> bytes:
     """The locked wheels for the image's Python and C library, which need not be this host's."""
-    target = (f"--python-version={python}", f"--python-platform={machine}-manylinux_2_36")
+    # pip takes only the platforms that are named. 2.36 is the C library of Debian 12.
+    platforms = [*(f"manylinux_2_{minor}" for minor in range(36, 16, -1)), "manylinux2014"]
+    target = [f"--python-version={python}", *(f"--platform={name}_{machine}" for name in platforms)]
     with tempfile.TemporaryDirectory() as folder:
         try:
-            uv.install(requirements, "--target", folder, *target)
-        except uv.SetupError as error:
+            bootstrap.install(_for_image(requirements, python, machine), "--target", folder, *target)
+        except bootstrap.SetupError as error:
             raise ClusterError(f"cannot fetch the wheels of an image: {error}") from None
-        Path(folder, ".lock").unlink(missing_ok=True)
         shutil.rmtree(Path(folder) / "bin", ignore_errors=True)  # scripts with this host's interpreter
         layer = Layer()
         layer.tree(Path(folder), APPLICATION)
         bytecode.add(layer, python)
         return layer.content()
+
+
+def _for_image(requirements: str, python: str, machine: str) -> str:
+    """Evaluate the markers of exported requirements for an image. pip would evaluate them for this host."""
+    image = {
+        "python_version": python,
+        "python_full_version": f"{python}.0",
+        "sys_platform": "linux",
+        "platform_machine": machine,
+    }
+    lines = []
+    for line in requirements.replace("\\\n", "").splitlines():
+        requirement, option, hashes = line.partition("--hash=")
+        pin, _, marker = requirement.partition(";")
+        if not marker or Marker(marker.strip()).evaluate(image):
+            lines.append(f"{pin.strip()} {option}{hashes}")
+    return "\n".join(lines)
 
 
 def _code_layer(application: Application, root: Path, python: str) -> bytes:

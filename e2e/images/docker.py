@@ -1,5 +1,6 @@
 """Images from their Dockerfiles, built by Docker's engine and saved as archives."""
 
+import ast
 import ipaddress
 import json
 import os
@@ -10,12 +11,16 @@ from urllib.parse import urlsplit
 
 from e2e import versions
 from e2e.errors import ClusterError
-from tools import uv
+from tools import bootstrap
 
 #: Set to "apt" to make images from this host's packages although Docker answers.
 CHOICE = "E2E_IMAGES"
-#: The build arguments with which the Dockerfiles use the user's package index.
-INDEX_ARGUMENTS = ("UV_DEFAULT_INDEX", "UV_INDEX_URL", "UV_EXTRA_INDEX_URL", "UV_INSECURE_HOST")
+#: The build arguments with which the Dockerfiles use the user's package index, and pip's names for them.
+INDEX_ARGUMENTS = {
+    "PIP_INDEX_URL": "index-url",
+    "PIP_EXTRA_INDEX_URL": "extra-index-url",
+    "PIP_TRUSTED_HOST": "trusted-host",
+}
 
 
 def engine_architecture() -> str | None:
@@ -86,13 +91,16 @@ def save(command: list[str], target: Path, mode: int) -> None:
 
 
 def _index_settings() -> dict[str, str]:
-    """Return the settings of pip and uv that a build can use. It cannot reach this host's loopback."""
-    settings = uv.environment()
-    return {
-        name: value
-        for name in INDEX_ARGUMENTS
-        if (value := settings.get(name)) and not any(map(_is_on_this_host, value.split()))
-    }
+    """Ask pip for its index. Leave out addresses on this host's loopback, which a build cannot reach."""
+    listed = subprocess.check_output([*bootstrap.pip(), "config", "list"], text=True)
+    settings = dict(line.split("=", 1) for line in listed.splitlines())
+    arguments = {}
+    for variable, name in INDEX_ARGUMENTS.items():
+        quoted = settings.get(f":env:.{name}") or settings.get(f"install.{name}")
+        addresses = ast.literal_eval(quoted or settings.get(f"global.{name}", "''")).split()
+        if addresses and not any(map(_is_on_this_host, addresses)):
+            arguments[variable] = " ".join(addresses)
+    return arguments
 
 
 def _is_on_this_host(address: str) -> bool:

@@ -96,7 +96,7 @@ def test_the_wheel_has_all_that_the_command_line_needs(
     two_nodes: Cluster, files: Path, tmp_path: Path
 ) -> None:
     (wheel,) = files.glob("*.whl")
-    run(*bootstrap.find_pip(), "install", "--quiet", "--target", str(tmp_path), str(wheel))
+    run(*bootstrap.pip(), "install", "--quiet", "--target", str(tmp_path), str(wheel))
     # Not this environment's Python, which has all packages.
     program = (sys._base_executable, "-s", "-m", "sharing_affinity")
     assert run(*program, "--version", PYTHONPATH=str(tmp_path)) == f"sharing-affinity {VERSION}\n"

@@ -7,7 +7,7 @@ from harness.stand_in_images.image import SLIM, Image
 
 NAME = f"python:{image_python.version()}-slim-{debian.RELEASE}"
 #: The package has the version in its name, so a Debian with another Python is an error.
-PACKAGES = f"ca-certificates,python{image_python.version()}"
+PACKAGES = f"ca-certificates,python{image_python.version()}-venv"
 HOOKS = (
     *(
         f'ln -s /usr/bin/python{image_python.version()} "$1/usr/local/bin/{name}"'

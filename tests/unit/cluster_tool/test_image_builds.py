@@ -16,7 +16,7 @@ from e2e.oci import ImageConfig
 DOCKER = """#!/bin/sh
 case $1 in
 version) [ -n "$ENGINE" ] && echo "{\\"Os\\": \\"linux\\", \\"Arch\\": \\"$ENGINE\\"}" ;;
-build) echo "$@" >> "$0.builds"; echo "$* $UV_INDEX_URL" > "$0.image"; [ -z "$BROKEN" ] ;;
+build) echo "$@" >> "$0.builds"; echo "$* $PIP_INDEX_URL" > "$0.image"; [ -z "$BROKEN" ] ;;
 save) [ $# = 2 ] && [ -p /dev/stdout ] && cat "$0.image" && [ -z "$CUT_OFF" ] ;;
 esac
 """
@@ -42,7 +42,7 @@ def host(tmp_path, monkeypatch):
         (tmp_path / name).touch()
     (tmp_path / "docker").write_text(DOCKER)
     (tmp_path / "docker").chmod(0o755)
-    for name in (docker.CHOICE, "DOCKER_DEFAULT_PLATFORM", "PIP_EXTRA_INDEX_URL", *docker.INDEX_ARGUMENTS):
+    for name in (docker.CHOICE, "DOCKER_DEFAULT_PLATFORM", *docker.INDEX_ARGUMENTS):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("PIP_CONFIG_FILE", os.devnull)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.defpath}")
@@ -111,14 +111,31 @@ def test_a_misspelt_choice_is_refused(host, monkeypatch):
 def test_the_build_gets_the_index_of_pip_but_not_in_its_command_line(host, monkeypatch):
     index = "https://me:secret@mirror.example.com/simple"
     monkeypatch.setenv("PIP_INDEX_URL", index)
-    assert {"--build-arg=UV_INDEX_URL", index} <= set(host.image().read_text().split())
+    assert {"--build-arg=PIP_INDEX_URL", index} <= set(host.image().read_text().split())
     assert "secret" not in host.builds()[0]
+
+
+def test_the_build_gets_the_index_of_pip_conf(host, monkeypatch, tmp_path):
+    (tmp_path / "pip.conf").write_text("[global]\nindex-url = https://mirror.example.com/simple\n")
+    monkeypatch.setenv("PIP_CONFIG_FILE", str(tmp_path / "pip.conf"))
+    assert "https://mirror.example.com/simple" in host.image().read_text().split()
+
+
+@pytest.mark.parametrize(("python", "pin"), [("3.13", "one==1"), ("3.15", "one==2")])
+def test_an_image_gets_the_pins_for_its_own_python(python, pin):
+    exported = (
+        "one==1 ; python_full_version < '3.15' \\\n    --hash=sha256:a\n"
+        "one==2 ; python_full_version >= '3.15' \\\n    --hash=sha256:a\n"
+        "two==1 \\\n    --hash=sha256:b\n"
+    )
+    chosen = archives._for_image(exported, python, "aarch64")
+    assert chosen.splitlines() == [f"{pin} --hash=sha256:a", "two==1 --hash=sha256:b"]
 
 
 @pytest.mark.parametrize("address", ["localhost:3141", "127.0.0.1:3141", "[::1]"])
 def test_the_build_gets_no_index_that_it_cannot_reach(host, monkeypatch, address):
     monkeypatch.setenv("PIP_INDEX_URL", f"http://{address}/simple")
-    assert "UV_INDEX_URL" not in host.image().read_text()
+    assert "PIP_INDEX_URL" not in host.image().read_text()
 
 
 @pytest.mark.parametrize("name", ["operator", "driver"])

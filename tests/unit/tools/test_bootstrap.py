@@ -1,22 +1,21 @@
-"""The set-up: obtaining uv, and installing from the user's mirror, which is a server of the test."""
+"""The set-up: installing from the user's mirror, which is a server of the test."""
 
 import functools
 import hashlib
 import http.server
 import os
-import platform
+import shutil
 import subprocess
 import threading
 import zipfile
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
-from tools import bootstrap, uv
+from tools import bootstrap
 
 ROOT = Path(__file__).parents[3]
-SYSTEMS = ("manylinux_2_17", "musllinux_1_1", "macosx_11_0")
-UV_WHEEL = f"uv-1.2.3-py3-none-{'.'.join(f'{system}_{platform.machine()}' for system in SYSTEMS)}.whl"
 
 
 class Index(http.server.SimpleHTTPRequestHandler):
@@ -30,8 +29,7 @@ class Index(http.server.SimpleHTTPRequestHandler):
 @pytest.fixture
 def mirror(tmp_path, monkeypatch):
     """An index with a login, which only pip.conf names."""
-    uv.find()
-    for name in [name for name in os.environ if name.startswith(("PIP_", "UV_"))]:
+    for name in [name for name in os.environ if name.startswith("PIP_")]:
         monkeypatch.delenv(name)
     with http.server.ThreadingHTTPServer(
         ("127.0.0.1", 0), functools.partial(Index, directory=tmp_path)
@@ -42,8 +40,7 @@ def mirror(tmp_path, monkeypatch):
             f"[install]\nindex-url = {url}\nextra-index-url =\nfind-links = /gone\n"
         )
         monkeypatch.setenv("PIP_CONFIG_FILE", str(tmp_path / "pip.conf"))
-        monkeypatch.setenv("UV_NO_CONFIG", "1")
-        monkeypatch.setenv("UV_NO_CACHE", "1")
+        monkeypatch.setenv("PIP_NO_CACHE_DIR", "1")
         yield tmp_path
         server.shutdown()
 
@@ -57,61 +54,16 @@ def publish(mirror, name, files):
     return f"sha256:{hashlib.sha256(wheel.read_bytes()).hexdigest()}"
 
 
-@pytest.fixture
-def clone(mirror, monkeypatch):
-    """A clone without uv. Its lock file has an address that leads nowhere."""
-    digest = publish(mirror, UV_WHEEL, {"uv-1.2.3.data/scripts/uv": "#!/bin/sh\necho from the wheel"})
-    wheel = f'{{ url = "unused/{UV_WHEEL}", hash = "{digest}" }}'
-    (mirror / "uv.lock").write_text(f'[[package]]\nname = "uv"\nversion = "1.2.3"\nwheels = [\n{wheel},\n]\n')
-    (mirror / "bin").mkdir()
-    monkeypatch.setenv("PATH", str(mirror / "bin"))
-    monkeypatch.setattr(uv, "ROOT", mirror)
-    monkeypatch.setattr(uv, "CACHE", mirror / ".cache")
-    return mirror
-
-
-def put_on_path(clone, script):
-    (clone / "bin/uv").write_text(f"#!/bin/sh\n{script}")
-    (clone / "bin/uv").chmod(0o755)
-
-
-def test_uv_is_fetched_from_the_mirror_once(clone):
-    uv.find()
-    (clone / "uv" / UV_WHEEL).unlink()
-    assert uv.run("--version") == "from the wheel\n"
-
-
-def test_a_changed_wheel_of_uv_is_refused(clone):
-    publish(clone, UV_WHEEL, {"uv-1.2.3.data/scripts/uv": "other"})
-    with pytest.raises(uv.SetupError, match="differs from the hash"):
-        uv.find()
-    assert not list(clone.glob(".cache/*"))
-
-
-def test_a_mirror_without_uv_gets_advice(clone):
-    (clone / "uv" / UV_WHEEL).unlink()
-    with pytest.raises(uv.SetupError, match=r"does not have it.*PIP_INDEX_URL"):
-        uv.find()
-
-
-@pytest.mark.parametrize(
-    ("version", "used"), [("1.2.3", True), ("1.2.10", True), ("1.2.2", False), ("1.3.0", False)]
-)
-def test_uv_on_path_is_used_if_its_version_fits(clone, version, used):
-    put_on_path(clone, f"echo uv {version}")
-    assert (uv.find() == clone / "bin/uv") == used
-
-
-def test_locking_ignores_the_mirror_but_not_the_proxy_or_the_authority(clone, monkeypatch):
-    put_on_path(
-        clone,
-        'echo uv 1.2.3; echo $UV_INDEX_URL $UV_FIND_LINKS $HTTPS_PROXY $SSL_CERT_FILE >"$0.log"',
-    )
-    monkeypatch.delenv("HTTPS_PROXY", raising=False)
-    for name, value in {"PIP_FIND_LINKS": str(clone), "PIP_PROXY": "proxy", "PIP_CERT": "ca.pem"}.items():
+def test_locking_ignores_the_mirror_but_not_the_proxy_or_the_authority(tmp_path, monkeypatch):
+    uv = tmp_path / "bin/uv"
+    uv.parent.mkdir()
+    uv.write_text('#!/bin/sh\necho $UV_INDEX_URL $UV_FIND_LINKS $HTTPS_PROXY $SSL_CERT_FILE >"$0.log"')
+    uv.chmod(0o755)
+    mirror = {"UV_INDEX_URL": "mirror", "UV_FIND_LINKS": "wheels"}
+    for name, value in {**mirror, "HTTPS_PROXY": "proxy", "SSL_CERT_FILE": "ca.pem"}.items():
         monkeypatch.setenv(name, value)
-    uv.lock()
-    assert (clone / "bin/uv.log").read_text() == "proxy ca.pem\n"
+    bootstrap.lock(venv=tmp_path)
+    assert (tmp_path / "bin/uv.log").read_text() == "proxy ca.pem\n"
 
 
 def test_packages_come_from_the_mirror_and_must_match_their_hash(mirror):
@@ -122,32 +74,63 @@ def test_packages_come_from_the_mirror_and_must_match_their_hash(mirror):
         "one-1.dist-info/RECORD": "",
     }
     digest = publish(mirror, "one-1-py3-none-any.whl", files)
-    with pytest.raises(uv.SetupError):
-        uv.install(f"one==1 --hash=sha256:{'0' * 64}", "--target", mirror / "target")
-    uv.install(f"one==1 --hash={digest}", "--target", mirror / "target")
+    with pytest.raises(bootstrap.SetupError):
+        bootstrap.install(f"one==1 --hash=sha256:{'0' * 64}", "--target", mirror / "target")
+    bootstrap.install(f"one==1 --hash={digest}", "--target", mirror / "target")
     assert (mirror / "target/one.py").exists()
 
 
-def test_packages_are_installed_when_needed_and_only_the_full_set_removes_any(clone, monkeypatch):
-    put_on_path(clone, "echo uv 1.2.3")
-    (clone / "venv").mkdir()
-    (clone / "pyproject.toml").touch()
+@pytest.fixture
+def steps(tmp_path, monkeypatch):
+    """A function that sets up a clone with stand-ins for venv, uv and pip, and returns the steps taken."""
+    taken = []
 
-    def installs(part, venv="venv"):
-        calls = []
-        monkeypatch.setattr(uv, "install", lambda _, *flags, python: calls.append(flags))
-        bootstrap.bootstrap(part, clone / venv)
-        return calls
+    def create(venv, python):
+        shutil.rmtree(venv, ignore_errors=True)
+        venv.mkdir()
+        taken.append("create")
 
-    assert [installs(part) for part in ("cli", "cli", "all", "cli")] == [[()], [], [("--exact",)], []]
-    (clone / "pyproject.toml").write_text("# changed")
-    put_on_path(clone, "echo uv 1.2.3; [ $1 != pip ]")
-    with pytest.raises(uv.SetupError):
-        installs("all")
-    put_on_path(clone, "echo uv 1.2.3")
-    assert installs("all"), "after a failure"
-    (clone / "venv").rename(clone / "moved")
-    assert installs("all", "moved")
+    def set_up(part, venv="venv"):
+        taken.clear()
+        bootstrap.bootstrap(part, tmp_path / venv)
+        return list(taken)
+
+    for name in ("uv.lock", "pyproject.toml"):
+        (tmp_path / name).touch()
+    monkeypatch.setattr(bootstrap, "ROOT", tmp_path)
+    monkeypatch.setattr(bootstrap, "create", create)
+    monkeypatch.setattr(bootstrap, "export", lambda *selection, venv: "")
+    monkeypatch.setattr(bootstrap, "install", lambda requirements, venv: taken.append("install"))
+    monkeypatch.setattr(bootstrap, "_pip_install", lambda *arguments: None)
+    return set_up
+
+
+def test_a_second_set_up_installs_only_a_missing_part(steps):
+    taken = [steps(part) for part in ("cli", "cli", "all", "cli")]
+    assert taken == [["create", "install"], [], ["install"], []]
+
+
+def test_a_changed_lock_file_or_a_moved_clone_gets_a_new_environment(steps, tmp_path):
+    steps("all")
+    (tmp_path / "uv.lock").write_text("# changed")
+    assert steps("all") == ["create", "install"]
+    (tmp_path / "venv").rename(tmp_path / "moved")
+    assert steps("all", "moved") == ["create", "install"]
+
+
+def test_a_failed_installation_is_repeated(steps, tmp_path, monkeypatch):
+    steps("all")
+    (tmp_path / "pyproject.toml").write_text("# changed")
+    with monkeypatch.context() as patch:
+        patch.setattr(bootstrap, "_pip_install", Mock(side_effect=bootstrap.SetupError))
+        with pytest.raises(bootstrap.SetupError):
+            steps("all")
+    assert steps("all") == ["install"]
+
+
+def test_a_python_without_venv_gets_the_name_of_the_package(tmp_path):
+    with pytest.raises(bootstrap.SetupError, match="apt-get install python3-venv"):
+        bootstrap.create(tmp_path / "venv", "false")
 
 
 def test_make_names_an_unsuitable_python():

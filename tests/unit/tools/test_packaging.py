@@ -26,8 +26,7 @@ from packaging import tags
 from packaging.requirements import Requirement
 from packaging.utils import parse_wheel_filename
 
-from e2e import versions
-from tools import uv
+from tools import bootstrap
 
 ROOT = Path(__file__).parents[3]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
@@ -57,10 +56,17 @@ def test_fresh_interpreter_at_repository_root() -> None:
 
 
 def test_lock_file_fits_pyproject():
-    command = [uv.find(), "lock", "--check", "--offline", "--no-config", "--python", sys.executable]
+    command = [
+        bootstrap.VENV / "bin/uv",
+        "lock",
+        "--check",
+        "--offline",
+        "--no-config",
+        "--python",
+        sys.executable,
+    ]
     done = subprocess.run(command, cwd=ROOT, env={"UV_NO_CACHE": "1"}, capture_output=True, text=True)
     assert done.returncode == 0, f"make lock\n{done.stderr}"
-    assert PROJECT["dependency-groups"]["go"] == [versions.GO_WHEEL]
 
 
 def test_lock_file_has_hashes_and_names_no_mirror():
@@ -81,7 +87,7 @@ def wheels_of_the_command_line():
             for wheel in locked[line.split()[0]]["wheels"]
             for tag in parse_wheel_filename(wheel["url"].rpartition("/")[2])[3]
         }
-        for line in uv.export("--group=backend", "--no-hashes").splitlines()
+        for line in bootstrap.export(*bootstrap.PARTS["cli"], "--no-hashes").splitlines()
     }
 
 
@@ -96,7 +102,8 @@ def test_the_command_line_needs_no_compiler(wheels_of_the_command_line, minor, h
         "darwin": list(tags.mac_platforms((13 if minor < 15 else 15, 0), machine)),
         "win32": [f"win_{machine}"],
     }[system]
-    usable = {*tags.cpython_tags((3, minor), [f"cp3{minor}"], platforms), tags.Tag("py3", "none", "any")}
+    usable = {*tags.cpython_tags((3, minor), [f"cp3{minor}"], platforms)}
+    usable |= {tags.Tag("py3", "none", platform) for platform in ("any", *platforms)}
     there = {"sys_platform": system, "python_full_version": f"3.{minor}.0"}
     missing = [wanted for wanted, offered in wheels_of_the_command_line.items() if not offered & usable]
     assert [wanted.name for wanted in missing if not wanted.marker or wanted.marker.evaluate(there)] == []
