@@ -24,7 +24,7 @@ class _Pod:
 
 @dataclass(frozen=True, slots=True)
 class _Plan:
-    waiter: _Pod
+    preemptor: _Pod
     content: str
 
 
@@ -50,8 +50,8 @@ class Evictions:
             if there and stored["status"] == "True" and raw["status"]["phase"] in ("Pending", "Running"):
                 self._with_plan.add(pod.name)
 
-    def _see_plan(self, waiter: _Pod, stored: Json) -> None:
-        plan = _Plan(waiter, stored["lastTransitionTime"] + stored["message"])
+    def _see_plan(self, preemptor: _Pod, stored: Json) -> None:
+        plan = _Plan(preemptor, stored["lastTransitionTime"] + stored["message"])
         if plan not in self._plans:
             self._plans.add(plan)
             for uid in json.loads(stored["message"])["victims"]:
@@ -63,8 +63,8 @@ class Evictions:
         for uid, victim in self.victims.items():
             if uid not in self._cause:
                 found.append(f"{victim.name} was evicted without a plan")
-            elif victim.priority >= (waiter := self._cause[uid].preemptor).priority:
-                found.append(f"{victim.name} was evicted for {waiter.name}, which has no higher priority")
+            elif victim.priority >= (preemptor := self._cause[uid].preemptor).priority:
+                found.append(f"{victim.name} was evicted for {preemptor.name}, which has no higher priority")
         carried_out = {plan for uid, plan in self._cause.items() if uid in self.victims}
         times = Counter(plan.preemptor.name for plan in carried_out)
         return sorted(found + [f"{name} evicted {count} times" for name, count in times.items() if count > 1])

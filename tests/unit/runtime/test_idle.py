@@ -2,6 +2,7 @@
 
 import asyncio
 import itertools
+import sys
 import time
 from collections import Counter
 from contextlib import asynccontextmanager
@@ -22,12 +23,15 @@ from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.sharing.extended_resources import Shape
 from sharing_affinity.api.sharing.placeholders import Placeholders
 from sharing_affinity.engine import Engine, Options
+from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.fleet import fleet_of
+from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
 from sharing_affinity.engine.types import LockPreemption
 from sharing_affinity.kube.kinds import PODS
 from sharing_affinity.runtime.reporting import others_affected
 
-SCANS = ("inventory", "published", "mixed_devices", "driver_statuses", "scale_up", "fleet", "orphans")
+REPORTS = ("inventory", "classes_and_pools", "mixed_devices", "driver_statuses", "fleet_of")
+SCANS = (*REPORTS, "plan", "orphans")
 EVERYTHING = Options(lock_preemption=LockPreemption.EVICT, repack=True)
 TEMPLATE_READS = ("GET", "resourceclaimtemplates")
 
@@ -45,8 +49,13 @@ def calls(monkeypatch):
 
         monkeypatch.setattr(owner, name, counting)
 
-    for name in SCANS:
-        count(Engine, name)
+    # Each module of the runtime has its own reference to the reports that it imports.
+    for module in [one for name, one in sys.modules.items() if name.startswith("sharing_affinity.runtime.")]:
+        for name in vars(module).keys() & REPORTS:
+            if callable(getattr(module, name)):
+                count(module, name)
+    count(NodePlanner, "plan")
+    count(NodeGroups, "orphans")
     count(others_affected, "replay")
     monkeypatch.setattr(time, "thread_time", float)
     return counted
@@ -120,13 +129,15 @@ async def test_pod_events_trigger_no_scans_for_features_that_are_off(calls):
         for number in range(10):
             await loops.show(o.pod(f"plain-{number}", nodeName="node-a", resourceClaims=[]))
             await asyncio.sleep(1)
-    assert not any(calls[name] for name in ("inventory", "published", "mixed_devices", "scale_up", "replay"))
+    assert not any(
+        calls[name] for name in ("inventory", "classes_and_pools", "mixed_devices", "plan", "replay")
+    )
 
 
 async def test_scale_up_is_planned_rarely_for_a_pod_that_can_never_fit(calls):
     async with at_rest(calls, *adopted(), o.claim("odd", "a"), o.pod("odd", **o.cpu("99")), group=True):
         await asyncio.sleep(60)
-    assert 0 < calls["scale_up"] <= 8
+    assert 0 < calls["plan"] <= 8
 
 
 async def test_claim_template_of_a_new_pod_is_read_at_once_without_scanning_all_pods(calls):
@@ -258,7 +269,7 @@ async def test_slice_changes_without_pending_pods_update_the_model_for_new_nodes
             await loops.show(o.device_slice([o.device(n, slots, fence=False) for n in ("eth1", "eth2")]))
             await asyncio.sleep(1)
         await asyncio.sleep(15)
-        assert calls["scale_up"] == 3
+        assert calls["plan"] == 3
         await loops.gone("Node", "", "node-a")
         await loops.show(*(raw for name in "xyz" for raw in (o.claim(name, "b"), o.pod(name))))
         await asyncio.sleep(2)
