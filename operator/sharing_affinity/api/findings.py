@@ -376,6 +376,22 @@ class Cause(Enum):
         "wait; each is evicted when the replacement of the one before is ready",
         Actor.NOBODY,
     )
+    PODS_MOVE = (
+        "the operator is moving other pods together, to free a device for this pod",
+        "wait until their replacements are ready",
+        Actor.NOBODY,
+    )
+    THESE_PODS_MOVE = (
+        "the operator replaces pod {pods} on other devices, to free {devices}",
+        "wait; each of them ends when its replacement is ready",
+        Actor.NOBODY,
+    )
+    PODS_CANNOT_MOVE = (
+        "other pods would fit on fewer devices, but cannot be moved; with --lock-preemption=evict, a pod of "
+        "higher priority evicts them",
+        "give the pod a higher priority and turn on --lock-preemption=evict, or add devices",
+        Actor.ADMINISTRATOR,
+    )
     STALLED = (
         "the rollout of {kind} {name} cannot finish: no new pod fits, and its strategy removes no further "
         "old pod before a new one runs{others}",

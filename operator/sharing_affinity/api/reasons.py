@@ -75,7 +75,7 @@ class NoticeReason(StrEnum):
     MOVING_POD = "MovingPod"
     """On a workload: one of its pods is replaced by a pod on another device."""
     MOVE_FAILED = "MoveFailed"
-    """On a workload: `rebalance` has given up the move of one of its pods."""
+    """On a workload: the move of one of its pods was given up."""
     MOVE_UNFINISHED = "MoveUnfinished"
     """On a released pod and its Deployment: nobody finishes or undoes the move."""
     GAVE_WAY = "GaveWay"

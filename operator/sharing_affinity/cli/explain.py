@@ -281,7 +281,7 @@ async def _of_cluster(
     from sharing_affinity.commands.cluster import partial_view
     from sharing_affinity.commands.cluster.reader import Sight
     from sharing_affinity.commands.explain import claim_creation, failed_starts, reported, workload_pods
-    from sharing_affinity.kube.kinds import NODE_GROUPS, NODES
+    from sharing_affinity.kube.kinds import CORE_EVENTS, NODE_GROUPS, NODES
 
     whole = args.all_namespaces and not target.name
     namespace, simulation, unseen = await _live.load(client, target.namespace, args, whole=whole)
@@ -304,10 +304,10 @@ async def _of_cluster(
 
         simulation.autoscaler = await CheckedObjects(ClusterReader(client)).autoscaler()
     if not await claim_creation.read(client, simulation, pods):
-        unseen += _access.as_json(Sight([], (), (claim_creation.EVENTS,)))
+        unseen += _access.as_json(Sight([], (), (CORE_EVENTS,)))
     if not await failed_starts.read(client, simulation, pods):
         means = "the kubelet's error for a pod that never started is not known"
-        unseen.append({"kind": claim_creation.EVENTS.kind, "namespace": None, "means": means})
+        unseen.append({"kind": CORE_EVENTS.kind, "namespace": None, "means": means})
     return question, simulation, unseen, await claim_creation.replaced_templates(client, simulation, pods)
 
 

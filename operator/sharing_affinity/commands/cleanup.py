@@ -29,8 +29,6 @@ from sharing_affinity.api.stored import marks, moves, scale_down
 from sharing_affinity.api.stored.record import decode, matches
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.drain.holders import claim_names
-from sharing_affinity.commands.rebalance import new_pod_first
-from sharing_affinity.commands.rebalance.owner import Owner
 from sharing_affinity.engine import Deallocation
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import MERGE_PATCH, STRATEGIC_PATCH, Client
@@ -53,6 +51,8 @@ from sharing_affinity.kube.kinds import (
 from sharing_affinity.kube.outcome import Outcome
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.leader import lease
+from sharing_affinity.runtime.moves import new_pod_first
+from sharing_affinity.runtime.moves.owner import Owner
 from sharing_affinity.runtime.writes.writer import Writer
 from sharing_affinity.simulator.workloads.workload import valid
 

@@ -31,6 +31,7 @@ from sharing_affinity.engine.features.preemption.feature import Preemption
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.repacking.feature import Repacking
 from sharing_affinity.engine.features.rollouts.feature import Rollouts
+from sharing_affinity.engine.features.take_back.feature import TakeBack
 from sharing_affinity.engine.follow_ups import FollowUps
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.placer import Placer
@@ -81,6 +82,8 @@ class Engine:
         self.preemption = (Repacking if options.repack else Preemption)(handle, self._giving_way)
         self.state.switch(self.rollouts, on=True)
         self.state.switch(self._giving_way, on=True)
+        self.take_back = TakeBack(handle)
+        self.state.switch(self.take_back, on=options.move_pods)
         self.state.switch(self.preemption, on=makes_plans(options))
         self.state.routes[NODE_GROUP_KIND] = self.node_groups.route
         helps = self.preemption.plans.helps if isinstance(self.preemption, Repacking) else None
@@ -167,6 +170,7 @@ class Engine:
 
         def make_plans() -> None:
             self._giving_way.spare_time(now, lambda: True)
+            self.take_back.spare_time(now, lambda: True)
             if self._preempts():
                 self.preemption.spare_time(now, lambda: True)
 
@@ -195,6 +199,8 @@ class Engine:
             with suppress(NotReady):
                 if outlook := self.placer.attempt(pod, now, self._giving_way.outlook):
                     return replace(decision, outlook=outlook, stall=None)
+                if moves := self.take_back.advice(pod):
+                    return replace(decision, advice=moves, stall=None)
                 stall = stalls.judge(self.state.pods[pod], now)
                 setting = admission.attempt(pod, now, partial(advice, admission))
                 if stall is None:

@@ -145,6 +145,11 @@ MOVE_GATE_WAIT: Final = 10.0
 """A scheduling gate that holds the new pod this long counts as a full quota."""
 MOVE_TIMEOUT: Final = 600.0
 """A move that stores no deadline is overdue after this long."""
+TAKE_BACK_PAUSE: Final = 1.0
+TAKE_BACK_RETRY: Final = 10.0
+"""The time between two plans to take devices back: while pods may move, and after a plan without moves."""
+FOREIGN_MOVE_DELAY: Final = 10.0
+"""The leader takes the next step of another process's move when that step has been due this long."""
 UNFINISHED_MOVE_DELAY: Final = 30.0
 """A move is reported when its next step has been due this long."""
 UNFINISHED_MOVE_REPEAT: Final = 600.0

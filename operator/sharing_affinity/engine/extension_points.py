@@ -1,16 +1,16 @@
 """The extension points at which the core calls its features, as kube-scheduler calls its plugins.
 
-Rollouts, preemption, repacking and node groups are features. The core imports none of them, and calls only
+Rollouts, preemption, moves and node groups are features. The core imports none of them, and calls only
 those that are on. A feature calls back through its `Handle`. It has no filter or score of its own: it keeps
 pods off devices only by reservations, so that scheduling, preemption and `explain` all see the same thing.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.engine.types import Changes, Unplaced
+from sharing_affinity.engine.types import Changes, PodKey, PoolId, Unplaced
 
 
 class Feature:
@@ -50,6 +50,18 @@ class Feature:
         If the pods were just created (``is_new``), it is enough that the feature may still do so.
         """
         return False
+
+    def moves_pods_for(self, key: PodKey) -> bool:
+        """Check whether moves without downtime may soon serve an unschedulable pod. Other help then waits."""
+        return False
+
+    def can_move(self, pod: Pod) -> bool:
+        """Check whether the feature could move a pod away later, if another pod needs its device."""
+        return False
+
+    def lent_devices(self) -> Mapping[PoolId, int]:
+        """Count, by pool, the devices in use whose pods the feature could all move away."""
+        return {}
 
     def released_nodes(self) -> Iterable[str]:
         """Name the nodes that an autoscaler may remove although they have holders."""

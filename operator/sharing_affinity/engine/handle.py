@@ -21,6 +21,7 @@ from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.filters.ordinary import for_resources
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.relocation import Relocation, evictable_pods, find_loose_locks, may_own, mover_of
+from sharing_affinity.engine.reports.capacity import device_uses
 from sharing_affinity.engine.reports.mixing import mixed_values
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.lasting import outlast
@@ -64,6 +65,7 @@ class Handle:
         self.classes: Mapping[str, DeviceClass] = state.classes
         self.pools: Mapping[PoolId, Pool] = state.pools
         self.pending: Queue = state.pending
+        self.spreading: Collection[str] = state.spreading
 
         # Pods and workloads
         self.claims_of, self.open_claims, self.is_served = state.claims_of, state.open_claims, state.is_served
@@ -93,7 +95,7 @@ class Handle:
         self.evaluations, self.catch_up = evaluations, partial(catch_up, state)
         self.relocation, self.mover_of = partial(Relocation, state, placer), partial(mover_of, state)
         self.evictable_pods, self.may_own = partial(evictable_pods, state), partial(may_own, state)
-        self.loose_locks = partial(find_loose_locks, state)
+        self.loose_locks, self.device_uses = partial(find_loose_locks, state), partial(device_uses, state)
 
         # Requests
         self.reservations, self.revocable = state.reservations, RevocableClaims(state)
@@ -120,6 +122,10 @@ class Handle:
         """Check whether any feature is making room for one of these unschedulable pods."""
         return any(feature.is_at_work_for(pods, is_new, now) for feature in self._state.features)
 
+    def awaits_moves(self, key: PodKey) -> bool:
+        """Check whether moves without downtime may soon serve an unschedulable pod."""
+        return key in self.pending and any(feature.moves_pods_for(key) for feature in self._state.features)
+
     def activate(self, key: PodKey) -> None:
         """Move a pod to the active queue without a back-off, if it is still pending."""
         if key in self.pending:
@@ -136,3 +142,8 @@ class Handle:
         """Record a Normal Event on a workload, if the workload object has been read."""
         if (view := self.workload_objects.views.get(workload)) is not None:
             self._state.notices.append(Notice(reason, *workload, message, view.meta.uid, is_warning=False))
+
+    def record_failure(self, workload: Ref, reason: NoticeReason, message: str) -> None:
+        """Record a Warning Event on a workload, if the workload object has been read."""
+        if (view := self.workload_objects.views.get(workload)) is not None:
+            self._state.notices.append(Notice(reason, *workload, message, view.meta.uid))

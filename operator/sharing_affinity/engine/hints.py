@@ -124,3 +124,8 @@ def evaluated(extractor: Extractor, config: DeviceConfig) -> Hint:
 def indexed(signature: tuple[str, ...]) -> Hint:
     """Return the hint that the device index is up to date for these selectors."""
     return ("indexed", signature)
+
+
+def moves_planned(likeness: Hashable) -> Hint:
+    """Return the hint that pods begin or cease to be moved for a group of equal pods."""
+    return ("moves", likeness)

@@ -108,10 +108,12 @@ class Options:
     spread_devices: int = 3
     """Default spreading locks no further device for replicas that are on this many nodes, or that pending
     pods need. 0: only `clean_reserve` limits it."""
+    move_pods: bool = True
+    """Move replicas together for a waiting pod, new pod first, if their driver has `allocationPolicy: Spread`."""
     repack: bool = False
-    """Move the replicas of a device to other devices with their lock, for a pod that waits for a lock."""
+    """Do so for all drivers, and also move the replicas that have to end before their replacement starts."""
     repack_moves: int = 20
-    """The most pods of one namespace that are moved within an hour."""
+    """The most pods of one namespace that are evicted for moves within an hour."""
 
 
 def makes_plans(options: Options) -> bool:
@@ -351,11 +353,15 @@ class Unplaced:
     """
     corrections: tuple[Correction, ...] = ()
     """The changes of the pod's claims that its owner can make to get the pod placed."""
+    needs_clean_device: bool = False
+    """Whether the pod would start if devices were clean. It is only found out if a driver spreads."""
 
     @property
     def lasting(self) -> bool:
         """Whether the pods in the way neither end by themselves, nor are ended by the operator."""
-        return self.diagnosis.lasting and (self.outlook is None or self.outlook.lasting)
+        return self.diagnosis.lasting and (
+            self.outlook is None or self.outlook.lasting or self.outlook.cause is Cause.PODS_CANNOT_MOVE
+        )
 
     @property
     def message(self) -> str:

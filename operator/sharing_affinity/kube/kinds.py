@@ -101,6 +101,7 @@ MUTATING_BINDINGS: Final = Kind(
 CRON_JOBS: Final = Kind("CronJob", "batch/v1", "cronjobs", namespaced=True)
 CONFIG_MAPS: Final = Kind("ConfigMap", "v1", "configmaps", namespaced=True)
 EVENTS: Final = Kind("Event", "events.k8s.io/v1", "events", namespaced=True)
+CORE_EVENTS: Final = Kind("Event", "v1", "events", namespaced=True)
 NAMESPACES: Final = Kind("Namespace", "v1", "namespaces")
 SERVICES: Final = Kind("Service", "v1", "services", namespaced=True)
 POD_WEBHOOK: Final = "sharing-affinity-pod-webhook"

@@ -1,4 +1,4 @@
-"""Checks regularly that the operator has the permissions for ``--lock-preemption=evict`` and ``--repack``.
+"""Checks regularly that the operator has the permissions to evict and to move pods.
 
 Otherwise a missing permission would show only when an important pod waits. A missing permission stops nothing
 else, and can be granted or revoked while the operator runs.
@@ -37,6 +37,13 @@ EVICTION: Final = Right(
     "evictions will fail",
     "set the Helm value operator.lockPreemption=evict, or apply manifests/overlays/evict; "
     "for repacking, operator.repack=true or manifests/overlays/repack",
+)
+MOVES: Final = Right(
+    "get, patch and delete pods",
+    tuple((verb, "", "v1", "pods", "") for verb in ("get", "patch", "delete")),
+    "move pods",
+    "Spread cannot take devices back for waiting pods",
+    "apply the manifests or the chart of the operator's version, or set --move-pods=false",
 )
 _MOVED: Final = [kind for name, kind in workloads.KINDS.items() if name not in ("DaemonSet", "Job")]
 WORKLOADS: Final = Right(

@@ -47,13 +47,13 @@ from sharing_affinity.runtime import (
     preflight,
     record_policy,
     server_version,
-    unfinished_moves,
     workload_reads,
 )
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.extended_templates import ExtendedTemplates
 from sharing_affinity.runtime.leader import leader_report
 from sharing_affinity.runtime.leader.lease import Elector
+from sharing_affinity.runtime.moves.leader import Moves
 from sharing_affinity.runtime.reporting.conditions import PodConditions
 from sharing_affinity.runtime.reporting.driver_conditions import DriverConditions
 from sharing_affinity.runtime.reporting.events import Recorder
@@ -303,6 +303,8 @@ class Replica:
             self._run(
                 plan_rights.follow(self.client, plan_rights.EVICTION, self._missing_rights), "eviction right"
             )
+        if self.settings.engine.move_pods:
+            self._run(plan_rights.follow(self.client, plan_rights.MOVES, self._missing_rights), "move rights")
         if self.settings.engine.repack:
             self._run(
                 plan_rights.follow(self.client, plan_rights.WORKLOADS, self._missing_rights),
@@ -351,7 +353,9 @@ class Replica:
         )
         self._run(templates.run(), "templates")
         self._run(mixed_keys.run(self.controller, self.elector, self.metrics), "mixed keys")
-        self._run(unfinished_moves.run(self.controller, self.elector), "unfinished moves")
+        move_pods = self.settings.engine.move_pods
+        moves = Moves(self.client, self.controller, self.elector, self.metrics, move_pods=move_pods)
+        self._run(moves.run(), "moves")
         self._run(self._settle_memory(), "memory")
         self._run(
             audit.run(

@@ -1,6 +1,6 @@
-"""Carries out the plans that repack, in a simulation.
+"""Carries out the operator's moves in a simulation: those that take devices back, and those that repack.
 
-A pod that has its devices is ready at once. An evicted pod ends at once, and its replacement has its name.
+A pod that has its devices is ready at once. A moved pod ends at once, and its replacement has its name.
 Time stands still, so all moves count for one hour.
 """
 
@@ -8,10 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from math import ceil
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.pods import PodClaim
-from sharing_affinity.engine import Applied, Gone, Placed, PodKey
+from sharing_affinity.api.stored.evictions import PlannedEviction
+from sharing_affinity.engine import Applied, Gone, Placed, PodKey, Reason, Unplaced
 from sharing_affinity.engine.types import Evict, StorePlan
 from sharing_affinity.engine.workloads.reader import lineage_of
 from sharing_affinity.engine.workloads.successors import as_pending
@@ -24,19 +26,44 @@ from sharing_affinity.simulator.simulation import JSON, Simulation
 def play(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:
     """Repack until no plan can take a step. ``settle`` decides on pending pods. Returns whether any moved."""
     engine, before, changed = simulation.engine, len(simulation.moves), False
-    if not engine.state.options.repack:
+    if not (engine.state.options.repack or (engine.take_back.is_active and _has_refused_pod(simulation))):
         return False
     _end_victims(simulation)
     while True:
         settle(simulation)
         if _start_pods(simulation):
             changed = True
-        elif not _review(simulation):
+            engine.take_back.plan_again()
+        elif not (_take_back(simulation, settle) or _review(simulation)):
             if not changed:
                 break
             changed = False
             engine.state.pending.renew()  # the operator tries its refused pods again after a while
     return len(simulation.moves) > before
+
+
+def _has_refused_pod(simulation: Simulation) -> bool:
+    decisions = simulation.decisions.values()
+    return any(isinstance(decision, Unplaced) and decision.reason is Reason.NO_NODE for decision in decisions)
+
+
+def _take_back(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:
+    """Carry out the moves of the last plan to take devices back. Returns whether there were any."""
+    take_back = simulation.engine.take_back
+    moves = take_back.take_moves()
+    for move, waiting in moves:
+        take_back.note_begun(move, waiting, simulation.now)
+        # The replacement has the name of the old pod, so it gets its destination as after an eviction.
+        planned = PlannedEviction(move.destination, ceil(simulation.now + 1), keeps_node=False)
+        old = replace(move.pod, replica=move.pod.replica._replace(eviction=planned))
+        _update(simulation, old)
+        _move(simulation, old, waiting.key, starts_first=True)
+        settle(simulation)
+        _start_pods(simulation)
+    if moves:
+        take_back.end_round()
+        take_back.plan_again()
+    return bool(moves)
 
 
 def _end_victims(simulation: Simulation) -> None:
@@ -91,19 +118,21 @@ def _review(simulation: Simulation) -> bool:
     )
 
 
-def _move(simulation: Simulation, pod: Pod, waiter: PodKey) -> None:
+def _move(simulation: Simulation, pod: Pod, waiting: PodKey, *, starts_first: bool = False) -> None:
     new = simulation.engine.state.workloads().successor(pod)
     before = {entry.claim: simulation.claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims}
     _update(simulation, replace(pod, meta=replace(pod.meta, deleting=True), evicted=True))
     controller_manager.delete(simulation, pod)
     meta = replace(pod.meta, uid=naming.uid(f"{pod.meta.uid}/replacement"))
-    new = as_pending(replace(new, meta=meta, evicted=False))
+    new = as_pending(replace(new, meta=meta, evicted=False, replica=new.replica._replace(eviction=None)))
     new = replace(
         new, claims=tuple(_renewed(simulation, new, entry, before.get(entry.claim)) for entry in new.claims)
     )
     simulation.engine.take("Pod", controller_manager.admit(simulation, new, {}), simulation.now)
     nodes = {"oldNode": pod.node_name, "newNode": None}
-    simulation.moves.append({**pod_fields(pod.key), **nodes, "for": pod_fields(waiter)})
+    simulation.moves.append(
+        {**pod_fields(pod.key), **nodes, "for": pod_fields(waiting), "downtime": not starts_first}
+    )
 
 
 def _renewed(simulation: Simulation, pod: Pod, entry: PodClaim, old: JSON | None) -> PodClaim:

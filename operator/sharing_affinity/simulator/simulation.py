@@ -105,7 +105,7 @@ class Simulation:
     created: set[PodKey] = field(default_factory=set)
     """The pods of the files that have neither a UID nor a status."""
     moves: list[JSON] = field(default_factory=list)
-    """What repacking has done."""
+    """The moves that the operator would make."""
     starts: Counter[str] = field(default_factory=Counter)
     """The warm and the cold starts of all decisions, also for pods that were moved later."""
     repacked: tuple[int, int] | None = None
@@ -170,7 +170,7 @@ class Simulation:
                 for key in sorted(self.claims)
             ],
             "devices": list(devices.values()),
-            **({"moves": self.moves} if self.engine.state.options.repack else {}),
+            **({"moves": self.moves} if self.moves or self.engine.state.options.repack else {}),
             **({"starts": starts} if self.keeps_settings() else {}),
         }
 

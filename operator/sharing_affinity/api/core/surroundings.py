@@ -36,6 +36,8 @@ class DisruptionBudget:
     """Whether the Eviction API asks the budget also for a pod that is not ready."""
     recovers: bool = False
     """Whether some of its pods are not healthy, so that it may allow more by itself."""
+    allows_none: bool = False
+    """Whether its spec allows no eviction, however many pods are healthy."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +64,7 @@ def parse_disruption_budget(raw: object) -> DisruptionBudget:
     root = Reader.document_of(raw, "PodDisruptionBudget")
     status, given = root.obj("status"), root.obj("spec").data.get("selector") is not None
     selector = read_label_selector(root.obj("spec").obj("selector"))
+    spec = root.obj("spec").data
     always = root.obj("spec").text("unhealthyPodEvictionPolicy") == "AlwaysAllow"
     return DisruptionBudget(
         read_meta(root),
@@ -71,4 +74,5 @@ def parse_disruption_budget(raw: object) -> DisruptionBudget:
         given and not selector.requirements,
         not always and not status.integer("currentHealthy") >= status.integer("desiredHealthy") > 0,
         status.integer("currentHealthy") < status.integer("expectedPods"),
+        spec.get("maxUnavailable") in (0, "0%") or spec.get("minAvailable") == "100%",
     )

@@ -8,7 +8,15 @@ from typing import Any
 from sharing_affinity.cli._flags import _arguments
 from sharing_affinity.process._boolean_flags import OPTIONAL_VALUE
 
-_PLAIN = ("closed_share", "close_after", "reopen_after", "eviction_deadline", "repack", "repack_moves")
+_PLAIN = (
+    "closed_share",
+    "close_after",
+    "reopen_after",
+    "eviction_deadline",
+    "move_pods",
+    "repack",
+    "repack_moves",
+)
 
 
 def add_mode(parser: argparse._ActionsContainer) -> None:
@@ -28,16 +36,22 @@ def add_mode(parser: argparse._ActionsContainer) -> None:
         "(default: 0.25)",
     )
     parser.add_argument(
+        "--move-pods",
+        **OPTIONAL_VALUE,
+        help="for a waiting pod, move replicas of a driver with Spread together; the new pod starts first. "
+        "false turns all moves off, also those of --repack (default: true)",
+    )
+    parser.add_argument(
         "--repack",
         **OPTIONAL_VALUE,
-        help="for a pod that waits for a lock, move the replicas of a device to other devices with their "
-        "values (default: false)",
+        help="also move the replicas of a driver with Pack, and those that have to end before their "
+        "replacement starts (default: false)",
     )
     parser.add_argument(
         "--repack-moves",
         type=_arguments.whole_number,
         metavar="NUMBER",
-        help="move at most this many pods of one namespace within an hour (default: 20)",
+        help="evict at most this many pods of one namespace for moves within an hour (default: 20)",
     )
 
 
@@ -68,4 +82,6 @@ def options(args: argparse.Namespace) -> dict[str, Any]:
     given = {name: flags[name] for name in _PLAIN if flags.get(name) is not None}
     if flags.get("lock_preemption"):
         given["lock_preemption"] = LockPreemption(args.lock_preemption)
+    if given.get("move_pods") is False:
+        given["repack"] = False
     return given

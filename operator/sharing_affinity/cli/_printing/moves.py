@@ -10,7 +10,8 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api.keys import some
 from sharing_affinity.cli._printing import formats
 from sharing_affinity.commands.rebalance.procedure import names_of
-from sharing_affinity.engine.features.rebalancing.planner import Move, RebalancePlan
+from sharing_affinity.engine.features.moves.side_by_side import Move
+from sharing_affinity.engine.features.rebalancing.planner import RebalancePlan
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.process import tables, terminal
 from sharing_affinity.simulator.preemption import pod_fields

@@ -14,8 +14,8 @@ from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored.marks import GUARD
 from sharing_affinity.checks.findings import UNKNOWN, WRONG, CheckResult
 from sharing_affinity.commands.cluster.reader import ClusterReader
-from sharing_affinity.commands.explain.claim_creation import EVENTS, listed
-from sharing_affinity.kube.kinds import CLAIMS
+from sharing_affinity.commands.explain.claim_creation import listed
+from sharing_affinity.kube.kinds import CLAIMS, CORE_EVENTS
 
 
 async def check(reader: ClusterReader) -> AsyncIterator[CheckResult]:
@@ -30,7 +30,7 @@ async def check(reader: ClusterReader) -> AsyncIterator[CheckResult]:
     }
     if not guarded:
         return
-    events = await listed(reader.client, EVENTS, "", f"reason={NoticeReason.ALLOCATION_REJECTED}")
+    events = await listed(reader.client, CORE_EVENTS, "", f"reason={NoticeReason.ALLOCATION_REJECTED}")
     if events is None:
         found = "cannot be checked without the permission to list Events"
         yield CheckResult("guards", UNKNOWN, found, "ask a cluster administrator")

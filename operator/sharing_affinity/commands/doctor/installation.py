@@ -14,7 +14,7 @@ from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.kube.kinds import DRIVERS, NODE_GROUPS, POLICIES, PRIORITIES, WITHOUT_PRIORITIES
 from sharing_affinity.runtime.leader.leader_report import Leader
-from sharing_affinity.runtime.plan_rights import EVICTION, WORKLOADS
+from sharing_affinity.runtime.plan_rights import EVICTION, MOVES, WORKLOADS
 
 _WEBHOOK: Final = f"/apis/{POLICIES.group_version}/validatingwebhookconfigurations/sharing-affinity"
 
@@ -33,12 +33,13 @@ def operator(leader: Leader | None) -> Iterator[CheckResult]:
         flag = "--repack" if leader.options and leader.options.repack else "--lock-preemption=evict"
         found = f"the operator has {flag}, but it may not: {EVICTION.name}"
         yield CheckResult("eviction", WRONG, found, EVICTION.remedy)
-    if leader.leads and WORKLOADS.name in leader.missing_permissions:
-        found = f"{WORKLOADS.loss}, and the operator lacks one of these rights: {WORKLOADS.name}"
-        yield CheckResult("role", WRONG, found, WORKLOADS.remedy)
+    for needed in (MOVES, WORKLOADS):
+        if leader.leads and needed.name in leader.missing_permissions:
+            found = f"{needed.loss}, and the operator lacks one of these rights: {needed.name}"
+            yield CheckResult("role", WRONG, found, needed.remedy)
     # The right to node groups matters only if there is one, and its own check says so.
     others = (right for right in leader.missing_permissions if NODE_GROUPS.resource not in right)
-    missing = ", ".join(right for right in others if right not in (EVICTION.name, WORKLOADS.name))
+    missing = ", ".join(right for right in others if right not in (EVICTION.name, MOVES.name, WORKLOADS.name))
     if leader.leads and missing:
         found = f"the operator may choose unsuitable nodes, because it may not: {missing}"
         if all(PRIORITIES.resource in right for right in missing.split(", ")):

@@ -10,10 +10,10 @@ from typing import Any, Final
 
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks.findings import WARNING, CheckResult
-from sharing_affinity.commands.rebalance.owner import released_pods
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import unless_forbidden
 from sharing_affinity.kube.kinds import PODS
+from sharing_affinity.runtime.moves.owner import released_pods
 
 OURS: Final = "app.kubernetes.io/part-of=sharing-affinity"
 _NO_IMAGE: Final = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")

@@ -19,10 +19,9 @@ from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import unless_forbidden
-from sharing_affinity.kube.kinds import TEMPLATES, Kind
+from sharing_affinity.kube.kinds import CORE_EVENTS, TEMPLATES, Kind
 from sharing_affinity.simulator.simulation import JSON, Simulation
 
-EVENTS: Final = Kind("Event", "v1", "events", namespaced=True)
 _MESSAGE: Final = re.compile(
     r"PodResourceClaim (\S+): (?:create ResourceClaim \S*: )?(?:.*? is forbidden: )?(.*)", re.S
 )
@@ -40,7 +39,7 @@ async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> b
     complete = True
     for namespace, here in waiting.items():
         templates = await listed(client, TEMPLATES, namespace)
-        events = await listed(client, EVENTS, namespace, "reason=FailedResourceClaimCreation")
+        events = await listed(client, CORE_EVENTS, namespace, "reason=FailedResourceClaimCreation")
         existing = None if templates is None else {raw["metadata"]["name"] for raw in templates}
         messages: dict[str, list[str]] = {}
         for event in sorted(events or (), key=event_time, reverse=True):

@@ -10,9 +10,10 @@ from typing import Final
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.commands.explain.claim_creation import EVENTS, event_time, listed
+from sharing_affinity.commands.explain.claim_creation import event_time, listed
 from sharing_affinity.engine.state.never_started import is_overdue
 from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import CORE_EVENTS
 from sharing_affinity.simulator.simulation import JSON, Simulation
 
 _FAILED: Final = "FailedPrepareDynamicResources"
@@ -52,7 +53,7 @@ async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> b
     complete = True
     for namespace, here in starting.items():
         fields = f"involvedObject.uid={here[0].meta.uid}" if len(here) == 1 else "involvedObject.kind=Pod"
-        events = await listed(client, EVENTS, namespace, fields)
+        events = await listed(client, CORE_EVENTS, namespace, fields)
         errors = _errors(events or ())
         for pod in here:
             if pod.meta.uid in errors:

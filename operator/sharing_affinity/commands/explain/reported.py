@@ -17,8 +17,9 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import DETAILS, Cause, Finding
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, POD_CONDITION_REASONS, Reason
 from sharing_affinity.commands.explain import binding_conditions
-from sharing_affinity.commands.explain.claim_creation import EVENTS, listed
+from sharing_affinity.commands.explain.claim_creation import listed
 from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.kinds import CORE_EVENTS
 from sharing_affinity.simulator.simulation import JSON, Simulation
 
 OUTAGE = "OperatorUnavailable"
@@ -45,7 +46,7 @@ async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> N
         f"involvedObject.uid={min(silent)}" if len(silent) == 1 else "involvedObject.kind=Pod,type=Warning"
     )
     for namespace in sorted({namespace for namespace, _ in silent.values()}):
-        for event in sorted(await listed(client, EVENTS, namespace, fields) or (), key=_last_seen):
+        for event in sorted(await listed(client, CORE_EVENTS, namespace, fields) or (), key=_last_seen):
             key = silent.get(event["involvedObject"].get("uid"))
             if key is not None and event.get("reason") in POD_CONDITION_REASONS:
                 simulation.conditions.setdefault(key, {})[CLAIMS_ALLOCATED] = event

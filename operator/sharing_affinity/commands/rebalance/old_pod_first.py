@@ -11,7 +11,10 @@ from math import ceil
 from sharing_affinity.api import Pod
 from sharing_affinity.api.stored import evictions
 from sharing_affinity.api.stored.evictions import PlannedEviction
-from sharing_affinity.commands.rebalance.owner import (
+from sharing_affinity.engine.features.moves import steps
+from sharing_affinity.engine.features.moves.side_by_side import Move
+from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.runtime.moves.owner import (
     SCHEDULING,
     ChangedError,
     FailedError,
@@ -19,9 +22,6 @@ from sharing_affinity.commands.rebalance.owner import (
     polls,
     refusal,
 )
-from sharing_affinity.engine.features.moves import steps
-from sharing_affinity.engine.features.rebalancing.planner import Move
-from sharing_affinity.kube.errors import ApiError
 
 
 async def evict(owner: Owner, move: Move) -> set[str]:

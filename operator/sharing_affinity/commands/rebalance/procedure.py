@@ -22,9 +22,19 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.reasons import READY, DriverReason, NoticeReason
-from sharing_affinity.commands.rebalance import new_pod_first, old_pod_first, planning
-from sharing_affinity.commands.rebalance.new_pod_first import OverQuotaError
-from sharing_affinity.commands.rebalance.owner import (
+from sharing_affinity.commands.rebalance import old_pod_first, planning
+from sharing_affinity.engine.features.moves.side_by_side import AT_ONCE, Move
+from sharing_affinity.engine.features.rebalancing.devices import Counts
+from sharing_affinity.engine.features.rebalancing.planner import RebalancePlan
+from sharing_affinity.engine.features.rebalancing.scope import Scope
+from sharing_affinity.kube import snapshot
+from sharing_affinity.kube.client import AccessError, Client
+from sharing_affinity.kube.errors import ApiError, NoAnswerError
+from sharing_affinity.kube.kinds import DRIVERS
+from sharing_affinity.process.command_errors import FINDINGS, CommandError
+from sharing_affinity.runtime.moves import new_pod_first
+from sharing_affinity.runtime.moves.new_pod_first import OverQuotaError
+from sharing_affinity.runtime.moves.owner import (
     JSON,
     SCHEDULING,
     ChangedError,
@@ -34,20 +44,10 @@ from sharing_affinity.commands.rebalance.owner import (
     refusal,
     released_pods,
 )
-from sharing_affinity.engine.features.rebalancing.devices import Counts
-from sharing_affinity.engine.features.rebalancing.planner import Move, RebalancePlan
-from sharing_affinity.engine.features.rebalancing.scope import Scope
-from sharing_affinity.kube import snapshot
-from sharing_affinity.kube.client import AccessError, Client
-from sharing_affinity.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.kube.kinds import DRIVERS
-from sharing_affinity.process.command_errors import FINDINGS, CommandError
 from sharing_affinity.simulator.simulation import Simulation
 
 T = TypeVar("T")
 
-AT_ONCE: Final = 25
-"""The maximum number of replacement pods that start at the same time."""
 _PATIENCE: Final = 30.0
 """Seconds to wait for unfinished moves before further moves are planned."""
 _CHANGES: Final = 3

@@ -387,7 +387,10 @@ class Placer:
             cordon = to_uncordon(attempt, diagnosis.nodes, detail)
             diagnosis = replace(diagnosis, lasting=lasting, cordon=cordon)
         excluded = self._excluded(attempt.pod_claims)
-        return Unplaced(Reason.NO_NODE, None, diagnosis, retry_at, excluded, hints=awaited)
+        refused = Unplaced(Reason.NO_NODE, None, diagnosis, retry_at, excluded, hints=awaited)
+        if detail and self._state.spreading:
+            return replace(refused, needs_clean_device=refusal.needs_clean_device(attempt, choice, diagnosis))
+        return refused
 
     def _take_place(
         self, attempt: Attempt, steering: Steering, new_uuid: Callable[[], str]

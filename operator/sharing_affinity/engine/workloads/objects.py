@@ -175,6 +175,9 @@ class WorkloadObjects:
         """List the unfinished pods of a workload, of all revisions."""
         return [pod for key in self._members.get(workload, ()) if not (pod := self._pods[key]).finished]
 
+    def has_pods(self, workload: Ref) -> bool:
+        return workload in self._members
+
     def current(self, pod: Pod) -> Pod:
         """Return the cached version of a pod, in which `Pod.top` names the topmost controller."""
         return self._pods.get(pod.key, pod)

@@ -75,6 +75,7 @@ def encode(
         "reopenAfterSeconds": options.reopen_after,
         "closedShare": options.closed_share,
         "spreadDevices": options.spread_devices,
+        "movePods": options.move_pods,
         "repack": options.repack,
         "repackMoves": options.repack_moves,
         "repackedDevices": repacked[0],
@@ -114,6 +115,7 @@ def decode(raw: Mapping[str, Any]) -> Leader:
         options = replace(
             options,
             spread_devices=report.integer("spreadDevices"),
+            move_pods=report.flag("movePods"),
             repack=report.flag("repack"),
             scoring_strategy=_scoring_strategy(report),
         )

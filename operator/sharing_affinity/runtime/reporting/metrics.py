@@ -99,7 +99,7 @@ class Metrics:
         self.evictions = self._counter(
             "evictions", "Requests to evict a holder, by outcome: evicted, refused or failed.", "outcome"
         )
-        self._moved_pods = self._counter("moved_pods", "Pods that repacking has evicted.")
+        self.moved_pods = self._counter("moved_pods", "Pods that the operator has moved for waiting pods.")
         self._repacked_devices = self._counter(
             "repacked_devices", "Devices that waiting pods got by repacking."
         )
@@ -175,7 +175,7 @@ class Metrics:
         )
         self._planner_errors = self._counter(
             "planner_errors",
-            "Internal errors, by planner: preemption (also repacking), scale-up or adoption (expected: 0).",
+            "Internal errors, by planner: preemption (also moves), scale-up or adoption (expected: 0).",
             "planner",
         )
         self.loop_lag = self._gauge(
@@ -249,7 +249,7 @@ class Metrics:
         """Update the preemption and repacking metrics from a review of the plans."""
         self.closed_devices.set(review.closed)
         self.closings.inc(review.closings)
-        self._moved_pods.inc(review.moved)
+        self.moved_pods.inc(review.moved)
         self._repacked_devices.inc(review.repacked)
         self.repacked = self.repacked[0] + review.repacked, self.repacked[1] + review.moved
         for ending in review.endings:

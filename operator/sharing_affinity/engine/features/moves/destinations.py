@@ -8,13 +8,14 @@ All methods raise `NotReady`, and leave the state as it was.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Container, Iterable
 from contextlib import suppress
 from dataclasses import replace
+from itertools import chain
 from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
-from sharing_affinity.allocator import Abort, NodeError
+from sharing_affinity.allocator import Abort, NodeError, device_use
 from sharing_affinity.api import Node
 from sharing_affinity.api.core.affinity import NO_PREFERENCES
 from sharing_affinity.api.stored.moves import Destination
@@ -22,13 +23,16 @@ from sharing_affinity.engine.features.moves import baseline as rules
 from sharing_affinity.engine.features.moves.baseline import Baseline, Loss, Redundancy
 from sharing_affinity.engine.features.moves.overlap import released
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.filters.attempt import Attempt, IsExcluded
 from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
+from sharing_affinity.engine.placement.ranking.sample import ALL_NODES
 from sharing_affinity.engine.relocation import Mover, Placing
 from sharing_affinity.engine.state.what_if import WhatIf
 
 _NEW: Final = "/new"
+_COMPARED: Final = 8
+"""The most nodes with room to compare for the fullest device."""
 
 
 class Arrival(NamedTuple):
@@ -78,6 +82,32 @@ class Destinations:
 
         With ``overlaps``, the old pod is still running. With ``only_in_use``, unused devices are left out.
         """
+
+        def is_excluded(device: DeviceId) -> bool:
+            return only_in_use and not self._state.ledger.occupancy(device).holds
+
+        return self._no_worse(self._best, is_excluded, overlaps=overlaps)
+
+    def fullest(
+        self, closed: Container[DeviceId], drivers: Container[str], *, overlaps: bool
+    ) -> Arrival | None:
+        """Find the fullest devices that are no worse than the old pod's place, and not ``closed``.
+
+        Of these ``drivers``, the pod gets only devices that are in use.
+        """
+        state = self._state
+
+        def is_excluded(device: DeviceId) -> bool:
+            if device in closed or state.starts_no_pod(device, self._now):
+                return True
+            return device[0] in drivers and not state.ledger.occupancy(device).holds
+
+        return self._no_worse(self._fullest, is_excluded, overlaps=overlaps)
+
+    def _no_worse(
+        self, choose: Callable[[Attempt, str], Winner | None], is_excluded: IsExcluded, *, overlaps: bool
+    ) -> Arrival | None:
+        """Let ``choose`` select among the places that are no worse. Its second argument is the only node."""
         if (baseline := self._baseline()) is None:
             return None
 
@@ -87,12 +117,11 @@ class Destinations:
             return loss is not None
 
         def place(attempt: Attempt) -> Winner | None:
-            if only_in_use:
-                attempt = attempt.excluding(lambda device: not self._state.ledger.occupancy(device).holds)
+            attempt = attempt.excluding(is_excluded)
             if baseline.keeps_node:
                 self.has_ruled_out_nodes = True
-                return self._best(attempt, only=self._home)
-            return self._best(attempt.without_nodes(is_worse))
+                return choose(attempt.without_nodes(lambda node: node.name != self._home), self._home)
+            return choose(attempt.without_nodes(is_worse), "")
 
         # The baseline keeps the preferences. In the ranking, they would outweigh the better device.
         pod = replace(self._mover.pod, preferences=NO_PREFERENCES)
@@ -153,10 +182,32 @@ class Destinations:
     def _best(self, attempt: Attempt, only: str = "") -> Winner | None:
         choice = self._state.choose(attempt.pod_claims)
         if only:
-            attempt = attempt.without_nodes(lambda node: node.name != only)
             choice = choice._replace(only={only})
         winner = best_fitting(attempt, choice)
         return None if winner is None or winner.victims else winner
+
+    def _fullest(self, attempt: Attempt, only: str) -> Winner | None:
+        """Compare some nodes with room, the tightest first. A preferred key counts before the number of pods."""
+        state = self._state
+        choice = state.choose(attempt.pod_claims)
+        joinable = choice.supplies[0][0].packed
+        names = chain(joinable.kept(joinable.tightest(0)), (name for name, _ in choice.tiers(pack=True)))
+        found: dict[str, Winner | None] = {}
+        for name in [only] if only else names:
+            if name in found or name not in state.nodes or not attempt.fits(state.nodes[name]):
+                continue
+            solution = attempt.search(state.nodes[name])
+            found[name] = Winner(state.nodes[name], solution) if solution else None
+            if len(found) >= ALL_NODES or sum(map(bool, found.values())) >= _COMPARED:
+                break
+
+        def fullness(winner: Winner) -> tuple[int, int]:
+            chosen = device_use.holding(winner.solution.results)
+            return winner.solution.agreement, sum(
+                len(state.ledger.occupancy(one.candidate.id).holds) for one in chosen
+            )
+
+        return max(filter(None, found.values()), key=fullness, default=None)
 
     def _arrive_once(self, mover: Mover, place: Placing, *, overlaps: bool) -> Arrival | None:
         with self._state.what_if() as world:

@@ -32,6 +32,25 @@ def is_doomed(state: Handle, pod: Pod) -> bool:
     return pod.meta.deleting or any(pod.meta.uid in plan.victims for plan in plans)
 
 
+def lasting_objection(pod: Pod) -> Stay | None:
+    """Return why the operator will never move a pod, as far as the pod itself shows that. Else None."""
+    if pod.ends_by_itself:
+        return Stay.ENDS
+    if pod.group:
+        return Stay.GROUP
+    if pod.storage.ephemeral:
+        return Stay.NEW_VOLUME
+    return _refusal_of_owner(pod, deletes_empty_dirs=False)
+
+
+def _refusal_of_owner(pod: Pod, *, deletes_empty_dirs: bool) -> Stay | None:
+    if pod.stays:
+        return Stay.OPTED_OUT
+    if LocalData.EMPTY_DIR in pod.replica.local_data and not deletes_empty_dirs:
+        return Stay.EMPTY_DIR
+    return None
+
+
 def _unknown_volumes(storage: Inventory, pod: Pod) -> list[str]:
     """Name the PersistentVolumeClaims of a pod that are unknown, or whose PersistentVolume is unknown."""
     claims = {name: storage.claims.get((pod.meta.namespace, name)) for name in pod.volumes}
@@ -49,7 +68,7 @@ class Movers:
     def __init__(
         self, state: Handle, now: float, since: float = -inf, *, deletes_empty_dirs: bool = False
     ) -> None:
-        self._state, self._now, self._deletes_empty_dirs = state, now, deletes_empty_dirs
+        self._state, self.now, self._deletes_empty_dirs = state, now, deletes_empty_dirs
         self.workloads = state.workloads(since)
         self._unrest: dict[tuple[str, tuple[str, ...]], Stay | None] = {}
 
@@ -85,11 +104,7 @@ class Movers:
 
     def refusal_of_owner(self, pod: Pod) -> Stay | None:
         """Return why a pod must not be deleted: it has opted out, or would lose an emptyDir. Else None."""
-        if pod.stays:
-            return Stay.OPTED_OUT
-        if LocalData.EMPTY_DIR in pod.replica.local_data and not self._deletes_empty_dirs:
-            return Stay.EMPTY_DIR
-        return None
+        return _refusal_of_owner(pod, deletes_empty_dirs=self._deletes_empty_dirs)
 
     def mover(self, pod: Pod) -> Mover:
         """Return a pod with its claims, as its controller would create it again.
@@ -117,12 +132,12 @@ class Movers:
     def _is_above_limit(self, pod: Pod, claims: Iterable[Claim]) -> bool:
         """Check whether the lock limit would keep the namespace from locking these claims' devices again."""
         state = self._state
-        view = View(state.reservations, replace(pod, node_name=""), self._now)
+        view = View(state.reservations, replace(pod, node_name=""), self.now)
         drivers = {device[0] for claim in claims for device in state.ledger.devices_of(claim.meta.uid)}
         return any(view.unreserved_headroom(driver) < 0 for driver in drivers)
 
     def _of_workload(self, pod: Pod, moved: Collection[str]) -> Stay | None:
-        if unrest := self.workloads.unrest(pod, self._now, moved):
+        if unrest := self.workloads.unrest(pod, self.now, moved):
             return unrest
         namespace = pod.meta.namespace
         if any(self.workloads.templates(namespace, name) for name in self._unmade.get(namespace, ())):

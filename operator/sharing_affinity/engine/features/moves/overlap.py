@@ -36,12 +36,22 @@ def downtime(state: Handle, pod: Pod) -> str:
     deployment = deployment_of(state, pod)
     if deployment is None:
         return "only a Deployment can start the new pod first"
+    return downtime_of_deployment(deployment) or downtime_of_pod(state, pod)
+
+
+def downtime_of_deployment(deployment: Controller) -> str:
+    """Say why a Deployment starts no further pod beside its replicas. Empty: it does."""
     if deployment.paused:
         return "its Deployment is paused"
     if not deployment.rolls:
         return "its Deployment has the strategy Recreate"
     if not deployment.max_surge:
         return "its Deployment has maxSurge 0"
+    return ""
+
+
+def downtime_of_pod(state: Handle, pod: Pod) -> str:
+    """Say why a pod cannot run beside its replacement, whatever its controller is. Empty: it can."""
     if any(label in pod.labels for label in _KUEUE_LABELS):
         return "a further pod would wait in its Kueue queue"
     for name in pod.volumes:

@@ -1,6 +1,10 @@
-"""Finds the moves that were begun and that no process continues, as after `rebalance` was killed.
+"""Finds the open moves whose next step is due: to end their old pods, or to undo them.
 
-No rollout or scaling reaches a pod that is released from its ReplicaSet. So the pod's owner gets an Event.
+The leader takes these steps. Another process may still work on a move that the leader has not begun, so such a
+move is due only after a delay.
+
+No rollout or scaling reaches a pod that is released from its ReplicaSet. So if a step is not taken, the pod's
+owner gets an Event.
 """
 
 from __future__ import annotations
@@ -9,22 +13,36 @@ from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 from math import inf
+from typing import NamedTuple
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import durations
-from sharing_affinity.engine.features.moves.steps import MoveStep, next_step
+from sharing_affinity.engine.features.moves.budgets import Allowance
+from sharing_affinity.engine.features.moves.steps import MoveStep, earliest_deadline, next_step, replacements
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.engine.types import Notice
+from sharing_affinity.engine.workloads.open_moves import deployment_of_released
 from sharing_affinity.engine.workloads.reader import Replicas
+
+
+class DueStep(NamedTuple):
+    """The released pods of one ReplicaSet, whose moves can be finished or have to be undone.
+
+    ``budget`` names a PodDisruptionBudget that does not allow them to end.
+    """
+
+    released: list[Pod]
+    deadline: float
+    budget: str
 
 
 @dataclass(slots=True)
 class _Watch:
-    """When the moves of a ReplicaSet were first seen, and when to report them if they do not advance."""
+    """When the moves of a ReplicaSet were first seen, since when a step is due, and when to report that."""
 
     seen_at: float
+    due_since: float = inf
     report_at: float = inf
 
 
@@ -33,28 +51,49 @@ class UnfinishedMoves:
         self._state = state
         self._watches: dict[frozenset[str], _Watch] = {}
         """The times of each ReplicaSet's open moves, by the UIDs of its released pods."""
+        self._own: dict[str, float] = {}
+        """The UIDs of the pods that this process has released, each with the time."""
 
     @property
     def has_open_moves(self) -> bool:
         return bool(self._state.workload_objects.open_moves.released)
 
-    def review(self, now: float) -> list[Notice]:
-        """Return the Events that are due. Call this regularly while moves are open."""
-        before, self._watches, notices = self._watches, {}, list[Notice]()
+    def note_own(self, pod: Pod, now: float) -> None:
+        """Record that this process has released a pod, so that the steps of its move need no delay."""
+        self._own = {uid: at for uid, at in self._own.items() if now < at + durations.MOVE_TIMEOUT}
+        self._own[pod.meta.uid] = now
+
+    def has_replacement(self, old: Pod) -> bool:
+        """Check whether the cache shows a pod as released, and its replacement on the planned node."""
+        pod = self._state.pods.get(old.key)
+        if pod is None or pod.move is None:
+            return False
+        pods = self._state.workload_objects.owned_by(pod.move.replica_set_uid)
+        return bool(replacements(pod.move, Replicas(deployment_of_released(pod), pods, len(pods))))
+
+    def review(self, now: float) -> list[DueStep]:
+        """Return the steps that are due, and record Events for overdue ones. Call this regularly."""
+        before, self._watches, due = self._watches, {}, list[DueStep]()
         for deployment, replica_set, uid, released in self._groups():
             key = frozenset(pod.meta.uid for pod in released)
             watch = self._watches[key] = before.get(key) or _Watch(now)
             moves = [pod.move for pod in released if pod.move]
-            deadline = inf if all(move.deadline for move in moves) else watch.seen_at + durations.MOVE_TIMEOUT
+            latest = inf if all(move.deadline for move in moves) else watch.seen_at + durations.MOVE_TIMEOUT
             replicas = self._replicas(deployment, replica_set, uid, now)
-            if next_step(moves, replicas, deadline, now).step not in (MoveStep.EVICT, MoveStep.UNDO):
-                watch.report_at = inf
-            elif now < watch.report_at:
-                watch.report_at = min(watch.report_at, now + durations.UNFINISHED_MOVE_DELAY)
-            else:
+            if next_step(moves, replicas, latest, now).step not in (MoveStep.EVICT, MoveStep.UNDO):
+                watch.due_since = watch.report_at = inf
+                continue
+            if watch.due_since == inf:
+                watch.due_since, watch.report_at = now, now + durations.UNFINISHED_MOVE_DELAY
+            if key <= self._own.keys() or now >= watch.due_since + durations.FOREIGN_MOVE_DELAY:
+                budget = Allowance(self._state).obstacle(released)
+                due.append(
+                    DueStep(released, earliest_deadline(moves, latest), budget.meta.name if budget else "")
+                )
+            if now >= watch.report_at:
                 watch.report_at = now + durations.UNFINISHED_MOVE_REPEAT
-                notices += self._notices(deployment, released)
-        return notices
+                self._report(deployment, released)
+        return due
 
     def _groups(self) -> Iterator[tuple[Ref, Ref, str, list[Pod]]]:
         """Yield each ReplicaSet with released pods, as (Deployment, ReplicaSet, its UID, released pods)."""
@@ -79,13 +118,11 @@ class UnfinishedMoves:
             return Replicas(deployment, pods, len(pods))
         return Replicas(deployment, pods, view.replicas, view.min_ready)
 
-    def _notices(self, deployment: Ref, released: list[Pod]) -> Iterator[Notice]:
-        view = self._state.workload_objects.views.get(deployment)
+    def _report(self, deployment: Ref, released: list[Pod]) -> None:
         for pod in released:
             message = (
                 f"the move of pod {pod.meta.name} was not finished, so rollouts and scaling do not reach "
-                "this pod. Run `sharing-affinity rebalance` again, or delete the pod"
+                "this pod. Run `sharing-affinity rebalance`, or delete the pod"
             )
-            yield Notice(NoticeReason.MOVE_UNFINISHED, "Pod", *pod.key, message, pod.meta.uid)
-            if view is not None:
-                yield Notice(NoticeReason.MOVE_UNFINISHED, *deployment, message, view.meta.uid)
+            self._state.record_event(pod, NoticeReason.MOVE_UNFINISHED, message)
+            self._state.record_failure(deployment, NoticeReason.MOVE_UNFINISHED, message)

@@ -9,7 +9,8 @@
 5. No pod is evicted for a pod that gets a device in a moment anyway.
 6. A device is in back-off after a plan has failed there. So is a pod for which pods were evicted in vain:
    meanwhile that pod can only close devices.
-7. Unbound pods lose their devices first (:mod:`giving_way`). Then come evictions, and then closing.
+7. Unbound pods lose their devices first (:mod:`giving_way`). Then come moves without downtime
+   (:mod:`take_back`), then evictions, and then closing.
 
 A device's back-off lasts `Options.reopen_after`. That time doubles with each further failure, up to 16-fold.
 A restart of the operator forgets the failures.
@@ -145,7 +146,7 @@ class Admission:
             return None
         key = (place := heapq.heappop(self._order))[2]
         searches = self._queued.pop(key)  # after an error, the pod waits for its next refusal
-        if self.giving_way.delays_plan_for(key):
+        if self.giving_way.delays_plan_for(key) or state.awaits_moves(key):
             return Changes()
         try:
             proposal = self.attempt(key, now, partial(self._plan, searches))

@@ -9,7 +9,7 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from functools import partial
 from math import inf
@@ -17,11 +17,10 @@ from typing import NamedTuple, TypeVar
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
-from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.engine.evaluations import at_once, until_ready
 from sharing_affinity.engine.features.moves.baseline import has_host_data
 from sharing_affinity.engine.features.moves.destinations import Arrival, Destinations
-from sharing_affinity.engine.features.moves.overlap import deployment_of
+from sharing_affinity.engine.features.moves.side_by_side import Move, startable
 from sharing_affinity.engine.features.rebalancing.benefit import Benefit
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
 from sharing_affinity.engine.features.rebalancing.devices import Counts, Devices
@@ -29,23 +28,10 @@ from sharing_affinity.engine.features.rebalancing.room import Room
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.features.rebalancing.stays import Stays
 from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
 
 T = TypeVar("T")
-
-
-class Move(NamedTuple):
-    """A planned move of one pod.
-
-    ``separates``: the pod leaves a mixed device. ``overlaps``: the replacement starts before the pod ends.
-    """
-
-    pod: Pod
-    source: tuple[DeviceId, ...]
-    destination: Destination
-    separates: bool
-    overlaps: bool
-    keeps_node: bool = False
 
 
 class RebalancePlan(NamedTuple):
@@ -96,24 +82,12 @@ class Planner:
         """
         if not moves or not moves[0].overlaps:
             return list(moves[:1])
-        selected: list[Move] = []
-        begun: Counter[str] = Counter()
-        postponed: set[str] = set()
-        sources: set[DeviceId] = set()
-        with self._state.what_if() as world:
-            for move in moves:
-                owner, deployment = move.pod.owner_uid, deployment_of(self._state, move.pod)
-                may_surge = move.overlaps and deployment is not None and begun[owner] < deployment.max_surge
-                is_first = move.source == self._devices.held_by(move.pod)
-                is_free = is_first and owner not in postponed and sources.isdisjoint(move.destination.devices)
-                start = partial(self._candidates.destinations(move.pod).start_at, move.destination, world)
-                if (may_surge and is_free and self._evaluated(start)) or not selected:
-                    selected.append(move)
-                    begun[owner] += 1
-                else:
-                    postponed.add(owner)
-                sources.update(move.source)
-        return selected
+
+        def start(move: Move, world: WhatIf) -> bool:
+            start_at = self._candidates.destinations(move.pod).start_at
+            return self._evaluated(partial(start_at, move.destination, world)) or move is moves[0]
+
+        return startable(self._state, moves, start) or [moves[0]]
 
     def describe(self, released: Pod) -> Move:
         """Return the open move of a pod that an earlier run has released."""

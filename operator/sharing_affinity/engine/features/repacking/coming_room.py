@@ -2,43 +2,25 @@
 
 from __future__ import annotations
 
-from math import inf
-
 from sharing_affinity.api import Pod
-from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.engine.features.moves.rollouts import rolls_on
 from sharing_affinity.engine.features.preemption.holders import Holder, holders_of
 from sharing_affinity.engine.features.preemption.outcome import is_served_soon, without
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.workloads.reader import Replicas, Workloads
+from sharing_affinity.engine.workloads.reader import Workloads
 
 
 def is_room_coming(state: Handle, attempt: Attempt, workloads: Workloads, now: float) -> bool:
     """Check whether a pending pod will get room without moves. Raises `Abort` and `NotReady`."""
     pod = attempt.pod
-    if _rolls_on(state, workloads, pod, now):
+    if rolls_on(state, workloads, pod, now):
         return True
     return is_served_soon(state, pod, now) or any(
         (outcome := without(state, attempt, state.nodes[node], *leaving)) and not outcome.preempted.pods
         for node, leaving in _leaving(state, now).items()
         if node in state.nodes and attempt.fixed(state.nodes[node]) is None
     )
-
-
-def _rolls_on(state: Handle, workloads: Workloads, pod: Pod, now: float) -> bool:
-    """Check whether a rollout continues without this pending pod, by deleting it or another old pod."""
-    if (rollout := workloads.rollout(pod)) is None:
-        return False
-    if lacking := missing(state, rollout):
-        return lacking < 0
-    late = now - state.options.grace
-    is_held_up = any(not one.ready and (parse_time(one.started) or inf) < late for one in rollout.live)
-    return not is_held_up and workloads.is_old(pod)
-
-
-def missing(state: Handle, replicas: Replicas) -> int:
-    """Return how many of a workload's desired replicas have no devices yet. Negative: it has too many."""
-    return replicas.wanted - sum(bool(pod.node_name) or state.is_served(pod) for pod in replicas.live)
 
 
 def _leaving(state: Handle, now: float) -> dict[str, tuple[list[Holder], list[Pod]]]:

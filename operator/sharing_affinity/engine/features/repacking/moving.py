@@ -19,11 +19,12 @@ from typing import Final
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.moves.rollouts import missing
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.holders import live_victims
 from sharing_affinity.engine.features.preemption.outcome import Outcome
 from sharing_affinity.engine.features.preemption.supervisor import Execution
-from sharing_affinity.engine.features.repacking.coming_room import is_room_coming, missing
+from sharing_affinity.engine.features.repacking.coming_room import is_room_coming
 from sharing_affinity.engine.features.repacking.phases import Phase
 from sharing_affinity.engine.features.repacking.plans import RepackPlan
 from sharing_affinity.engine.features.repacking.repacker import Repacker

@@ -1,7 +1,8 @@
 """Selects the replicas on one node that move away, so that an unschedulable pod gets their devices.
 
-A moved pod is evicted only if its replacement has room elsewhere. So priorities do not count, and the fewest
-moves win. :mod:`victims` compares the nodes.
+A moved pod is evicted only if its replacement has room elsewhere. So the fewest moves win. But its
+workload lacks a replica meanwhile, so no pod is evicted for a pod of lower priority.
+ :mod:`victims` compares the nodes.
 """
 
 from __future__ import annotations
@@ -50,6 +51,8 @@ class RepackPlanner(Planner):
             moving = {mover.pod.key: mover for device in devices for mover in movers[device]}
             pods = [mover.pod for mover in moving.values()]
             if not pods or Cost(moved_pods=len(pods)) >= bound or not repacker.is_allowed(pods):
+                continue
+            if any(pod.priority > self._pod.priority for pod in pods):
                 continue
             if not self._needs_help(node):
                 return None

@@ -26,9 +26,9 @@ from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.api.stored.plans import StoredPlan
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.moves.baseline import Redundancy, has_host_data
+from sharing_affinity.engine.features.moves.rollouts import missing
 from sharing_affinity.engine.features.preemption.plans import NEVER, Plan, Plans, device_names
 from sharing_affinity.engine.features.repacking import phases
-from sharing_affinity.engine.features.repacking.coming_room import missing
 from sharing_affinity.engine.features.repacking.past_moves import PastMoves
 from sharing_affinity.engine.features.repacking.phases import Phase
 from sharing_affinity.engine.handle import Handle

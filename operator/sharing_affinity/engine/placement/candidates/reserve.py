@@ -70,6 +70,17 @@ def usable_devices(state: ClusterState, fit: NodeFit, spec: RequestSpec, where: 
     return _without_unusable(where, spec, _excluding(state, fit))
 
 
+def lent_devices(state: ClusterState, fit: NodeFit, where: NodeIndex) -> int:
+    """Count the devices of a request that are in use, but only by pods that can be moved away."""
+    count, barred = 0, set(_excluding(state, fit))
+    for feature in state.features:
+        for pool, lent in feature.lent_devices().items():
+            place = where.places.get(pool)
+            if place is not None and place.node not in barred:
+                count += min(lent, place.devices - place.clean_devices)
+    return count
+
+
 def _excluding(state: ClusterState, fit: NodeFit) -> Iterator[str]:
     """Iterate over the nodes that a pod could not use even if they were empty."""
     groups, pod = state.surroundings.census.groups, fit.pod

@@ -7,9 +7,12 @@ siblings. Some devices count as more used than they are:
    fills a device, the next such claim. It begins when a fifth of the devices is idle, or the share
    --clean-reserve if that is less. A pod then joins one claim, two claims at a ninth, and so on. For new
    values, the last idle device comes after all others. While more are idle, a pod takes as many as it needs.
+   A pod that can be moved later keeps no reserve, and a device with only such pods counts as idle.
 2. Idle devices come last if the namespace is near its lock limit (:mod:`thrift`).
 3. The devices that pending pods need come after these (:mod:`lookahead`).
 4. A node that is about to be removed comes after all others.
+
+During a rolling update, the workload's old pods hardly count, because they will soon be gone.
 
 Rule 1 is tuned by `bench trace crowding`. With a fixed reserve, either more pods wait or they get less GPU
 time. It counts devices and not claims, so pods that were packed before do not stop others from spreading.
@@ -17,7 +20,7 @@ time. It counts devices and not claims, so pods that were packed before do not s
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 from operator import itemgetter
 from typing import Final
@@ -31,14 +34,17 @@ from sharing_affinity.api.core.nodes import REMOVAL_MARKS
 from sharing_affinity.api.extractors import LabelExtractor
 from sharing_affinity.engine.placement.candidates.node_lists import Fitting, Tier
 from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply
-from sharing_affinity.engine.placement.candidates.reserve import usable_devices
+from sharing_affinity.engine.placement.candidates.reserve import lent_devices, usable_devices
 from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.placement.ranking.old_pods import old_pods_by_node
 from sharing_affinity.engine.state.devices.node_index import with_preferred
 
 _IN_USE_PER_IDLE: Final = 4
 """With this many devices in use for each idle one, an idle device counts as one claim."""
 _REPLICA: Final = 1 / 64
 """The penalty for a device with a replica of the same workload. It only breaks ties in the claim count."""
+_OLD_POD: Final = 1 / 32
+"""How much of a claim an old pod of the workload counts as, during a rolling update."""
 _LAST: Final = 1 << 16
 """A penalty that ranks a device last. It exceeds the number of claims on all devices of a pod."""
 _KEPT: Final = 2 * _LAST
@@ -71,6 +77,7 @@ class LeastUsed:
             for one in self._holding
         }
         self._in_use: dict[tuple[int, str], list[tuple[Use, Tier]]] = {}
+        self._old_pods = old_pods_by_node(self._state, attempt.pod)
         self._released = {name for one in self._state.features for name in one.released_nodes()}
 
     def in_use(self, supply: Supply) -> list[tuple[Use, Tier]]:
@@ -98,6 +105,8 @@ class LeastUsed:
             joined = None
             if name in supply.packed:
                 joined = next((use for use, tier in self.in_use(supply) if name in tier), None)
+                if joined is not None and name in self._old_pods:
+                    joined = joined[0], max(_OLD_POD, joined[1] - len(self._old_pods[name]))
             spare = bool(supply.preferred_keys) and self._attempt.spare
             idle = device_use.of_idle(idle_claims, supply.preferred_keys, spare=spare)
             if joined is None or (is_open and idle < joined):
@@ -114,6 +123,10 @@ class LeastUsed:
         if solution is None or not self.is_leaving(node):
             return solution
         return solution._replace(use=(solution.use[0], solution.use[1] + _LEAVING))
+
+    def nodes_of_old_pods(self) -> Iterable[str]:
+        """Name the nodes whose devices the index takes for more used than they will be after a rollout."""
+        return self._old_pods
 
     def is_leaving(self, node: Node) -> bool:
         return node.meta.name in self._released or any(taint.key in REMOVAL_MARKS for taint in node.taints)
@@ -144,10 +157,12 @@ class LeastUsed:
         if not (for_values or any(tally.filled for tally in where.tallies.values())):
             return 0
         devices, clean = usable_devices(self._state, self._attempt, supply.way.spec, where)
-        if clean <= for_values:
-            return _LAST
-        claims = (devices - clean) / (_IN_USE_PER_IDLE * clean)
-        return claims if claims >= 1 and clean <= share * devices else 0
+        if not _claims_of_idle(devices, clean, share, for_values=for_values):
+            return 0
+        if any(feature.can_move(self._attempt.pod) for feature in self._state.features):
+            return 0
+        clean = min(devices, clean + lent_devices(self._state, self._attempt, where))
+        return _claims_of_idle(devices, clean, share, for_values=for_values)
 
     def _values_may_differ(self, supply: Supply) -> bool:
         """Check whether the request or an allocated claim has a key value other than the key's default.
@@ -176,6 +191,10 @@ class LeastUsed:
         if owner:
             pods = state.usage.load(node.meta.name).pods.values()
             further = {one: _REPLICA for pod in pods if pod.owner == owner for one in state.devices_of(pod)}
+        for pod in self._old_pods.get(node.meta.name, ()):
+            for device in state.devices_of(pod):
+                if device[0] in state.spreading:
+                    further[device] = further.get(device, 0) + _OLD_POD - 1
         if kept:
             for device in filter(kept, self._attempt.matching_devices(node)):
                 further[device] = _KEPT if state.ledger.occupancy(device).holds else 2 * _KEPT
@@ -204,6 +223,14 @@ class LeastUsed:
                         tier = Tier([Fitting(nodes, way.spec.capacity)], choice.only)
                         tier.sieve = choice.sieve
                         yield (missed, count), tier
+
+
+def _claims_of_idle(devices: int, idle: int, share: float, *, for_values: bool) -> float:
+    """Return how many claims an idle device counts as, if ``idle`` of all ``devices`` are idle (rule 1)."""
+    if idle <= for_values:
+        return _LAST
+    claims = (devices - idle) / (_IN_USE_PER_IDLE * idle)
+    return claims if claims >= 1 and idle <= share * devices else 0
 
 
 def _clean(supply: Supply, node: str) -> int:

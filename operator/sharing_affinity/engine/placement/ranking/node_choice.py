@@ -7,7 +7,8 @@
 Four rules repeat the choice with fewer nodes or devices, and so count more than the rank. A node that is not
 ready comes last. A device on which pods fail to start is avoided (:mod:`avoidance`). A namespace near its
 limit of devices stays on the devices that it already uses (:mod:`thrift`). A pod that spreads over devices
-leaves room for pending pods (:mod:`lookahead`).
+leaves room for pending pods (:mod:`lookahead`), and packs while one needs a clean device
+(:mod:`waiting_pods`).
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/scheduler/schedule_one.go
 """
 
@@ -27,6 +28,7 @@ from sharing_affinity.engine.placement.ranking.least_used import least_used_of, 
 from sharing_affinity.engine.placement.ranking.lookahead import leaving_room
 from sharing_affinity.engine.placement.ranking.sample import ALL_NODES
 from sharing_affinity.engine.placement.ranking.thrift import best_within_limit, is_affordable
+from sharing_affinity.engine.placement.ranking.waiting_pods import waiting_for_devices_of
 from sharing_affinity.nodes.preemption import Victims
 
 
@@ -38,6 +40,9 @@ def best_fitting(attempt: Attempt, choice: Choice) -> Winner | None:
 def _leaving_room(attempt: Attempt, choice: Choice, first: Winner | None) -> Winner | None:
     if first is None or not spreads(attempt, choice):
         return first
+    if not first.victims and (waiting := waiting_for_devices_of(attempt, first)):
+        packed = _best_live(attempt.packing(), choice)
+        first = packed._replace(spared=waiting) if packed else first
     return leaving_room(attempt, first, lambda *given: _best_live(*given) or _best_preempting(*given))
 
 

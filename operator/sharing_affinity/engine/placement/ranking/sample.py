@@ -164,6 +164,8 @@ class Sample:
         areas = self._areas() if scorer.has_preferences or self._pod.spread else []
         found: list[Node] = []
         joins = False
+        if self._least_used is not None:
+            found += self._take(self._least_used.nodes_of_old_pods(), _SOME)
         for tier, way, supply in tiers:
             for names in liked:
                 found += self._take(filter(tier.__contains__, names), _SOME)

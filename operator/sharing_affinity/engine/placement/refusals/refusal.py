@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import suppress
+from itertools import islice
 from typing import Final
 
 from sharing_affinity.affinity.extraction import Extracted
+from sharing_affinity.allocator import Abort, NodeError
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints
@@ -19,6 +22,9 @@ from sharing_affinity.nodes import namespaces_around
 
 MANY_NODES: Final = 64
 """With more full nodes than this, a refused pod is requeued when any node gets room, not only these."""
+_HELD: Final = (Cause.LOCKED, Cause.UNKNOWN_LOCK, Cause.NO_CAPACITY, Cause.IN_USE, Cause.KEPT_OUT)
+_EMPTIED_NODES: Final = 8
+"""The most nodes on which a refused pod is tried as if they were empty."""
 
 
 def diagnose(attempt: Attempt, choice: Choice, detail: int) -> Diagnosis:
@@ -59,6 +65,18 @@ def diagnose(attempt: Attempt, choice: Choice, detail: int) -> Diagnosis:
     if none > 0:
         rest[Cause.NO_DEVICE()] = none
     return Diagnosis(tuple(verdicts[name] for name in sorted(verdicts)), len(nodes), tuple(rest.items()))
+
+
+def needs_clean_device(attempt: Attempt, choice: Choice, diagnosis: Diagnosis) -> bool:
+    """Check whether a refused pod would start on some node, if no other pod held its devices."""
+    if choice.only_joins:
+        return False
+    held = (one for one in diagnosis.nodes if any(device.reason.cause in _HELD for device in one.devices))
+    for verdict in islice(held, _EMPTIED_NODES):
+        with suppress(Abort, NodeError):
+            if attempt.fits_if_empty(attempt.state.nodes[verdict.node], search=True):
+                return True
+    return False
 
 
 def _nothing_to_join(attempt: Attempt) -> Finding:

@@ -116,7 +116,9 @@ def _is_shortage(answer: Unplaced | NotServed) -> bool:
 
 
 def _awaits_repacking(state: Handle, helps: Helps | None, keys: Collection[PodKey]) -> bool:
-    """Whether repacking serves one of these equal pods, or has not been tried for any."""
+    """Check whether moves serve one of these equal pods, or have not been tried for any."""
+    if state.awaits_moves(next(iter(keys))):
+        return True
     if helps is None or state.pods[next(iter(keys))].group:
         return False
     return {helps.get(key) for key in keys} - {None} != {False}

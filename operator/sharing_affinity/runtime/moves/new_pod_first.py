@@ -1,6 +1,6 @@
 """Carries out the steps of moves whose new pod starts first (`engine/features/moves/steps.py`).
 
-All that a step needs is read from the cluster, so two runs can work on one move. The functions raise
+All that a step needs is read from the cluster, so two processes can work on one move. The functions raise
 `FailedError`, after which the caller has to `undo`.
 """
 
@@ -15,8 +15,11 @@ from sharing_affinity.api.apps.controllers import TEMPLATE_HASH
 from sharing_affinity.api.core.replicas import DELETION_COST
 from sharing_affinity.api.stored import moves
 from sharing_affinity.api.stored.moves import Destination, OpenMove
-from sharing_affinity.commands.explain.claim_creation import EVENTS, listed
-from sharing_affinity.commands.rebalance.owner import (
+from sharing_affinity.engine.features.moves import steps
+from sharing_affinity.engine.features.moves.steps import MoveStep
+from sharing_affinity.kube.errors import THROTTLED, ApiError
+from sharing_affinity.runtime.moves.owner import (
+    OVER_QUOTA,
     SCHEDULING,
     STALE,
     ChangedError,
@@ -26,11 +29,7 @@ from sharing_affinity.commands.rebalance.owner import (
     polls,
     refusal,
 )
-from sharing_affinity.engine.features.moves import steps
-from sharing_affinity.engine.features.moves.steps import MoveStep
-from sharing_affinity.kube.errors import THROTTLED, ApiError
 
-_QUOTA: Final = "exceeded quota"
 _LOWEST_COST: Final = -(1 << 31)
 _SCALE_DOWN: Final = 15.0
 """Seconds to wait for a ReplicaSet to delete a surplus pod."""
@@ -79,7 +78,9 @@ async def until_placed(owner: Owner, old: Pod) -> Pod:
         due = steps.next_step([move], status.replicas, inf, owner.now)
         if due.lacks_quota:
             raise OverQuotaError(due.reason)
-        if _QUOTA in status.failure or await _claims_lack_quota(owner, steps.new_pods(move, status.replicas)):
+        if OVER_QUOTA in status.failure or await owner.claims_lack_quota(
+            steps.new_pods(move, status.replicas)
+        ):
             raise OverQuotaError("a ResourceQuota allows no further pod")
         problem = status.failure
         if due.step is MoveStep.UNDO:
@@ -181,18 +182,6 @@ async def _status(owner: Owner, olds: Collection[Pod]) -> Status:
     if _among(status.replicas.live, olds):
         raise ChangedError("another run has undone the move")
     return status
-
-
-async def _claims_lack_quota(owner: Owner, new: Collection[Pod]) -> bool:
-    """Check whether a quota refuses the claim of a new pod. Only an Event says so."""
-    for pod in new:
-        if not all(entry.claim or entry.not_needed for entry in pod.claims):
-            events = await listed(
-                owner.client, EVENTS, pod.meta.namespace, f"involvedObject.uid={pod.meta.uid}"
-            )
-            if any(_QUOTA in event.get("message", "") for event in events or ()):
-                return True
-    return False
 
 
 def _move_of(released: Pod) -> OpenMove:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import datetime
 import uuid
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Collection
 from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote
@@ -19,17 +19,17 @@ from sharing_affinity.api.apps.controllers import (
     parse_controller,
     workload_of,
 )
+from sharing_affinity.api.parsing.raw_objects import valid
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored import moves
 from sharing_affinity.engine.workloads.open_moves import deployment_of_released
 from sharing_affinity.engine.workloads.reader import Replicas
 from sharing_affinity.kube import events, snapshot, workloads
 from sharing_affinity.kube.client import MERGE_PATCH, Client
-from sharing_affinity.kube.errors import ApiError
+from sharing_affinity.kube.errors import ApiError, unless_forbidden
 from sharing_affinity.kube.evictions import DRY_RUN, eviction
-from sharing_affinity.kube.kinds import CLAIMS, PODS
+from sharing_affinity.kube.kinds import CLAIMS, CORE_EVENTS, PODS
 from sharing_affinity.process.clock import micro_time
-from sharing_affinity.simulator.workloads.workload import valid
 
 JSON = dict[str, Any]
 
@@ -37,6 +37,7 @@ SCHEDULING: Final = 60.0
 """Seconds in which a new pod has to get its node. They outlast a failover of the operator."""
 STALE: Final = (404, 409)
 """The HTTP statuses of a write to a pod that was changed or deleted after it was read."""
+OVER_QUOTA: Final = "exceeded quota"
 
 
 class FailedError(Exception):
@@ -65,7 +66,7 @@ async def polls(seconds: float) -> AsyncIterator[None]:
 
 
 async def released_pods(client: Client, namespace: str = "") -> list[Pod]:
-    """List the pods that ``rebalance`` has released from a ReplicaSet, and not evicted or restored."""
+    """List the pods that were released from a ReplicaSet, and not evicted or restored."""
     return [pod for pod in await _list_pods(client, namespace, moves.LABEL) if pod.move is not None]
 
 
@@ -114,7 +115,7 @@ class Owner:
 
     async def status(self) -> Status:
         every = await released_pods(self.client, self.controller.namespace)
-        released = [pod for pod in every if Owner.of(self.client, pod) == self]
+        released = [pod for pod in every if self.of(self.client, pod) == self]
         raw = await self._get(self.controller)
         view = next(valid(parse_controller, [raw]), None) if raw else None
         if raw is None or view is None or view.meta.uid != self.uid:
@@ -152,6 +153,16 @@ class Owner:
                 if claim.allocation is not None and pod.meta.uid in claim.reserved_for:
                     devices.update((one.driver, one.pool, one.device) for one in claim.allocation.results)
         return devices
+
+    async def claims_lack_quota(self, new: Collection[Pod]) -> bool:
+        """Check whether a quota refuses the claim of a new pod. Only an Event says so."""
+        for pod in new:
+            if not all(entry.claim or entry.not_needed for entry in pod.claims):
+                kind, about = replace(CORE_EVENTS, within=pod.key[0]), f"involvedObject.uid={pod.meta.uid}"
+                found = await unless_forbidden(snapshot.read(self.client, [kind], about))
+                if any(OVER_QUOTA in event.get("message", "") for event in found or ()):
+                    return True
+        return False
 
     async def until_gone(self, pod: Pod) -> None:
         """Wait until a terminating pod is gone and has left its devices, which later moves may need."""

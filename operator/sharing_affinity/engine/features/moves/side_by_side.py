@@ -1,0 +1,55 @@
+"""Selects the planned moves that can run at the same time."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable
+from typing import Final, NamedTuple
+
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.api import Pod
+from sharing_affinity.api.stored.moves import Destination
+from sharing_affinity.engine.features.moves.overlap import deployment_of
+from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.state.what_if import WhatIf
+
+AT_ONCE: Final = 25
+"""The maximum number of replacement pods that start at the same time."""
+
+
+class Move(NamedTuple):
+    """A planned move of one pod.
+
+    ``separates``: the pod leaves a mixed device. ``overlaps``: the replacement starts before the pod ends.
+    """
+
+    pod: Pod
+    source: tuple[DeviceId, ...]
+    destination: Destination
+    separates: bool
+    overlaps: bool
+    keeps_node: bool = False
+
+
+def startable(state: Handle, moves: Iterable[Move], start: Callable[[Move, WhatIf], bool]) -> list[Move]:
+    """Return the moves that need no room which another move frees. They keep their order within a workload.
+
+    ``start`` simulates that the replacement of a move starts, and returns whether it fits.
+    """
+    selected: list[Move] = []
+    begun: Counter[str] = Counter()
+    postponed: set[str] = set()
+    sources: set[DeviceId] = set()
+    with state.what_if() as world:
+        for move in moves:
+            owner, deployment = move.pod.owner_uid, deployment_of(state, move.pod)
+            may_surge = move.overlaps and deployment is not None and begun[owner] < deployment.max_surge
+            is_first = set(move.source) <= set(state.devices_of(move.pod))
+            is_free = is_first and owner not in postponed and sources.isdisjoint(move.destination.devices)
+            if may_surge and is_free and start(move, world):
+                selected.append(move)
+                begun[owner] += 1
+            else:
+                postponed.add(owner)
+            sources.update(move.source)
+    return selected

@@ -1,0 +1,302 @@
+"""Connects the taking back of devices to the engine, and decides when a new plan is made.
+
+A plan is made when a new kind of pod is refused, and regularly while pods wait. The caller takes its moves
+(`take_moves`), begins them, and says when it is done (`end_round`). No plan is made in between.
+
+Moves harm nobody, so they come first. A pod causes no eviction and no new node until a plan has been made for
+it, and none while pods move for it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from dataclasses import replace
+from enum import Enum, auto
+from math import inf
+from typing import Final
+
+from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api.apps.controllers import workload_of
+from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.keys import some
+from sharing_affinity.api.reasons import NoticeReason
+from sharing_affinity.engine import durations, hints
+from sharing_affinity.engine.evaluations import Steps, coarser
+from sharing_affinity.engine.extension_points import Feature
+from sharing_affinity.engine.features.moves.movers import Movers
+from sharing_affinity.engine.features.moves.side_by_side import Move
+from sharing_affinity.engine.features.take_back.emptying import Emptying
+from sharing_affinity.engine.features.take_back.lent_devices import LentDevices
+from sharing_affinity.engine.features.take_back.limits import Limits
+from sharing_affinity.engine.features.take_back.planner import Group, Planner, TakeBackPlan
+from sharing_affinity.engine.features.take_back.survey import Survey, survey_steps
+from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.state.devices.device_index import NotReady
+from sharing_affinity.engine.types import Changes, LockPreemption, PodKey, PoolId, Reason, Unplaced
+
+_GROUPS: Final = 64
+"""The most groups of equal pending pods in one plan. If there are more, they take turns."""
+_SURVEY_STEP: Final = 100
+
+
+class _Outlook(Enum):
+    """What the last plan means for a group of equal pending pods."""
+
+    NOT_PLANNED = auto()
+    MOVES = auto()
+    POSTPONED = auto()
+    NO_MOVES = auto()
+    PINNED = auto()
+    """A device could be emptied, but its pods cannot move."""
+
+
+_HOPEFUL: Final = (_Outlook.NOT_PLANNED, _Outlook.MOVES, _Outlook.POSTPONED)
+
+
+class TakeBack(Feature):
+    def __init__(self, state: Handle) -> None:
+        self._state, self._lent, self.limits = state, LentDevices(state), Limits(state)
+        self._outlooks: dict[Hashable, _Outlook] = {}
+        self._emptyings: list[Emptying] = []
+        self._moves: list[tuple[Move, Pod]] = []
+        self._is_round_open = False
+        """Whether the caller has yet to begin the moves of the last plan."""
+        self._planned_at = self._due_at = -inf
+        self._planning: Steps[None] | None = None
+        self._is_awaiting = False
+        """Whether the plan that is being made waits for reads or CEL evaluations."""
+        self._offset = 0
+        self._now = -inf
+        """The time of the present step of planning."""
+
+    @property
+    def is_active(self) -> bool:
+        """Whether any driver's pods may be moved."""
+        options = self._state.options
+        return options.move_pods and (options.repack or bool(self._state.spreading and options.scoring))
+
+    @property
+    def has_work(self) -> bool:
+        """Whether a plan may have moves soon."""
+        return any(outlook in _HOPEFUL for outlook in self._outlooks.values())
+
+    # --- which pods can move ---
+
+    def can_move(self, pod: Pod) -> bool:
+        return self._lent.can_move(pod)
+
+    def lent_devices(self) -> Mapping[PoolId, int]:
+        return self._lent.by_pool()
+
+    def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
+        if self.is_active:
+            self._lent.follow(before, pod, now)
+        else:
+            self._lent.forget_all()
+
+    def claim_releasing(self, claim: Claim, now: float) -> None:
+        self._lent.changed_devices(self._state.ledger.devices_of(claim.meta.uid))
+
+    def new_leader(self, now: float) -> None:
+        self._lent.forget_all()
+        self._planning, self._due_at = None, -inf
+        self._moves, self._is_round_open = [], False
+
+    # --- the pending pods ---
+
+    def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
+        if not self._outlooks:
+            return refusal
+        return replace(refusal, outlook=self._finding(pod, refusal) or refusal.outlook)
+
+    def post_filter(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
+        if not (self.is_active and self._may_get_moves(pod)):
+            return refusal
+        like = self._state.likeness(pod.key)
+        if like not in self._outlooks:
+            self._outlooks[like] = _Outlook.NOT_PLANNED
+            # In a simulation, time stands still.
+            pause = durations.TAKE_BACK_PAUSE if now > self._planned_at else 0.0
+            self._due_at = min(self._due_at, self._planned_at + pause)
+        return replace(self.describe(pod, refusal, now), hints=refusal.hints | {hints.moves_planned(like)})
+
+    def _may_get_moves(self, pod: Pod) -> bool:
+        state = self._state
+        is_replacement = bool(state.workload_objects.open_moves.released_beside(pod))
+        return not (pod.group or pod.node_name or is_replacement or state.reservations.awaits_victims(pod))
+
+    def _finding(self, pod: Pod, refusal: Unplaced) -> Finding | None:
+        like = self._state.likeness(pod.key)
+        outlook = self._outlooks.get(like)
+        if outlook in (_Outlook.MOVES, _Outlook.POSTPONED):
+            return Cause.PODS_MOVE()
+        may_evict = self._state.options.lock_preemption == LockPreemption.EVICT
+        if outlook is _Outlook.PINNED and refusal.needs_clean_device and not (may_evict or refusal.outlook):
+            return Cause.PODS_CANNOT_MOVE()
+        return None
+
+    def moves_pods_for(self, key: PodKey) -> bool:
+        return bool(self._outlooks) and self._outlooks.get(self._state.likeness(key)) in _HOPEFUL
+
+    def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
+        return any(self.moves_pods_for(pod.key) for pod in pods)
+
+    def advice(self, key: PodKey) -> Finding | None:
+        """Name the pods that move for a pending pod and its equals. Only commands may show other tenants."""
+        emptyings = [one for one in self._emptyings if key in one.waiting]
+        if not emptyings:
+            return None
+        pods = ["/".join(pod.key) for one in emptyings for pod in one.leaving]
+        devices = ["/".join(device[1:]) for one in emptyings for device in one.devices]
+        return Cause.THESE_PODS_MOVE(pods=some(pods), devices=some(devices))
+
+    def assumed(self, pod: Pod, now: float) -> None:
+        if not self.is_active:
+            return
+        self._lent.changed(pod)
+        for emptying in list(self._emptyings):
+            if pod.key in emptying.waiting and not set(self._state.devices_of(pod)).isdisjoint(
+                emptying.devices
+            ):
+                self._open(emptying)
+
+    # --- planning ---
+
+    def is_busy(self) -> bool:
+        return self._planning is not None or _Outlook.NOT_PLANNED in self._outlooks.values()
+
+    def plan_again(self) -> None:
+        """Make the next plan without a pause. For simulations, in which time stands still."""
+        self._due_at = -inf
+
+    def spare_time(self, now: float, more: Callable[[], bool]) -> None:
+        self._now = now
+        if self._planning is None:
+            if not self._outlooks or self._is_round_open or now < self._due_at:
+                return
+            self._planning = self._plan_in_steps()
+        # After an error, the pods get other help, and the next plan is made after the usual pause.
+        planning, self._planning, self._is_awaiting = self._planning, None, False
+        try:
+            while more() and not self._is_awaiting:
+                next(planning)
+        except StopIteration:
+            return
+        except Exception:
+            self._end_plan(dict.fromkeys(self._outlooks, _Outlook.NO_MOVES))
+            raise
+        self._planning = planning
+
+    def _plan_in_steps(self) -> Steps[None]:
+        state, began = self._state, self._now
+        survey = Survey()
+        if self._groups() and "PodDisruptionBudget" not in state.population.storage.unseen:
+            survey = yield from coarser(survey_steps(state, self._lent.can_start_first), _SURVEY_STEP)
+        while True:
+            movers = Movers(state, self._now, began - durations.WORKLOAD_READ_FRESH)
+            revision, groups = state.workload_objects.revision, self._groups()
+            try:
+                plan = self._plan(movers, survey, groups)
+            except NotReady:
+                self._is_awaiting = True
+                yield
+                continue
+            limit = began + durations.REPACK_READ_LIMIT
+            if not movers.workloads.awaited or self._now >= limit:
+                self._apply(plan, survey, groups)
+                return
+            while revision == state.workload_objects.revision and self._now < limit:
+                self._is_awaiting = True
+                yield
+
+    def _groups(self) -> list[Group]:
+        """List the groups of equal pods that no node has room for, in the order of the queue."""
+        state, groups = self._state, []
+        if not self.is_active:
+            return []
+        for answer, keys, _ in state.pending.refused():
+            if answer.reason is Reason.NO_NODE and answer.finding is None:
+                pods = sorted((state.pods[key] for key in keys), key=_queue_order)
+                if pods and self._may_get_moves(pods[0]):
+                    groups.append(Group(state.likeness(pods[0].key), pods))
+        return sorted(groups, key=lambda group: _queue_order(group.pods[0]))
+
+    def _plan(self, movers: Movers, survey: Survey, groups: Sequence[Group]) -> TakeBackPlan:
+        state, released = self._state, self._state.workload_objects.open_moves.released
+        waiting = {group.like: group.pods for group in groups}
+        going_on = [
+            one
+            for one in self._emptyings
+            if one.like in waiting and not released.keys().isdisjoint(one.workloads)
+        ]
+        for emptying in going_on:
+            emptying.waiting = {pod.key for pod in waiting[emptying.like]}
+        if not (survey.sources or released or self._emptyings):
+            return TakeBackPlan()
+        if not state.knows_locks():
+            raise NotReady(())
+        self.limits.expire(self._now)
+        exhausted = self.limits.exhausted_namespaces()
+        groups = [group for group in groups if group.pods[0].meta.namespace not in exhausted]
+        start = self._offset % len(groups) if len(groups) > _GROUPS else 0
+        plan = Planner(state, movers, survey, self.limits, going_on).plan(
+            [*groups[start:], *groups[:start]][:_GROUPS]
+        )
+        plan.emptyings += going_on
+        return plan
+
+    def _apply(self, plan: TakeBackPlan, survey: Survey, groups: Sequence[Group]) -> None:
+        state, before = self._state, list(self._emptyings)
+        for emptying in plan.emptyings:
+            if emptying not in before:
+                self._emptyings.append(emptying)
+                state.reservations.add(emptying)
+        for emptying in before:
+            if emptying not in plan.emptyings:
+                self._open(emptying)
+        outlooks = {}
+        for group in groups:
+            if any(one.like == group.like for one in plan.emptyings):
+                outlooks[group.like] = _Outlook.MOVES
+            elif group.like in plan.postponed:
+                outlooks[group.like] = _Outlook.POSTPONED
+            else:
+                outlooks[group.like] = _Outlook.PINNED if survey.pinned else _Outlook.NO_MOVES
+        self._moves, self._is_round_open = plan.moves, bool(plan.moves)
+        self._offset += _GROUPS
+        self._end_plan(outlooks)
+
+    def _end_plan(self, outlooks: dict[Hashable, _Outlook]) -> None:
+        """Store the outlooks of a plan, and requeue the pods whose outlook has changed."""
+        changed = [like for like, outlook in outlooks.items() if self._outlooks.get(like) is not outlook]
+        self._outlooks, self._planned_at = outlooks, self._now
+        self._due_at = self._now + (durations.TAKE_BACK_PAUSE if self.has_work else durations.TAKE_BACK_RETRY)
+        self._state.note(Changes(frozenset(map(hints.moves_planned, changed))))
+
+    def _open(self, emptying: Emptying) -> None:
+        self._emptyings.remove(emptying)
+        self._state.reservations.remove(emptying)
+        self._state.note(Changes(self._state.freed(emptying.devices)))
+
+    # --- for the caller that moves the pods ---
+
+    def take_moves(self) -> list[tuple[Move, Pod]]:
+        """Return the moves to begin, in order, each with the pending pod that it serves."""
+        moves, self._moves = self._moves, []
+        return moves
+
+    def note_begun(self, move: Move, waiting: Pod, now: float) -> None:
+        """Record that a move has begun, and tell the owner of the moved pod why."""
+        self.limits.note_begun(move.pod, move.source, waiting, now)
+        if workload := workload_of(move.pod):
+            devices = ", ".join("/".join(device[1:]) for device in move.source)
+            message = f"pod {move.pod.meta.name} is replaced, to free {devices} for a waiting pod"
+            self._state.record_progress(workload, NoticeReason.MOVING_POD, message)
+
+    def end_round(self) -> None:
+        """Allow the next plan, because the moves of `take_moves` have begun or were given up."""
+        self._is_round_open = False
+
+
+def _queue_order(pod: Pod) -> tuple[int, str, PodKey]:
+    return -pod.priority, pod.meta.created, pod.key

@@ -1,0 +1,46 @@
+"""Finds the pods that will soon leave their devices anyway. No further pod is moved for that room."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+from math import inf
+
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.api import Pod
+from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.take_back.emptying import Emptying
+from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.state.what_if import WhatIf
+
+
+def take_away_leaving(
+    state: Handle, world: WhatIf, emptyings: Iterable[Emptying], now: float
+) -> dict[DeviceId, list[Pod]]:
+    """Simulate that these pods have left. Returns the released pods among them, by device."""
+    leaving = {pod.key: pod for pod in map(state.pods.__getitem__, state.terminating)}
+    leaving = {key: pod for key, pod in leaving.items() if _ends_soon(state, pod, now)}
+    released: dict[DeviceId, list[Pod]] = defaultdict(list)
+    for pods in state.workload_objects.open_moves.released.values():
+        for pod in pods.values():
+            # A tenant can store a move too, and give it any deadline.
+            if pod.move is not None and pod.move.deadline <= now + 2 * durations.MOVE_TIMEOUT:
+                leaving[pod.key] = pod
+                for device in state.devices_of(pod):
+                    released[device].append(pod)
+    for emptying in emptyings:
+        leaving |= {pod.key: state.pods[pod.key] for pod in emptying.leaving if pod.key in state.pods}
+    for pod in leaving.values():
+        world.leave(*state.mover_of(pod))
+    for claim in [state.claims[key] for key in state.idle]:
+        if claim.owner_pod and not state.live_pods(claim):
+            world.hold(claim.meta.uid, ())
+    return released
+
+
+def _ends_soon(state: Handle, pod: Pod, now: float) -> bool:
+    if not (pod.claims and pod.meta.deleting) or state.is_stuck(pod, now):
+        return False
+    was_moved = pod.owner.startswith("Deployment/")
+    return was_moved or (parse_time(pod.meta.deletion_time) or inf) <= now + state.options.reopen_after

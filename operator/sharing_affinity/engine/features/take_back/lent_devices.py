@@ -1,0 +1,115 @@
+"""Predicts which pods the operator could move later, and counts the devices that hold only such pods.
+
+The prediction has to be quick, because it is part of a placement. So it leaves out what changes by itself,
+such as a rollout. A Deployment that is not read yet is taken to have the default strategy.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from math import inf
+
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.api import Pod
+from sharing_affinity.api.apps.controllers import Controller, Ref, workload_of
+from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.moves import overlap
+from sharing_affinity.engine.features.moves.baseline import has_host_data
+from sharing_affinity.engine.features.moves.movers import lasting_objection
+from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.types import PoolId
+
+
+class LentDevices:
+    """Tracks the *lent* devices: those whose pods can all move without downtime."""
+
+    def __init__(self, state: Handle) -> None:
+        self._state = state
+        self._lent: set[DeviceId] = set()
+        self._by_pool: Counter[PoolId] = Counter()
+        self._outdated: set[DeviceId] | None = None
+        """The devices to judge again. None: all devices."""
+        self._surges: dict[Ref, bool] = {}
+        """Whether each Deployment can start a further pod. This outlasts the cached Deployment."""
+        self._unread: set[Ref] = set()
+
+    def can_start_first(self, pod: Pod) -> bool:
+        """Check whether the replacement of a pod could start before the pod ends."""
+        state, workload = self._state, workload_of(pod)
+        if workload is None or workload.kind != "Deployment" or lasting_objection(pod):
+            return False
+        budgets = state.budgets.guarding(pod)
+        if len(budgets) > 1 or any(budget.allows_none for budget in budgets):
+            return False
+        return not overlap.downtime_of_pod(state, pod) and self._can_surge(workload)
+
+    def can_move(self, pod: Pod) -> bool:
+        """Check whether a pod could move to any node without downtime."""
+        return self.can_start_first(pod) and not has_host_data(self._state, pod)
+
+    def _can_surge(self, deployment: Ref) -> bool:
+        objects = self._state.workload_objects
+        view = objects.views.get(deployment)
+        if isinstance(view, Controller):
+            self._remember(deployment, not overlap.downtime_of_deployment(view))
+        elif deployment not in self._surges and objects.on_demand:
+            if not objects.ask(deployment, -inf):
+                return False  # the read has failed
+            self._unread.add(deployment)
+        return self._surges.get(deployment, True)
+
+    def _remember(self, deployment: Ref, can_surge: bool) -> None:
+        if self._surges.get(deployment, True) != can_surge:
+            for pod in self._state.workload_objects.pods_of(deployment):
+                self.changed(pod)
+        self._surges[deployment] = can_surge
+
+    def follow(self, before: Pod | None, pod: Pod | None, now: float) -> None:
+        """Note that a pod was added, changed or deleted. The Deployment of a new pod is read in advance."""
+        objects, either = self._state.workload_objects, pod or before
+        if either is None or not either.claims:
+            return
+        self.changed(either)
+        workload = workload_of(either)
+        if workload is None or workload.kind != "Deployment":
+            return
+        if pod is None and not objects.has_pods(workload):
+            self._surges.pop(workload, None)
+            self._unread.discard(workload)
+        elif before is None and objects.on_demand and self._state.spreading and not either.node_name:
+            objects.ask(workload, now - durations.WORKLOAD_READ_EXPIRY / 2)
+
+    def changed(self, pod: Pod) -> None:
+        """Note that the devices of a pod have to be judged again."""
+        if self._outdated is not None:
+            self._outdated.update(self._state.devices_of(pod))
+
+    def changed_devices(self, devices: Iterable[DeviceId]) -> None:
+        if self._outdated is not None:
+            self._outdated.update(devices)
+
+    def forget_all(self) -> None:
+        self._outdated = None
+
+    def by_pool(self) -> Mapping[PoolId, int]:
+        """Count the lent devices of each pool."""
+        views = self._state.workload_objects.views
+        for deployment in [one for one in self._unread if one in views]:
+            self._unread.remove(deployment)
+            self._can_surge(deployment)
+        outdated, self._outdated = self._outdated, set()
+        if outdated is None:
+            outdated = {*self._lent, *self._state.ledger.devices()}
+        for device in outdated:
+            pods = self._state.evictable_pods(device)
+            is_lent = bool(pods) and all(map(self.can_move, pods))
+            if is_lent and device not in self._lent:
+                self._lent.add(device)
+                self._by_pool[device[:2]] += 1
+            elif not is_lent and device in self._lent:
+                self._lent.remove(device)
+                self._by_pool[device[:2]] -= 1
+                if not self._by_pool[device[:2]]:
+                    del self._by_pool[device[:2]]
+        return self._by_pool
