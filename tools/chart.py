@@ -91,6 +91,11 @@ class _Expressions:
         """A key that stands for further items of the list before it."""
         return self._token(f"{{{{- if {condition} }}}}\n{yaml.safe_dump(items)}{{{{- end }}}}")
 
+    def list_with_first(self, key: str, condition: str, first: Json, others: list[Json]) -> str:
+        """A key with a list whose first item is there only under a condition."""
+        optional = f"{{{{- if {condition} }}}}\n{yaml.safe_dump([first])}{{{{- end }}}}"
+        return self._token(f"{key}:\n{optional}\n{yaml.safe_dump(others, sort_keys=False).rstrip()}")
+
     def _token(self, text: str) -> str:
         self.known.append(text)
         return f"@@{len(self.known) - 1}@@"
@@ -140,8 +145,12 @@ def _template(document: Json) -> str:
             _deployment(document, name, expressions)
         case "ClusterRole" if name == "operator":
             rules = [patch["value"] for patch in yaml.safe_load((ROOT / EVICTION).read_text())]
-            evicts = 'or .Values.operator.repack (eq (include "sharing-affinity.lockPreemption" .) "evict")'
-            document |= {"rules": document.pop("rules"), expressions.items_if(evicts, rules): None}
+            moves = 'include "sharing-affinity.movesPods" .'
+            evicts = 'eq (include "sharing-affinity.lockPreemption" .) "evict"'
+            evicts = f"or (and .Values.operator.repack ({moves})) ({evicts})"
+            to_move, *others = document.pop("rules")
+            document[expressions.list_with_first("rules", moves, to_move, others)] = None
+            document[expressions.items_if(evicts, rules)] = None
         case "NetworkPolicy":
             enabled = ".Values.networkPolicy.enabled"
             for api_server in document["spec"].get("egress", ())[1:]:  # the first rule is for DNS

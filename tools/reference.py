@@ -58,6 +58,7 @@ FLAG_SETS = {
             "--feature-gates",
             "--lock-preemption",
             "--packing",
+            "--move-pods",
             "--repack",
             "--repack-moves",
             "--rule-fences",

@@ -8,6 +8,7 @@ resources:
   - fence.yaml
   - guard.yaml
   - in-use.yaml
+  - pods.yaml
   - record.yaml
   - removal.yaml
   - rules.yaml

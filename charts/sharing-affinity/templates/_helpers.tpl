@@ -13,7 +13,9 @@
 {{- with include "sharing-affinity.lockPreemption" . }}
 - --lock-preemption={{ . }}
 {{- end }}
-{{- if .Values.operator.repack }}
+{{- if not (include "sharing-affinity.movesPods" .) }}
+- --move-pods=false
+{{- else if .Values.operator.repack }}
 {{- if regexMatch "--pod-conditions[= ](?i:false)" (join " " .Values.operator.extraArgs) }}
 {{- fail "repacking stores its progress in pod conditions: remove --pod-conditions=false from operator.extraArgs" }}
 {{- end }}
@@ -33,6 +35,11 @@
 {{- range .Values.operator.extraArgs }}
 - {{ . | quote }}
 {{- end }}
+{{- end }}
+
+{{- /* Not empty unless moves are off. The values of an earlier release lack the setting. */}}
+{{- define "sharing-affinity.movesPods" -}}
+{{- if dig "movePods" true .Values.operator }}true{{ end }}
 {{- end }}
 
 {{- /* off, close, evict, or nothing for the default. YAML reads an unquoted off as false. */}}

@@ -412,6 +412,16 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 rules:
+{{- if include "sharing-affinity.movesPods" . }}
+- apiGroups:
+  - ''
+  resources:
+  - pods
+  verbs:
+  - get
+  - patch
+  - delete
+{{- end }}
 - apiGroups:
   - resource.k8s.io
   resources:
@@ -616,7 +626,7 @@ rules:
   verbs:
   - create
   - patch
-{{- if or .Values.operator.repack (eq (include "sharing-affinity.lockPreemption" .) "evict") }}
+{{- if or (and .Values.operator.repack (include "sharing-affinity.movesPods" .)) (eq (include "sharing-affinity.lockPreemption" .) "evict") }}
 - apiGroups:
   - ''
   resources:

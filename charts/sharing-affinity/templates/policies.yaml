@@ -604,6 +604,68 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: sharing-affinity-operator-pods
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:sharing-affinity-operator$')
+    name: is-the-operator
+  - expression: request.operation != 'DELETE' || request.namespace != 'sharing-affinity-placeholders'
+    name: deletes-no-placeholder
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - ''
+      apiVersions:
+      - v1
+      operations:
+      - UPDATE
+      - DELETE
+      resources:
+      - pods
+      scope: Namespaced
+  validations:
+  - expression: variables.hasClaims && (variables.controllers.exists(kind, kind in ['ReplicaSet', 'Deployment']) || 'sharingaffinity.dev/moving' in oldObject.metadata.?labels.orValue({}))
+    message: the operator may change and delete only the pods of Deployments that have ResourceClaims
+    reason: Forbidden
+  - expression: request.operation != 'DELETE' || variables.controllers == ['Deployment']
+    message: the operator may delete only a pod that it has released from its ReplicaSet
+    reason: Forbidden
+  - expression: |-
+      request.operation == 'DELETE' || ( object.spec == oldObject.spec && object.metadata.?finalizers == oldObject.metadata.?finalizers && variables.labels.all(labels, labels.all(key,
+
+        key in ['pod-template-hash', 'sharingaffinity.dev/moving'] ||
+        variables.labels[0][?key] == variables.labels[1][?key])) &&
+      variables.annotations.all(annotations, annotations.all(key,
+
+        key in ['sharingaffinity.dev/move', 'controller.kubernetes.io/pod-deletion-cost'] ||
+        variables.annotations[0][?key] == variables.annotations[1][?key])))
+    message: the operator may change only the labels, annotations and owners that a move needs
+    reason: Forbidden
+  variables:
+  - expression: has(oldObject.spec.resourceClaims) || oldObject.?status.?extendedResourceClaimStatus.hasValue()
+    name: hasClaims
+  - expression: oldObject.metadata.?ownerReferences.orValue([]).filter(o, o.?controller.orValue(false)).map(o, string(o.kind))
+    name: controllers
+  - expression: '[oldObject.metadata.?labels.orValue({}), object.metadata.?labels.orValue({})]'
+    name: labels
+  - expression: '[oldObject.metadata.?annotations.orValue({}), object.metadata.?annotations.orValue({})]'
+    name: annotations
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: sharing-affinity-operator-rules
   {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
   labels:
@@ -936,6 +998,23 @@ metadata:
   {{- end }}
 spec:
   policyName: sharing-affinity-keep-rules
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: sharing-affinity-operator-pods
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  policyName: sharing-affinity-operator-pods
   validationActions:
   - Deny
 ---

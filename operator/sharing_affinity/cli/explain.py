@@ -155,6 +155,8 @@ def _run(target: Target, args: argparse.Namespace) -> int:
         )
         if (args.lock_preemption or args.repack) and partial_view.can_decide(simulation.unseen):
             foresight.plan_all(simulation)  # otherwise only the stored plans are true
+        elif partial_view.can_decide(simulation.unseen):
+            foresight.plan_moves(simulation)
     if question.workload or question.selector:
         answers, is_whole = _explain_groups(simulation, question, unseen, args.output)
     else:

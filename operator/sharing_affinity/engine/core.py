@@ -23,7 +23,6 @@ from sharing_affinity.engine.cycle import SchedulingCycle, found_no_node
 from sharing_affinity.engine.deallocations import Deallocations
 from sharing_affinity.engine.evaluations import Evaluations, final_answer
 from sharing_affinity.engine.features.advice import advice
-from sharing_affinity.engine.features.moves.unfinished import UnfinishedMoves
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.kept_nodes import KeptNodes
 from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
@@ -88,7 +87,6 @@ class Engine:
         self.state.routes[NODE_GROUP_KIND] = self.node_groups.route
         helps = self.preemption.plans.helps if isinstance(self.preemption, Repacking) else None
         self.node_planner = NodePlanner(handle, self.node_groups, helps)
-        self.unfinished_moves = UnfinishedMoves(handle)
         self.kept_nodes = KeptNodes(handle, self.node_groups)
         self._deallocations = Deallocations(self.state, self.placer.misfit)
         self._note = self.state.note

@@ -73,9 +73,12 @@ FAILURE_MEMORY: Final = 900.0
 QUICK_REPLACEMENT: Final = 30.0
 """A ReplicaSet creates the next pod within this time after a pod has ended."""
 SLOW_REPLACEMENT: Final = 900.0
-"""The same for other controllers. A Job backs off, and a StatefulSet waits until its earlier pods are ready."""
+"""The same for other controllers. A Job backs off, and a StatefulSet waits for its earlier pods."""
 
 # Reading controllers and templates, which are not watched
+READ_PATIENCE: Final = 1.0
+READ_RECHECK: Final = 0.02
+"""The first pods of a Deployment wait at most this long for it to be read, and check this often."""
 WORKLOAD_READ_FRESH: Final = 5.0
 """A controller or template that was read counts as current this long.
 

@@ -36,6 +36,10 @@ class Feature:
         """
         return None
 
+    def is_reading_for(self, pod: Pod, now: float) -> bool:
+        """Check whether a pod's first attempt should wait a moment, while an object is read for it."""
+        return False
+
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         """Add to the message of an unschedulable pod. `explain` calls this too, so it must change nothing."""
         return refusal

@@ -109,7 +109,7 @@ class Options:
     """Default spreading locks no further device for replicas that are on this many nodes, or that pending
     pods need. 0: only `clean_reserve` limits it."""
     move_pods: bool = True
-    """Move replicas together for a waiting pod, new pod first, if their driver has `allocationPolicy: Spread`."""
+    """Move replicas together for a waiting pod, new pod first, if their driver has the policy `Spread`."""
     repack: bool = False
     """Do so for all drivers, and also move the replicas that have to end before their replacement starts."""
     repack_moves: int = 20

@@ -12,15 +12,27 @@ from sharing_affinity.simulator.simulation import Simulation
 
 def plan_all(simulation: Simulation) -> None:
     """Make the plans for the given state alone: no pending pod gets its devices."""
+    engine = simulation.engine
+    if makes_plans(engine.state.options):
+        _refuse_pending_pods(simulation)
+        final_answer(lambda: engine.plan(simulation.now), engine.extract)
+
+
+def plan_moves(simulation: Simulation) -> None:
+    """Plan only the moves that take devices back. The operator stores no such plan."""
+    engine = simulation.engine
+    if engine.take_back.is_active and simulation.pods:
+        _refuse_pending_pods(simulation)
+        final_answer(lambda: engine.take_back.spare_time(simulation.now, lambda: True), engine.extract)
+
+
+def _refuse_pending_pods(simulation: Simulation) -> None:
+    """Give each pending pod its turn in the queue, because only that offers a refused pod for a plan."""
     engine, now = simulation.engine, simulation.now
-    if not makes_plans(engine.state.options):
-        return
     check_stored(simulation)
     for key in engine.state.pending.in_order():
         offline.decide(engine, key, now - offline.EPOCH)
-    # Only its turn in the queue offers a refused pod for a plan.
     while engine.work(now, any_share):
         pass
     for uid in tuple(engine.state.assumed):
         engine.forget(uid)
-    final_answer(lambda: engine.plan(now), engine.extract)

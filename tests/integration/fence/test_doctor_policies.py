@@ -9,7 +9,10 @@ from harness.control_plane.operator import MERGE, Site, eventually, install, run
 from sharing_affinity.simulator.api_server import admission
 
 #: Their requests need the operator's account or a stored claim, or only get a warning.
-UNTRIED = {f"sharing-affinity-{name}" for name in ("guard", "operator-rules", "removal", "replaced-claims")}
+UNTRIED = {
+    f"sharing-affinity-{name}"
+    for name in ("guard", "in-use", "operator-pods", "operator-rules", "removal", "replaced-claims")
+}
 
 
 @pytest.fixture

@@ -66,10 +66,16 @@ def test_simulate_with_repack_moves_a_pod_to_place_a_pending_pod(cli):
     content = cli.answer("simulate", "-f", file, "--repack=true")
     assert placed(content) == {"waiter": "n1", "web-1": "n0"}
     move = {"namespace": "default", "name": "web-1", "oldNode": "n1", "newNode": "n0"}
-    assert content["moves"] == [{**move, "for": {"namespace": "default", "name": "waiter"}}]
+    assert content["moves"] == [{**move, "for": {"namespace": "default", "name": "waiter"}, "downtime": True}]
     out = cli.run("simulate", "-f", file, "--repack=true")[1]
-    assert "default/web-1 n1 n0 default/waiter" in [" ".join(line.split()) for line in out.splitlines()]
+    assert "default/web-1 n1 n0 default/waiter yes" in [" ".join(line.split()) for line in out.splitlines()]
     assert cli.run("explain", "pod", "waiter", "-f", file, "--repack=true")[0] == 0
+
+
+@pytest.mark.parametrize(("priority", "moves"), [(0, 1), (-1, 0)])
+def test_no_replica_is_taken_down_for_a_pod_of_lower_priority(cli, priority, moves):
+    file = cli.file(*machines(3), *running(), *pending_pod(priority=priority))
+    assert len(cli.answer("simulate", "-f", file, "--repack=true")["moves"]) == moves
 
 
 @pytest.mark.parametrize(("limit", "moves"), [(3, 1), (2, 0)])
@@ -144,7 +150,7 @@ def test_capacity_says_how_many_devices_repacking_could_free(cli):
 
 @pytest.mark.parametrize("keys", [[TIER], []], ids=["equal keys", "no keys"])
 def test_repacking_puts_small_pods_together_to_free_a_device_for_a_large_pod(cli, keys):
-    objects = dump("a", "b", per_node=1, keys=keys, policy="Spread")
+    objects = dump("a", "b", per_node=1, keys=keys)
     large = o.pod("large")
     large["metadata"]["labels"][LABEL] = "offline"
     file = cli.file(*objects, large, o.claim("large", requests=[o.request(slots="4")]))

@@ -422,7 +422,7 @@ def test_simulated_pods_inherit_do_not_disrupt_from_their_template(cli, kind, an
     web["spec"]["template"]["metadata"]["annotations"] = annotations
     anchor = o.claim("anchor", "A"), o.pod("anchor", nodeSelector={"kubernetes.io/hostname": "b"})
     nodes = *o.equipped("a", "eth1"), *o.equipped("b", "eth1"), o.device_class()
-    pending_pod = o.claim("waiter", "W"), o.pod("waiter")
+    pending_pod = o.claim("waiter", "W"), o.pod("waiter", priority=10, created="2100-01-01T00:00:00Z")
     file = cli.file(*nodes, web, template("a", anchor[0]["spec"]), *anchor, *pending_pod)
     assert len(cli.answer("simulate", "-f", file, "--repack=true")["moves"]) == moves
 

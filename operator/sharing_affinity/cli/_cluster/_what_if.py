@@ -105,12 +105,17 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
 
 
 async def _controllers(client: Client, stored: Sequence[JSON], options: Options) -> list[JSON]:
-    """The further workloads that repacking may move, or whose pods may have their claims from a webhook.
+    """The further workloads that the operator may move, or whose pods may have their claims from a webhook.
 
     New pods can make any device worth emptying.
     """
     pods = valid(parse_pod, (r for r in stored if r["kind"] == "Pod" and r["spec"].get("resourceClaims")))
-    pods = (p for p in pods if (options.repack and p.owner_uid) or not all(e.generated for e in p.claims))
+    spreads = any(
+        raw["kind"] == kinds.DRIVERS.kind and raw["spec"].get("allocationPolicy") == "Spread"
+        for raw in stored
+    )
+    may_move = options.repack or (options.move_pods and spreads)
+    pods = (p for p in pods if (may_move and p.owner_uid) or not all(e.generated for e in p.claims))
     refs = {ref for pod in pods for ref in lineage_of(pod) or ()}
     answers = await workloads.read(client, refs.difference(map(identity_of, stored)))
     warn(f"cannot get {kind.resource}: {_access.STAYING}" for kind in workloads.unread(answers))

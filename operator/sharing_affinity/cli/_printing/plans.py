@@ -39,5 +39,9 @@ def show(pods: Iterable[Mapping[str, Any]]) -> None:
 
 
 def show_moves(moves: Iterable[Mapping[str, Any]]) -> None:
-    if rows := [(pod_name(m), m["oldNode"], m["newNode"] or "-", pod_name(m["for"])) for m in moves]:
-        tables.show("Repacking", ("MOVED", "FROM", "TO", "FOR"), rows)
+    rows = []
+    for move in moves:
+        nodes, downtime = (move["oldNode"], move["newNode"] or "-"), "yes" if move["downtime"] else "no"
+        rows.append((pod_name(move), *nodes, pod_name(move["for"]), downtime))
+    if rows:
+        tables.show("Moves", ("MOVED", "FROM", "TO", "FOR", "DOWNTIME"), rows)

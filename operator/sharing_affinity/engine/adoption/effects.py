@@ -69,7 +69,8 @@ _REMEDIES: Final[Mapping[Cause | Variant | None, str]] = {
         "with field: NAME in place of the expression"
     ),
     Cause.MIXED_CLAIM: (
-        "create a SharingAffinityDriver with an empty list for the other driver too, or split the claim in two"
+        "create a SharingAffinityDriver with an empty list for the other driver too, "
+        "or split it into two claims"
     ),
     Cause.NOT_ACCEPTED: "add the value to spec.acceptedValues, or have its owner change it",
     Cause.LOCKED: "it shares a device with other settings today; add devices, or use fewer settings",

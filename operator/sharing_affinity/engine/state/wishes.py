@@ -34,6 +34,10 @@ class Wish:
 
     requests: tuple[tuple[Reach, Setting], ...]
 
+    def has_several_devices(self) -> bool:
+        specs = [reach.spec for reach, _ in self.requests]
+        return len(specs) > 1 or any(spec.count > 1 or spec.mode == "All" for spec in specs)
+
 
 class Wishes(dict[PodKey, Wish]):
     """A cache of each pending pod's device requests, filled on first use.

@@ -38,7 +38,7 @@ from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 INTERVAL: Final = 0.5
 """Minimum seconds between two questions to the engine."""
 _PLACED_SOON: Final = 3.0
-"""Seconds for which the cache is asked whether a replacement has its node. Then the API server says why not."""
+"""Seconds to wait until the cache shows a replacement on its node. Then the API server says why not."""
 
 log = structlog.get_logger("moves")
 
@@ -55,7 +55,7 @@ class _OwnerForOperator(Owner):
         """Do nothing, because the engine has checked the budget."""
 
     async def claims_lack_quota(self, new: Collection[Pod]) -> bool:
-        """Check whether a claim of a new pod is overdue. The operator may not read the Event that says why."""
+        """Check whether a claim of a new pod is overdue. The operator may not read Events to learn why."""
         lacking = (pod for pod in new if not all(entry.claim or entry.not_needed for entry in pod.claims))
         created = (parse_time(pod.meta.created) or self.now for pod in lacking)
         return any(self.now > time + durations.MOVE_GATE_WAIT for time in created)
@@ -95,8 +95,8 @@ class Moves:
                     seen = latest
 
     def _review(self, engine: Engine) -> tuple[list[tuple[Move, Pod]], list[DueStep], bool]:
-        due = engine.unfinished_moves.review(self._controller.now())
-        is_idle = not (engine.unfinished_moves.has_open_moves or engine.take_back.has_work)
+        due = engine.take_back.unfinished.review(self._controller.now())
+        is_idle = not (engine.take_back.unfinished.has_open_moves or engine.take_back.has_work)
         return engine.take_back.take_moves(), due, is_idle
 
     # --- beginning ---
@@ -125,7 +125,7 @@ class Moves:
 
         def note_begun(engine: Engine) -> None:
             engine.take_back.note_begun(move, waiting, controller.now())
-            engine.unfinished_moves.note_own(move.pod, controller.now())
+            engine.take_back.unfinished.note_own(move.pod, controller.now())
 
         try:
             old = await new_pod_first.release(owner, move.pod, move.destination, durations.MOVE_TIMEOUT)
@@ -142,7 +142,7 @@ class Moves:
 
     async def _is_placed_soon(self, old: Pod) -> bool:
         async for _ in polls(_PLACED_SOON):
-            if await self._controller.ask(lambda engine: engine.unfinished_moves.has_replacement(old)):
+            if await self._controller.ask(lambda engine: engine.take_back.unfinished.has_replacement(old)):
                 return True
         return False
 
@@ -163,7 +163,7 @@ class Moves:
             self._busy.discard(owner)
 
     async def _take_step(self, owner: Owner, due: DueStep) -> None:
-        """Delete the released pods of a ReplicaSet, or give them back, if the API server shows that as due."""
+        """Delete the released pods of a ReplicaSet, or give them back, if the API server agrees."""
         status = await owner.status()
         uids = {pod.meta.uid for pod in due.released}
         if {pod.meta.uid for pod in status.released} != uids or not self._lead.leading:
@@ -185,7 +185,7 @@ class Moves:
                 self._metrics.moved_pods.inc()
 
     async def _give_up(self, owner: Owner, pod: Pod, reason: str, *, only_this: bool = False) -> None:
-        """Undo the open moves of a ReplicaSet, or ``only_this`` one, and leave its workload alone for a while."""
+        """Undo the open moves of a ReplicaSet, or ``only_this`` one. Its workload is then left alone."""
         has_begun, message = pod.move is not None, f"pod {pod.meta.name} is not moved: {reason}"
         log.info("move given up", pod="/".join(pod.key), reason=reason)
 

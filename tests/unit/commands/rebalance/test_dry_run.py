@@ -227,9 +227,9 @@ def test_terminating_pod_does_not_make_a_device_mixed(cli):
     assert (answer["moves"], answer["mixedDevices"]["after"]) == ([], 0)
 
 
-def test_spread_balances_the_devices_and_keeps_one_clean_for_other_key_values(cli):
+def test_spread_balances_the_devices_and_lends_the_last_clean_one_too(cli):
     answer = foreseen(cli, dump("AAAA", "BBBB", "", "", "", policy="Spread"))
-    assert sorted(Counter(device for _, device in moves(answer)).values()) == [2, 2]
+    assert sorted(Counter(device for _, device in moves(answer)).values()) == [1, 1, 2]
     without_key = foreseen(cli, dump("AAAA", "", "", "", policy="Spread", keys=()))
     assert without_key["sharingPods"] == {"before": 4, "after": 0}
 
@@ -254,7 +254,9 @@ def test_no_move_takes_a_clean_device_that_a_waiting_pod_needs(cli, policy):
     assert foreseen(cli, objects)["moves"]
     answer = foreseen(cli, [*objects, *needing_whole_gpus(3)])
     assert not answer["moves"]
-    assert all("the waiting pod default/large needs" in reason for reason in stays(answer).values())
+    reasons = [reason for reason in stays(answer).values() if "as the pod of a Job does" not in reason]
+    assert reasons
+    assert all("the waiting pod default/large needs" in reason for reason in reasons)
 
 
 @pytest.mark.parametrize("policy", ["Pack", "Spread"])

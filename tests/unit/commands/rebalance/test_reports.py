@@ -13,7 +13,7 @@ from sharing_affinity.engine import Options
     [
         (("Ab", ""), "Pack", [PREFERRED], True),
         (("AA", "", ""), "Spread", [PREFERRED], True),
-        (("AA", ""), "Spread", [PREFERRED], False),  # the reserve
+        (("AA", ""), "Spread", [PREFERRED], True),  # pods that can move keep no reserve
         (("Ab", ""), "Pack", [], False),
     ],
 )

@@ -1,4 +1,4 @@
-"""The rules for moving a running pod. Rebalancing, taking back, repacking and the advice of commands all use them.
+"""The rules for moving a running pod. All features that move pods, and the advice of commands, use them.
 
 * Who may move: :mod:`movers`, and :mod:`budgets` for the PodDisruptionBudgets.
 * Whether the new pod may start first: :mod:`overlap`.

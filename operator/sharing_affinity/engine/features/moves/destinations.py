@@ -8,9 +8,10 @@ All methods raise `NotReady`, and leave the state as it was.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable
+from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from itertools import chain
 from typing import Final, NamedTuple
 
@@ -32,7 +33,7 @@ from sharing_affinity.engine.state.what_if import WhatIf
 
 _NEW: Final = "/new"
 _COMPARED: Final = 8
-"""The most nodes with room to compare for the fullest device."""
+"""The number of places to compare for the fullest device."""
 
 
 class Arrival(NamedTuple):
@@ -187,27 +188,38 @@ class Destinations:
         return None if winner is None or winner.victims else winner
 
     def _fullest(self, attempt: Attempt, only: str) -> Winner | None:
-        """Compare some nodes with room, the tightest first. A preferred key counts before the number of pods."""
+        """Compare some nodes with room, the tightest first. Preferred keys count before fullness."""
         state = self._state
         choice = state.choose(attempt.pod_claims)
         joinable = choice.supplies[0][0].packed
         names = chain(joinable.kept(joinable.tightest(0)), (name for name, _ in choice.tiers(pack=True)))
-        found: dict[str, Winner | None] = {}
+        tried: set[str] = set()
+        found: list[Winner] = []
         for name in [only] if only else names:
-            if name in found or name not in state.nodes or not attempt.fits(state.nodes[name]):
+            if name in tried or name not in state.nodes or not attempt.fits(state.nodes[name]):
                 continue
-            solution = attempt.search(state.nodes[name])
-            found[name] = Winner(state.nodes[name], solution) if solution else None
-            if len(found) >= ALL_NODES or sum(map(bool, found.values())) >= _COMPARED:
+            tried.add(name)
+            found += self._ever_fuller(attempt, state.nodes[name])
+            if len(tried) >= ALL_NODES or len(found) >= _COMPARED:
                 break
+        return max(found, key=lambda one: (one.solution.agreement, sum(self._holders(one))), default=None)
 
-        def fullness(winner: Winner) -> tuple[int, int]:
-            chosen = device_use.holding(winner.solution.results)
-            return winner.solution.agreement, sum(
-                len(state.ledger.occupancy(one.candidate.id).holds) for one in chosen
-            )
+    def _ever_fuller(self, attempt: Attempt, node: Node) -> Iterator[Winner]:
+        """Yield the devices that a node gives a pod, and then fuller ones as long as there are any."""
+        while (solution := attempt.search(node)) is not None:
+            yield (winner := Winner(node, solution))
+            fewest = min(filter(None, self._holders(winner)), default=0)
+            if not fewest:
+                return
+            attempt = attempt.excluding(partial(self._has_at_most, fewest))
 
-        return max(filter(None, found.values()), key=fullness, default=None)
+    def _has_at_most(self, claims: int, device: DeviceId) -> bool:
+        return 0 < len(self._state.ledger.occupancy(device).holds) <= claims
+
+    def _holders(self, winner: Winner) -> list[int]:
+        """Count the claims on each device of a placement."""
+        chosen = device_use.holding(winner.solution.results)
+        return [len(self._state.ledger.occupancy(one.candidate.id).holds) for one in chosen]
 
     def _arrive_once(self, mover: Mover, place: Placing, *, overlaps: bool) -> Arrival | None:
         with self._state.what_if() as world:

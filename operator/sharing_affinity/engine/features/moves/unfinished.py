@@ -1,7 +1,7 @@
 """Finds the open moves whose next step is due: to end their old pods, or to undo them.
 
-The leader takes these steps. Another process may still work on a move that the leader has not begun, so such a
-move is due only after a delay.
+The leader takes these steps. Another process may still work on a move that the leader has not begun, so such
+a move is due only after a delay.
 
 No rollout or scaling reaches a pod that is released from its ReplicaSet. So if a step is not taken, the pod's
 owner gets an Event.

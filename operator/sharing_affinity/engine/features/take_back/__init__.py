@@ -2,8 +2,8 @@
 
 With `allocationPolicy: Spread`, pods that can move get every idle device (:mod:`lent_devices`). If a pod then
 waits, :mod:`planner` chooses the devices to empty among those of the :mod:`survey`. These are closed to other
-pods (:mod:`emptying`). :mod:`limits` keeps the moves from going on without end. With `--repack`, all this also
-applies to drivers that pack.
+pods (:mod:`emptying`). :mod:`limits` keeps the moves from going on without end. With `--repack`, all this
+also applies to drivers that pack.
 
 No plan is stored. Each open move is stored in its pod, and the next plan counts on the room that it frees.
 """

@@ -25,6 +25,7 @@ from sharing_affinity.engine.evaluations import Steps, coarser
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.features.moves.movers import Movers
 from sharing_affinity.engine.features.moves.side_by_side import Move
+from sharing_affinity.engine.features.moves.unfinished import UnfinishedMoves
 from sharing_affinity.engine.features.take_back.emptying import Emptying
 from sharing_affinity.engine.features.take_back.lent_devices import LentDevices
 from sharing_affinity.engine.features.take_back.limits import Limits
@@ -56,6 +57,7 @@ _HOPEFUL: Final = (_Outlook.NOT_PLANNED, _Outlook.MOVES, _Outlook.POSTPONED)
 class TakeBack(Feature):
     def __init__(self, state: Handle) -> None:
         self._state, self._lent, self.limits = state, LentDevices(state), Limits(state)
+        self.unfinished = UnfinishedMoves(state)
         self._outlooks: dict[Hashable, _Outlook] = {}
         self._emptyings: list[Emptying] = []
         self._moves: list[tuple[Move, Pod]] = []
@@ -84,6 +86,9 @@ class TakeBack(Feature):
 
     def can_move(self, pod: Pod) -> bool:
         return self._lent.can_move(pod)
+
+    def is_reading_for(self, pod: Pod, now: float) -> bool:
+        return self._lent.is_reading_for(pod, now)
 
     def lent_devices(self) -> Mapping[PoolId, int]:
         return self._lent.by_pool()

@@ -1,7 +1,8 @@
 """Predicts which pods the operator could move later, and counts the devices that hold only such pods.
 
 The prediction has to be quick, because it is part of a placement. So it leaves out what changes by itself,
-such as a rollout. A Deployment that is not read yet is taken to have the default strategy.
+such as a rollout. The first pods of a Deployment wait a moment for it to be read. After that, a Deployment
+that is not read is taken to have the default strategy.
 """
 
 from __future__ import annotations
@@ -33,6 +34,8 @@ class LentDevices:
         self._surges: dict[Ref, bool] = {}
         """Whether each Deployment can start a further pod. This outlasts the cached Deployment."""
         self._unread: set[Ref] = set()
+        self._awaited_until: dict[Ref | None, float] = {}
+        """The Deployments whose first pods wait for their read."""
 
     def can_start_first(self, pod: Pod) -> bool:
         """Check whether the replacement of a pod could start before the pod ends."""
@@ -77,8 +80,22 @@ class LentDevices:
         if pod is None and not objects.has_pods(workload):
             self._surges.pop(workload, None)
             self._unread.discard(workload)
+            self._awaited_until.pop(workload, None)
         elif before is None and objects.on_demand and self._state.spreading and not either.node_name:
-            objects.ask(workload, now - durations.WORKLOAD_READ_EXPIRY / 2)
+            is_awaited = objects.ask(workload, now - durations.WORKLOAD_READ_EXPIRY / 2)
+            if is_awaited and workload not in self._surges:
+                self._awaited_until.setdefault(workload, now + durations.READ_PATIENCE)
+
+    def is_reading_for(self, pod: Pod, now: float) -> bool:
+        """Check whether a pod's Deployment is being read for the first time."""
+        workload = workload_of(pod) if self._awaited_until else None
+        if workload is None or workload not in self._awaited_until:
+            return False
+        if workload in self._state.workload_objects.wanted and now < self._awaited_until[workload]:
+            return True
+        del self._awaited_until[workload]
+        self._can_surge(workload)
+        return False
 
     def changed(self, pod: Pod) -> None:
         """Note that the devices of a pod have to be judged again."""

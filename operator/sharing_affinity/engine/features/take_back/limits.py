@@ -40,7 +40,7 @@ class Limits:
         self._past.append(_PastMove(now, workload_of(pod), devices, waiting))
 
     def note_failed(self, workload: Ref, now: float, *, has_begun: bool) -> None:
-        """Record that a move has failed. If it has not begun, it has cost nothing, and may be retried soon."""
+        """Record that a move has failed. If it has not begun, it has cost nothing, and is retried soon."""
         first = self._state.options.reopen_after if has_begun else durations.TAKE_BACK_RETRY
         self._backoff.begin(workload, first, _DOUBLINGS, now)
 

@@ -184,7 +184,7 @@ class Planner:
     # --- the devices to empty ---
 
     def _move_for(self, like: Hashable, pod: Pod) -> _Option | None:
-        """Simulate the cheapest moves that make room for a pending pod, and return them. None: no moves do."""
+        """Simulate the cheapest moves that make room for a pending pod, and return them, or None."""
         for option in self._options(like, pod):
             if self._move_all(option, pod):
                 return option
@@ -247,7 +247,7 @@ class Planner:
     def _working(
         self, like: Hashable, waiting: Pod, sets: Iterable[tuple[Node, list[Source]]], *, may_stay: bool
     ) -> Iterator[_Option]:
-        """Yield an option for each set of devices whose pods may move, and then leave room for ``waiting``."""
+        """Yield an option for each set of devices whose pods may move, and leave room for ``waiting``."""
         workloads, postponed = self._movers.workloads, None
         for node, sources in sets:
             devices = tuple(source.id for source in sources)

@@ -6,6 +6,9 @@ that helps them. So selectors, partitions and CPU need no rule here. Pods of low
 
 A trial costs as much as a decision. So a long queue is only counted (:mod:`demand`), and so are pods whose
 selectors or keys are not evaluated yet. Waiting for these would let one namespace hold up another.
+
+A pod that can be moved later needs no trial, because it cannot keep another pod waiting for long. Counting
+only saves most of those moves.
 """
 
 from __future__ import annotations
@@ -44,6 +47,8 @@ def leaving_room(attempt: Attempt, first: Winner, best: Best) -> Winner:
     if len(state.pending) <= (key in state.pending) or key not in state.pods:
         return first
     try:
+        if any(feature.can_move(attempt.pod) for feature in state.features):
+            return _Lookahead(attempt, first, best).winner_by_count()
         return _Lookahead(attempt, first, best).winner()
     except TooCostlyError:
         return first
@@ -81,6 +86,18 @@ class _Lookahead:
             if (found := trials.place(other)) and (trial := after(found)).loss < best.loss:
                 winner, best = found._replace(spared=harmed[0]), trial
         return winner
+
+    def winner_by_count(self) -> Winner:
+        """Return the first placement, unless it takes an idle device that the other pending pods need."""
+        state, first = self._state, self._first
+        if all(state.ledger.occupancy(one.candidate.id).holds for one in self._chosen):
+            return first
+        others = [key for key in state.pending.undecided() if state.wishes[key] is not self._own]
+        demand = IdleDemand(self._attempt, self._competing(others), self._chosen[0])
+        if (rival := demand.rival(first.node, first.solution)) is None:
+            return first
+        found = self._trials.place(self._attempt.keeping(demand.needed_devices(first.node, first.solution)))
+        return found._replace(spared=rival.key) if found else first
 
     def _find_undecided(self) -> None:
         pending, wishes, trials = self._state.pending, self._state.wishes, self._trials

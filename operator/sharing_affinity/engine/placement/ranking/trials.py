@@ -83,8 +83,7 @@ class Trials:
 
         That is so if the pod needs several devices, or if partitions are involved.
         """
-        specs = [reach.spec for reach, _ in wish.requests]
-        return self.has_partitions or len(specs) > 1 or any(s.count > 1 or s.mode == "All" for s in specs)
+        return self.has_partitions or wish.has_several_devices()
 
     def fits_later(self, claims: PodClaims, node: Node) -> bool:
         with self._supposing() as world:

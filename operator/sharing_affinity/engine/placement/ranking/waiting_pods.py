@@ -1,6 +1,7 @@
 """Finds a refused pod that a clean device would serve, so that other pods pack instead of spreading.
 
 Otherwise each new pod of a Job would take the emptiest device, and no device would ever become clean.
+A pod that needs several devices is left to :mod:`lookahead`, which keeps those of one node for it.
 """
 
 from __future__ import annotations
@@ -23,9 +24,9 @@ def waiting_for_devices_of(attempt: Attempt, winner: Winner) -> PodKey | None:
             continue
         key = next(iter(keys))
         wish = state.wishes[key]
-        if wish is not state.wishes[own] and any(
-            _could_use(attempt, one, winner) for one, _ in wish.requests
-        ):
+        if wish is state.wishes[own] or wish.has_several_devices():
+            continue
+        if any(_could_use(attempt, one, winner) for one, _ in wish.requests):
             return key
     return None
 

@@ -107,7 +107,8 @@ def test_the_replacement_of_a_pod_with_data_on_its_node_waits_for_that_node(keep
 
 def reported(world, seconds):
     world.now += seconds
-    return [(one.kind, one.name, one.reason) for one in world.engine.unfinished_moves.review(world.now)]
+    world.engine.take_back.unfinished.review(world.now)
+    return [(one.kind, one.name, one.reason) for one in world.engine.state.pop_notices()]
 
 
 def start_replacement(objects, *, ready):
@@ -133,7 +134,7 @@ def test_move_is_reported_as_unfinished_when_its_new_pod_has_been_available_for_
     ]
     assert reported(world, durations.UNFINISHED_MOVE_REPEAT) == WARNINGS
     world.gone("Pod", OLD, "default")
-    assert (reported(world, 3600), world.engine.unfinished_moves.has_open_moves) == ([], False)
+    assert (reported(world, 3600), world.engine.take_back.unfinished.has_open_moves) == ([], False)
 
 
 def test_move_whose_new_pod_is_not_ready_is_reported_only_after_the_deadline():

@@ -70,7 +70,7 @@ def test_moved_pod_can_return_to_its_device_although_another_pod_waits_at_the_lo
     cluster.wait(60)
     assert pending(cluster) == rivals
 
-    waiter = o.pod("waiter", namespace=OTHER, nodeSelector={ZONE: "a"})
+    waiter = o.pod("waiter", namespace=OTHER, priority=1000, nodeSelector={ZONE: "a"})
     cluster.show(o.claim("waiter", "w", namespace=OTHER), waiter)
     take_turns(cluster)
     (plan,), (victim,) = cluster.engine.preemption.described(), cluster.ends_at

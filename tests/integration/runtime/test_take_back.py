@@ -1,0 +1,198 @@
+"""With Spread, the operator moves pods together for a waiting pod, and no workload lacks a replica."""
+
+import json
+import signal
+import threading
+from contextlib import contextmanager
+
+import pytest
+from harness.builders import apps
+from harness.builders.running import LABEL, TIER
+from harness.control_plane.operator import command, eventually, running
+from harness.control_plane.priorities import cluster_with_priorities, contest
+from harness.control_plane.shop import Shop
+from harness.real_controllers.progress import is_available
+
+from e2e.api import ApiClient
+from e2e.errors import ApiError
+
+pytestmark = pytest.mark.integration
+FLAGS = ("--fence-settle=0", "--cool-down=1")
+MOVING = "sharingaffinity.dev/moving"
+MERGE = "application/merge-patch+json"
+
+
+@pytest.fixture(scope="module")
+def plane():
+    with cluster_with_priorities() as (cluster, kubeconfig):
+        cluster.kubectl("delete", "clusterrolebinding", "evict")
+        yield cluster, kubeconfig
+
+
+@pytest.fixture
+def shop(plane):
+    with contest(plane[0]) as stage:
+        yield Shop(stage)
+
+
+def spread_out(shop, replicas=3, **fields):
+    """Give each of the three GPUs a replica of `chat`."""
+    shop.stage.declare(TIER, allocationPolicy="Spread")
+    shop.kubectl("wait", "--for=condition=Ready", f"sad/{shop.stage.driver}", "--timeout=1m")
+    shop.serve("Deployment", "chat", replicas, **fields)
+
+
+def ask_for_a_gpu(shop, replicas=1):
+    made = apps.workload("Deployment", "reports", "gpu", {}, replicas=replicas)
+    made["spec"]["template"]["metadata"]["labels"][LABEL] = "reports"
+    shop.apply(made)
+
+
+def available(shop, app):
+    return sum(map(is_available, shop.pods(app).values()))
+
+
+def released(shop):
+    return [pod for pod in shop.pods("chat").values() if MOVING in pod["metadata"]["labels"]]
+
+
+def message(shop):
+    (pod,) = shop.pods().values()
+    return (shop.stage.condition_of(pod["metadata"]["name"]) or {})["message"]
+
+
+@contextmanager
+def never_fewer(shop, replicas):
+    counts, stop = [], threading.Event()
+
+    def count():
+        while not stop.wait(0.05):
+            counts.append(available(shop, "chat"))
+
+    thread = threading.Thread(target=count)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join()
+    assert min(counts) == replicas
+
+
+def hold_up_a_move(shop):
+    shop.stage.starting = False
+    ask_for_a_gpu(shop)
+    eventually(
+        "the replacement", lambda: sum("nodeName" in p["spec"] for p in shop.pods("chat").values()) == 4
+    )
+
+
+def test_later_tier_gets_gpus_while_the_first_keeps_all_replicas(plane, shop):
+    with running(plane[1], *FLAGS) as operator:
+        spread_out(shop)
+        before = set(shop.pods("chat"))
+        with never_fewer(shop, 3):
+            ask_for_a_gpu(shop, 5)
+            eventually("the later tier", lambda: available(shop, "reports") == 5, process=operator)
+        assert len(before - set(shop.pods("chat"))) == operator.metric("moved_pods_total") == 2
+        assert shop.events("deployment", "chat") == [("Normal", "MovingPod")] * 2
+        assert not released(shop)
+
+
+def test_new_leader_finishes_the_open_move_and_moves_no_further_pod(plane, shop):
+    with running(plane[1], *FLAGS):
+        spread_out(shop)
+        before = set(shop.pods("chat"))
+        hold_up_a_move(shop)
+        eventually("the message", lambda: "is moving other pods" in message(shop))
+        explained = command(
+            shop.cluster.kubeconfig, "explain", "deployment/reports", "-n", shop.stage.namespace
+        )
+        assert released(shop)[0]["metadata"]["name"] in " ".join(explained.stdout.split())
+    with running(plane[1], *FLAGS), never_fewer(shop, 3):
+        shop.stage.starting = True
+        eventually("the later tier", lambda: available(shop, "reports") == 1)
+    assert len(before - set(shop.pods("chat"))) == 1
+
+
+def test_move_whose_new_pod_never_gets_ready_is_undone_and_not_repeated(plane, shop):
+    with running(plane[1], *FLAGS) as operator:
+        spread_out(shop)
+        before = set(shop.pods("chat"))
+        with never_fewer(shop, 3):
+            hold_up_a_move(shop)
+            (old,) = released(shop)
+            overdue = json.loads(old["metadata"]["annotations"]["sharingaffinity.dev/move"]) | {"deadline": 1}
+            name = old["metadata"]["name"]
+            shop.kubectl(
+                "annotate", "--overwrite", "pod", name, f"sharingaffinity.dev/move={json.dumps(overdue)}"
+            )
+            eventually("the undo", lambda: set(shop.pods("chat")) == before and not released(shop))
+            eventually("the end of the moves", lambda: "is moving other pods" not in message(shop))
+        assert operator.said('"event": "moving"') == 1
+        eventually("the Event", lambda: ("Warning", "MoveFailed") in shop.events("deployment", "chat"))
+
+
+def test_old_pod_of_a_move_stays_while_a_budget_allows_no_eviction(plane, shop):
+    with running(plane[1], *FLAGS) as operator:
+        spread_out(shop)
+        hold_up_a_move(shop)
+        shop.kubectl("create", "pdb", "chat", "--selector=app=chat", "--min-available=4")
+        shop.stage.starting = True
+        eventually("the new pod", lambda: available(shop, "chat") == 4)
+        eventually("the Event", lambda: ("Warning", "MoveUnfinished") in shop.events("deployment", "chat"))
+        assert operator.metric("moved_pods_total") == 0
+        shop.kubectl("delete", "pdb", "chat")
+        eventually("the later tier", lambda: available(shop, "reports") == 1)
+
+
+def test_leader_finishes_the_move_of_a_killed_rebalance(plane, shop):
+    with running(plane[1], *FLAGS):
+        shop.fill()
+        shop.interrupt(signal.SIGKILL)
+        shop.stage.starting = True
+        eventually("the old pod to end", lambda: shop.before.isdisjoint(shop.pods()))
+        assert available(shop, "reports") == 1
+
+
+@pytest.mark.parametrize(
+    ("flags", "spec"), [(["--move-pods=false"], {}), ([], {"strategy": {"type": "Recreate"}})]
+)
+def test_pods_that_cannot_move_leave_the_last_gpu_idle(plane, shop, flags, spec):
+    with running(plane[1], *FLAGS, *flags) as operator:
+        spread_out(shop, spec=spec)
+        ask_for_a_gpu(shop)
+        eventually("the later tier", lambda: available(shop, "reports") == 1)
+        assert not operator.said('"event": "moving"')
+
+
+def test_operators_token_changes_and_deletes_pods_only_as_a_move_needs(plane, shop):
+    shop.serve("Deployment", "chat", 1)
+    shop.kubectl("run", "plain", "--image=pause")
+    (replica,) = (pod["metadata"]["name"] for pod in shop.pods("chat").values())
+    container = shop.stage.get_pod(replica)["spec"]["containers"][0]
+    token = ApiClient(plane[1])
+
+    def refusal(method, name, body=None, subresource=""):
+        path = shop.stage.path("pod", name) + f"{subresource}?dryRun=All"
+        try:
+            token.request(method, path, body, content_type=MERGE if method == "PATCH" else "application/json")
+        except ApiError as error:
+            return error.message
+        return ""
+
+    cost = {"metadata": {"annotations": {"controller.kubernetes.io/pod-deletion-cost": "1"}}}
+    assert refusal("PATCH", replica, cost) == ""
+    assert "pods of Deployments that have ResourceClaims" in refusal("PATCH", "plain", cost)
+    assert "pods of Deployments that have ResourceClaims" in refusal("DELETE", "plain")
+    assert "released from its ReplicaSet" in refusal("DELETE", replica)
+    for change in (
+        {"spec": {"containers": [container | {"image": "other"}]}},
+        {"spec": {"activeDeadlineSeconds": 1}},
+        {"metadata": {"labels": {"app": None}}},
+        {"metadata": {"annotations": {"other": "value"}}},
+        {"metadata": {"finalizers": ["example.com/keep"]}},
+    ):
+        assert "that a move needs" in refusal("PATCH", replica, change)
+    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": replica}}
+    assert "cannot create resource" in refusal("POST", replica, eviction, "/eviction")

@@ -1,0 +1,145 @@
+"""With Spread, `simulate` moves running pods together for a pending pod, as the operator would."""
+
+import random
+from collections import Counter
+
+import pytest
+from harness.builders import apps
+from harness.builders import objects as o
+from harness.builders.running import LABEL, TIER, dump, release
+from harness.engine.preempting import budget
+
+RECREATE = {"strategy": {"type": "Recreate"}}
+
+
+def spread(*gpus, keys=(TIER,), policy="Spread", **options):
+    return dump(*gpus, policy=policy, keys=keys, **options)
+
+
+def pending(name="late", tier="late", slots="1", count=1, **spec):
+    pod = o.pod(name, **spec)
+    pod["metadata"]["labels"][LABEL] = tier
+    return [pod, o.claim(name, requests=[o.request(slots=slots, count=count)])]
+
+
+def outcome(cli, objects, *flags):
+    """Return the moved pods, and the pods that still wait."""
+    answer = cli.answer("simulate", "-f", cli.file(*objects), *flags)
+    moved = [move["name"] for move in answer.get("moves", ())]
+    return moved, [pod["name"] for pod in answer["pods"] if not pod["node"]]
+
+
+def test_device_with_the_fewest_pods_is_emptied_for_a_new_tier(cli):
+    assert outcome(cli, [*spread("AA", "B", "AA"), *pending()]) == (["online-b-0"], [])
+
+
+def test_pods_of_the_lowest_priority_move_first(cli):
+    objects = spread("A", "B", "C", pods={"A": {"priority": 9}, "B": {"priority": 1}, "C": {"priority": 5}})
+    assert outcome(cli, [*objects, *pending()]) == (["online-b-0"], [])
+
+
+@pytest.mark.parametrize("keys", [[TIER], []], ids=["equal keys", "no keys"])
+def test_pod_that_needs_a_whole_device_gets_one(cli, keys):
+    assert outcome(cli, [*spread("A", "BB", keys=keys), *pending(tier="online", slots="4")]) == (
+        ["online-a-0"],
+        [],
+    )
+
+
+def test_only_the_pods_in_the_way_leave_a_device_with_the_same_lock(cli):
+    moved, waiting = outcome(cli, [*spread("AAA", "BBB"), *pending(tier="online", slots="2")])
+    assert (len(moved), waiting) == (1, [])
+
+
+def test_two_devices_of_one_node_are_emptied_for_a_pod_that_needs_both(cli):
+    objects = spread("AA", "BB", "C", "D", per_node=2)
+    moved, waiting = outcome(cli, [*objects, *pending(count=2)])
+    assert (sorted(moved), waiting) == (["online-c-0", "online-d-0"], [])
+
+
+def test_deployment_moves_in_several_rounds_if_its_surge_is_small(cli):
+    objects = spread("AA", "AA", specs={"A": {"strategy": {"rollingUpdate": {"maxSurge": 1}}}})
+    moved, waiting = outcome(cli, [*objects, *pending()])
+    assert (len(moved), waiting) == (2, [])
+
+
+@pytest.mark.parametrize(
+    ("objects", "flags"),
+    [
+        (spread("A", "A", policy="Pack"), []),
+        (spread("A", "A"), ["--move-pods=false"]),
+        (spread("A", "A"), ["--move-pods=false", "--repack"]),
+        (spread("A", "A", kinds={"A": "Job"}), []),
+        (spread("A", "A", kinds={"A": "StatefulSet"}), []),
+        (spread("A", "A", specs={"A": RECREATE}), []),
+        (spread("A", "A", pods={"A": {"volumes": [{"name": "data", "emptyDir": {}}]}}), []),
+        (spread("A", "A", per_node=1), []),
+        (spread("AAA", "AA"), []),
+        ([*spread("A", "A"), budget("all", 0, {})], []),
+    ],
+    ids=[
+        "Pack",
+        "off",
+        "off with repack",
+        "Job",
+        "StatefulSet",
+        "Recreate",
+        "emptyDir",
+        "two nodes",
+        "full",
+        "budget",
+    ],
+)
+def test_no_pod_moves_if_that_is_off_or_would_do_harm(cli, objects, flags):
+    assert outcome(cli, [*objects, *pending()], *flags) == ([], ["late"])
+
+
+@pytest.mark.parametrize("wish", [{"slots": "5"}, {"nodeSelector": {"gpu": "other"}}, {"count": 3}])
+def test_no_pod_moves_for_a_pod_that_cannot_start_anyway(cli, wish):
+    assert outcome(cli, [*spread("A", "A"), *pending(**wish)]) == ([], ["late"])
+
+
+def test_no_further_pod_moves_for_a_device_that_an_open_move_frees(cli):
+    release(objects := spread("A", "B", "C"), "online-a-0", "n0", "gpu1")
+    assert outcome(cli, [*objects, *pending()])[0] == []
+
+
+def test_repack_starts_the_new_pod_first_where_it_can(cli):
+    objects = spread("AS", "JJ", policy="Pack", kinds={"S": "StatefulSet", "J": "Job"})
+    answer = cli.answer("simulate", "--repack", "--fail-on-pending", "-f", cli.file(*objects, *pending()))
+    downtime = [(move["name"], move["downtime"]) for move in answer["moves"]]
+    assert downtime == [("online-a-0", False), ("online-s-0", True)]
+
+
+def test_message_points_to_eviction_by_priority_if_the_holders_cannot_move(cli):
+    answer = cli.answer("simulate", "-f", cli.file(*spread("A", "A", kinds={"A": "Job"}), *pending()))
+    assert "--lock-preemption=evict" in answer["pods"][0]["message"]
+
+
+@pytest.mark.parametrize(("replicas", "gpus"), [(4, 4), (8, 4), (6, 6)])
+@pytest.mark.parametrize("rolling", [{}, {"maxSurge": "100%", "maxUnavailable": 0}])
+def test_rolling_update_leaves_a_deployment_spread_out(cli, replicas, gpus, rolling):
+    strategy = {"strategy": {"rollingUpdate": rolling}}
+    objects = spread(*["A" * (replicas // gpus)] * gpus, per_node=2, specs={"A": strategy})
+    update = apps.workload(
+        "Deployment", "online-a", "gpu", {"hostname": "new"}, replicas=replicas, **strategy
+    )
+    update["spec"]["template"]["metadata"]["labels"][LABEL] = "online"
+    answer = cli.answer("simulate", "-f", cli.file(*objects), "-f", cli.file(update, name="update.yaml"))
+    results = [claim["allocation"]["devices"]["results"][0] for claim in answer["claims"]]
+    assert len(answer["pods"]) == replicas
+    assert (
+        list(Counter((one["pool"], one["device"]) for one in results).values()) == [replicas // gpus] * gpus
+    )
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_later_tiers_start_as_many_pods_as_tight_packing_allows(cli, seed):
+    chance = random.Random(seed)
+    gpus = [letter * chance.randint(1, 3) for letter in chance.choices("ABab", k=chance.randint(2, 8))]
+    pods = Counter(gpu[0].isupper() for gpu in gpus for _ in gpu)
+    free = len(gpus) - sum(-(-count // 4) for count in pods.values())
+    late = [raw for number in range(4 * free + 1) for raw in pending(f"late-{number:02}")]
+    moved, waiting = outcome(cli, [*spread(*gpus), *late])
+    assert waiting == [f"late-{4 * free:02}"]
+    assert len(moved) == len(set(moved))

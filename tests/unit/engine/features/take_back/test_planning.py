@@ -1,0 +1,136 @@
+"""When the engine plans moves to take devices back, and what it does for other pods meanwhile."""
+
+from copy import deepcopy
+
+import pytest
+from harness.builders import objects as o
+from harness.builders.running import LABEL, TIER, dump, find
+from harness.engine.spreading import JOB, Gpus
+from harness.engine.worlds import World, devices
+
+from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.engine import Placed, durations
+from sharing_affinity.engine.features.take_back.limits import IN_VAIN
+from sharing_affinity.engine.types import LockPreemption
+
+
+class Spread(World):
+    """A cluster in use. Its moves are planned, but nobody carries them out."""
+
+    def __init__(self, *gpus, kinds=None, **options):
+        self.dump = dump(*gpus, policy="Spread", keys=[TIER], kinds=kinds)
+        super().__init__(*self.dump, scoring=True, **options)
+
+    def add(self, name, tier="late", namespace="default", **spec):
+        pod = o.pod(name, namespace=namespace, **spec)
+        pod["metadata"]["labels"][LABEL] = tier
+        self.show(o.claim(name, namespace=namespace), pod)
+
+    def scale_up(self, model):
+        pod = deepcopy(find(self.dump, "Pod", model))
+        pod["metadata"] |= {"name": "further", "uid": "further"}
+        del pod["spec"]["nodeName"]
+        pod["status"] = {"resourceClaimStatuses": [{"name": "nic", "resourceClaimName": "further"}]}
+        owner = {"apiVersion": "v1", "kind": "Pod", "name": "further", "uid": "further", "controller": True}
+        self.show(o.claim("further", ownerReferences=[owner]), pod)
+        decision = self.decide("further")
+        return devices(decision) if isinstance(decision, Placed) else []
+
+    def moves(self, after=durations.TAKE_BACK_RETRY):
+        self.now += after
+        list(self.engine.run_until_settled(self.now, self.new_uuid))
+        moves = self.engine.take_back.take_moves()
+        self.engine.take_back.end_round()
+        return moves
+
+
+def test_nothing_moves_while_no_pod_waits():
+    assert Spread("A", "A", "A").moves() == []
+
+
+@pytest.mark.parametrize(("kind", "device"), [(None, "gpu1"), ("StatefulSet", "gpu0"), ("Job", "gpu0")])
+def test_only_a_pod_that_can_move_takes_the_last_idle_device(kind, device):
+    assert Spread("A", "", kinds={"A": kind}).scale_up("online-a-0") == [device]
+
+
+def test_job_takes_the_last_idle_device_if_another_device_can_be_taken_back():
+    assert Spread("J", "A", "A", "", kinds={"J": "Job"}).scale_up("online-j-0") == ["gpu3"]
+
+
+def test_pod_keeps_the_reserve_if_moves_are_off():
+    assert Spread("A", "", move_pods=False).scale_up("online-a-0") == ["gpu0"]
+
+
+def test_device_that_is_being_emptied_takes_no_further_pod():
+    world = Spread("A", "BBB")
+    world.add("late")
+    ((move, _),) = world.moves()
+    assert move.pod.meta.name == "online-a-0"
+    world.show(find(world.dump, "Node", "n0"))
+    assert world.scale_up("online-b-0") == ["gpu1"]
+    assert [one[2] for one in world.engine.state.reservations.by_device] == ["gpu0"]
+
+
+def test_device_opens_again_when_the_waiting_pod_is_deleted():
+    world = Spread("A", "BB")
+    world.add("late")
+    assert world.moves()
+    world.gone("Pod", "late", "default")
+    assert (world.moves(), world.engine.state.reservations.by_device) == ([], {})
+
+
+def test_pods_move_before_any_pod_is_evicted():
+    world = Spread("A", "A", lock_preemption=LockPreemption.EVICT)
+    world.add("late", priority=100)
+    assert world.moves()
+    assert world.engine.preemption.described() == ()
+
+
+def test_pods_are_evicted_by_priority_if_they_cannot_move():
+    world = Spread("A", "A", kinds={"A": "StatefulSet"}, lock_preemption=LockPreemption.EVICT)
+    world.add("late", priority=100)
+    assert world.moves() == []
+    assert [plan.evicts for plan in world.engine.preemption.described()] == [True]
+
+
+def test_workload_is_left_alone_for_a_while_after_a_failed_move():
+    world = Spread("A", "A")
+    world.add("late")
+    assert world.moves()
+    world.engine.take_back.limits.note_failed(
+        Ref("Deployment", "default", "online-a"), world.now, has_begun=True
+    )
+    assert not world.moves()
+    assert world.moves(after=world.engine.state.options.reopen_after)
+
+
+def test_tenant_who_keeps_deleting_its_pods_gets_only_a_few_moves_in_an_hour():
+    world, begun = Spread("A", "B", "C"), 0
+    for number in range(3 * IN_VAIN):
+        world.add(f"late-{number}", f"value-{number}", "tenant")
+        for move, waiting in world.moves():
+            world.engine.take_back.note_begun(move, waiting, world.now)
+            begun += 1
+        world.gone("Pod", f"late-{number}", "tenant")
+    assert begun == IN_VAIN
+    world.add("other")
+    assert world.moves()
+
+
+def test_no_pod_moves_to_a_device_that_its_workload_was_moved_off():
+    world = Spread("A", "BB", "CCC")
+    world.add("late")
+    ((first, waiting),) = world.moves()
+    assert first.destination.devices[0][2] == "gpu2"
+    world.engine.take_back.note_begun(first._replace(source=first.destination.devices), waiting, world.now)
+    ((second, _),) = world.moves()
+    assert second.destination.devices[0][2] == "gpu1"
+
+
+@pytest.mark.parametrize(("wish", "crowds"), [({}, [4, 1]), ({"nodeSelector": {"gpu": "other"}}, [3, 2])])
+def test_jobs_pack_while_a_pod_waits_that_a_clean_device_would_serve(wish, crowds):
+    world = Gpus(1, 2, [o.SUBNET], clean_reserve=0.0)
+    world.start(3, **JOB)
+    assert world.waiting_after_all_turns(world.queue(subnet="B", **wish))
+    world.start(2, **JOB)
+    assert world.crowds() == crowds
