@@ -10,11 +10,14 @@ from typing import TYPE_CHECKING, Any
 from sharing_affinity.process.command_errors import GOOD
 
 if TYPE_CHECKING:
+    from sharing_affinity.engine.reports.usage import Field
     from sharing_affinity.kube.client import Client
 
 _EPILOG = """\
 examples:
   sharing-affinity capacity                       all drivers of the cluster
+  sharing-affinity capacity --group-by namespace  the use of each team
+  sharing-affinity capacity -n ads --group-by label:tier,attribute:productName
   sharing-affinity capacity --driver nic.example.com -o json
   sharing-affinity capacity -f objects.yaml       from files, without a cluster
 
@@ -39,10 +42,40 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     parser.add_argument(
         "-n",
         "--namespace",
-        help="with -f, the namespace of objects that name none",
+        default="",
+        help="show only the use, locks and waiting pods of this namespace (default: all); with -f, also the "
+        "namespace of objects that name none",
+    )
+    parser.add_argument(
+        "--group-by",
+        action="extend",
+        type=_fields,
+        default=[],
+        metavar="FIELD,...",
+        help="show the pods, devices and capacity in use by these fields: namespace, label:KEY of the pod, "
+        "attribute:NAME of the device",
     )
     _arguments.add_output(parser, wide="shows all locks, and all pods of a drain")
     simulate.add_cluster_or_files(parser)
+
+
+def _fields(text: str) -> list[Field]:
+    """Parse the value of ``--group-by``."""
+    from sharing_affinity.api.extractors import check_label
+    from sharing_affinity.engine.reports.usage import Field, Source
+
+    fields = []
+    for word in text.split(","):
+        source, _, name = word.partition(":")
+        if word != Source.NAMESPACE and not (name and source in (Source.LABEL, Source.ATTRIBUTE)):
+            raise argparse.ArgumentTypeError(f"must be namespace, label:KEY or attribute:NAME, not {word!r}")
+        if source == Source.LABEL:
+            try:
+                check_label(name, has_type=False)
+            except ValueError as error:
+                raise argparse.ArgumentTypeError(f"{name!r} {error}") from None
+        fields.append(Field(Source(source), name))
+    return fields
 
 
 def arrange(argv: Sequence[str]) -> list[str]:
@@ -78,6 +111,7 @@ def _of_files(args: argparse.Namespace) -> dict[str, Any]:
     from sharing_affinity.cli import simulate
     from sharing_affinity.commands import capacity
     from sharing_affinity.commands.cluster import workloads
+    from sharing_affinity.commands.usage import Usage
     from sharing_affinity.engine.reports.capacity import device_uses
     from sharing_affinity.engine.reports.lock_table import affinity_pools
     from sharing_affinity.simulator import controller_manager, foresight, offline
@@ -86,8 +120,11 @@ def _of_files(args: argparse.Namespace) -> dict[str, Any]:
     simulation = simulate.load_files(args, simulate.options_of(args))
     foresight.check_stored(simulation)
     engine = offline.run(simulation).engine
-    report = capacity.report(simulation, tuple(device_uses(engine.state, affinity_pools(engine.state))))
-    warn((*controller_manager.stalled(simulation), *workloads.missing(simulation)))
+    devices = tuple(device_uses(engine.state, affinity_pools(engine.state)))
+    usage = Usage(engine.state, devices, args.group_by, args.namespace)
+    report = capacity.report(simulation, devices, args.namespace)
+    usage.add_to(report)
+    warn((*controller_manager.stalled(simulation), *workloads.missing(simulation), *usage.warnings))
     return {**report, "unseen": []}
 
 
@@ -96,6 +133,7 @@ def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
     from sharing_affinity.cli._cluster import _access, _live
     from sharing_affinity.commands import capacity
     from sharing_affinity.commands.cluster import down_nodes, partial_view
+    from sharing_affinity.commands.usage import Usage
     from sharing_affinity.engine import Applied
     from sharing_affinity.engine.reports.capacity import device_uses
     from sharing_affinity.engine.reports.lock_table import affinity_pools
@@ -117,9 +155,14 @@ def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
     engine = simulation.engine
     # Before the decisions: they may never come true, if no operator leads.
     devices = tuple(device_uses(engine.state, affinity_pools(engine.state)))
+    usage = Usage(engine.state, devices, args.group_by, args.namespace)
+    warn(usage.warnings)
     if simulation.unseen & {partial_view.SETTINGS, *partial_view.for_placing(*simulation.pods.values())}:
         warn([f"waiting pods and drains are left out; they need ClusterRole {_access.ADMIN_ROLE}"])
-        return {**capacity.devices_only(simulation, devices), "unseen": unseen}
-    foresight.check_stored(simulation)
-    offline.settle(simulation)
-    return {**capacity.report(simulation, devices), "unseen": unseen}
+        report = capacity.devices_only(simulation, devices, args.namespace)
+    else:
+        foresight.check_stored(simulation)
+        offline.settle(simulation)
+        report = capacity.report(simulation, devices, args.namespace)
+    usage.add_to(report)
+    return {**report, "unseen": unseen}

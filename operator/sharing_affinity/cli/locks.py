@@ -24,6 +24,7 @@ _EPILOG = """\
 examples:
   sharing-affinity locks                         all affinity pools
   sharing-affinity locks --node node-a -o wide   one node, with all claims
+  sharing-affinity locks -n ads                  the devices of one namespace
   sharing-affinity locks --watch                 again after each change
   sharing-affinity locks -f objects.yaml         from files, without a cluster
   sharing-affinity locks --driver gpu.nvidia.com -L example.com/tier
@@ -55,8 +56,13 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="show these labels of the pods; a device whose pods differ in one is mixed (repeatable)",
     )
     scope = parser.add_mutually_exclusive_group()
-    scope.add_argument("-n", "--namespace", help="namespace to read pods from if you may not list all")
-    scope.add_argument("-A", "--all-namespaces", action="store_true", help="read all claims (the default)")
+    scope.add_argument(
+        "-n",
+        "--namespace",
+        help="show only the devices that this namespace uses or has reserved; with -f, also the namespace of "
+        "objects that name none",
+    )
+    scope.add_argument("-A", "--all-namespaces", action="store_true", help="show all devices (the default)")
     add(
         "-w",
         "--watch",
@@ -194,6 +200,8 @@ def _select(view: LockView, engine: Engine, args: argparse.Namespace) -> None:
         require(f'{pool} "{args.pool}" not found', args.pool, view.select_pool(args.pool))
     if args.node:
         require(f'no {pool} has devices of node "{args.node}"', args.node, view.select_node(args.node))
+    if args.namespace:
+        view.select_namespace(args.namespace)
 
 
 def _drivers(engine: Engine) -> list[str]:
@@ -206,6 +214,7 @@ def _drivers(engine: Engine) -> list[str]:
 
 def _show(view: LockView, engine: Engine, unseen: list[dict[str, Any]], args: argparse.Namespace) -> None:
     from sharing_affinity.cli._printing import formats, locks
+    from sharing_affinity.engine.reports.lock_table import affinity_pools
     from sharing_affinity.process import terminal
 
     if args.watch and args.output != "json":
@@ -215,6 +224,8 @@ def _show(view: LockView, engine: Engine, unseen: list[dict[str, Any]], args: ar
         sys.stdout.write(formats.as_text(content, args.output, one_line=args.watch))
     elif view.pools:
         locks.show(view, args.label_columns, wide=args.output == "wide")
+    elif args.namespace and (args.driver or affinity_pools(engine.state)):
+        print(f'no devices found for namespace "{args.namespace}"')
     elif args.driver or args.pool or args.node:
         print("no such devices found")
     else:

@@ -28,13 +28,18 @@ from sharing_affinity.simulator.preemption import pod_fields
 from sharing_affinity.simulator.simulation import JSON, Simulation
 
 
-def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
+def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str = "") -> JSON:
     """Build the JSON report of ``capacity``, with one entry for each driver.
 
-    The simulation must already have a decision for each pending pod.
+    The simulation must already have a decision for each pending pod. With a ``namespace``, only its pods are
+    listed as waiting or never started.
     """
     engine, now = simulation.engine, simulation.now
     waiting = [*waiting_pods(engine.state), *_misfits(simulation)]
+    listed = waiting
+    if namespace:
+        misfits = (group for group in _misfits(simulation) if group.pod[0] == namespace)
+        listed = [*waiting_pods(engine.state, namespace), *misfits]
     plan = at_once(engine.node_planner.plan(now))
     served = Counter(plan.served.values())
     search = DrainSearch(engine.preemption.plans, now, repacking=False).run()
@@ -56,10 +61,10 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
             {
                 "driver": name or None,
                 **_devices(own),
-                **_never_started(simulation, own),
+                **_never_started(simulation, own, namespace),
                 **_short_of_room(simulation, name),
                 **_bounds(simulation, name, own),
-                "waiting": _waiting(group for group in waiting if group.driver == name),
+                "waiting": _waiting(group for group in listed if group.driver == name),
                 **_not_shareable(group for group in waiting if group.driver == name),
                 "scaleUp": {"nodes": plan.nodes[name], "pods": served[name]},
                 "drains": [*map(_drain, drains)],
@@ -73,13 +78,15 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     return {"drivers": drivers, "fittingPods": placed, "drainsComplete": complete, **won}
 
 
-def devices_only(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
+def devices_only(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str = "") -> JSON:
     """Build the report of ``capacity`` with only the devices, and no decisions on pending pods or drains."""
     empty = {"waiting": [], "scaleUp": {"nodes": 0, "pods": 0}, "drains": [], "repacking": _won(0, 0)}
     drivers = []
     for name in sorted({driver for driver, _ in affinity_pools(simulation.engine.state)}):
         own = [device for device in devices if device.id[0] == name]
-        drivers.append({"driver": name, **_devices(own), **_never_started(simulation, own), **empty})
+        drivers.append(
+            {"driver": name, **_devices(own), **_never_started(simulation, own, namespace), **empty}
+        )
     return {"drivers": drivers, "fittingPods": 0, "drainsComplete": False, "devicesOnly": True}
 
 
@@ -146,8 +153,13 @@ def _devices(devices: Sequence[DeviceUse]) -> JSON:
     }
 
 
-def _never_started(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
+def _never_started(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str) -> JSON:
     found = unstarted_holders.among(simulation, devices)
+    if namespace:
+        found = {
+            device: {claim: pods for claim, pods in claims.items() if claim[0] == namespace}
+            for device, claims in found.items()
+        }
     pods = unstarted_holders.pods_on(found, (device.id for device in devices))
     alone = sum(unstarted_holders.hold_alone(found, device) for device in devices)
     return {"neverStarted": {"pods": [*map(pod_fields, pods)], "devices": alone}} if pods else {}

@@ -74,6 +74,20 @@ class LockView:
         ]
         return sorted(filter(None, known))
 
+    def select_namespace(self, name: str) -> None:
+        """Keep only the devices that this namespace holds or has reserved, with all their holders."""
+
+        def is_wanted(use: DeviceUse) -> bool:
+            if any(hold.namespace == name for hold in use.occupancy.holds):
+                return True
+            return any(one["for"]["namespace"] == name for one in self._reserved.get(use.id, ()))
+
+        self.pools = [
+            replace(pool, locks=replace(pool.locks, devices=devices))
+            for pool in self.pools
+            if (devices := tuple(one for one in pool.locks.devices if is_wanted(pool.uses[one.device])))
+        ]
+
     def rows(self, pool: PoolUsers) -> Iterator[Row]:
         for lock in pool.locks.devices:
             use = pool.uses[lock.device]

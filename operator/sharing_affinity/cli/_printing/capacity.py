@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from sharing_affinity.api import keys
 from sharing_affinity.api.parsing import quantity
+from sharing_affinity.cli._printing import usage
 from sharing_affinity.process import tables, terminal
 
 JSON = Mapping[str, Any]
@@ -23,10 +24,15 @@ def show(content: JSON, *, wide: bool) -> None:
     if not content["drivers"]:
         print("no affinity pools found")
         return
+    if namespace := content.get("namespace", ""):
+        text = f'Showing namespace "{namespace}". Totals, figures of locks and advice cover all namespaces.'
+        print(terminal.wrap(text), end="\n\n")
     for driver in content["drivers"]:
         print(f"Driver {driver['driver']}\n" if driver["driver"] else "No known driver\n")
         if driver["driver"]:
             tables.show("", ("RESOURCE", "TOTAL", "USE", ""), _totals(driver))
+        if driver["driver"] and "usage" in driver:
+            usage.show(driver["usage"], namespace)
         if withdrawn := driver["unusable"].get("Withdrawn"):
             print(f"{withdrawn} device(s) are in use, but no longer published. `locks` has the holders.\n")
         if down := driver["unusable"].get("DownNode"):

@@ -94,9 +94,15 @@ def _is_foreign(answer: Unplaced | NotServed) -> bool:
     return answer.reason is Reason.NOT_OURS and cause is Cause.OTHER_SCHEDULER
 
 
-def waiting_pods(state: ClusterState) -> Iterator[Waiting]:
-    """Yield the refused pods, grouped by their last refusal. The state may change between two yields."""
-    groups = [(min(pods), len(pods), answer) for answer, pods, _ in state.pending.refused()]
+def waiting_pods(state: ClusterState, namespace: str = "") -> Iterator[Waiting]:
+    """Yield the refused pods, grouped by their last refusal. The state may change between two yields.
+
+    With a ``namespace``, only its pods count.
+    """
+    groups = []
+    for answer, pods, _ in state.pending.refused():
+        if wanted := [key for key in pods if key[0] == namespace] if namespace else pods:
+            groups.append((min(wanted), len(wanted), answer))
     drivers = _Drivers(state)
     for key, number, answer in groups:
         if (finding := _decisive(answer)) is not None:
