@@ -1429,13 +1429,115 @@ data:
           }
         },
         {
+          "id": 46,
+          "type": "timeseries",
+          "title": "Capacity by namespace",
+          "description": "The part of a driver's capacity that each namespace uses. sharing-affinity capacity --group-by also groups by pod label and device attribute.",
+          "gridPos": {
+            "x": 0,
+            "y": 30,
+            "w": 12,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (driver, claim_namespace, capacity) (sharing_affinity_namespace_capacity and on (instance) sharing_affinity_leader == 1) / on (driver, capacity) group_left () sum by (driver, capacity) (sharing_affinity_capacity and on (instance) sharing_affinity_leader == 1)",
+              "legendFormat": "{{ "{{" }}claim_namespace}}: {{ "{{" }}driver}} {{ "{{" }}capacity}}",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "percentunit",
+              "custom": {
+                "fillOpacity": 0,
+                "lineWidth": 2,
+                "showPoints": "never"
+              },
+              "min": 0
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
+        },
+        {
+          "id": 47,
+          "type": "timeseries",
+          "title": "Devices by namespace",
+          "description": "The devices that each namespace uses. A shared device counts for each of its namespaces.",
+          "gridPos": {
+            "x": 12,
+            "y": 30,
+            "w": 12,
+            "h": 8
+          },
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (driver, claim_namespace) (sharing_affinity_namespace_devices and on (instance) sharing_affinity_leader == 1)",
+              "legendFormat": "{{ "{{" }}claim_namespace}}: {{ "{{" }}driver}}",
+              "datasource": {
+                "type": "prometheus",
+                "uid": "${datasource}"
+              }
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "custom": {
+                "fillOpacity": 0,
+                "lineWidth": 2,
+                "showPoints": "never"
+              },
+              "min": 0
+            },
+            "overrides": []
+          },
+          "options": {
+            "legend": {
+              "showLegend": true,
+              "displayMode": "list",
+              "placement": "bottom",
+              "calcs": []
+            },
+            "tooltip": {
+              "mode": "multi",
+              "sort": "desc"
+            }
+          }
+        },
+        {
           "id": 36,
           "type": "row",
           "title": "Node groups",
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 30,
+            "y": 38,
             "w": 24,
             "h": 1
           },
@@ -1448,7 +1550,7 @@ data:
           "description": "The nodes of each SharingAffinityNodeGroup, those that it has asked its autoscaler for, and its maxNodes.",
           "gridPos": {
             "x": 0,
-            "y": 31,
+            "y": 39,
             "w": 8,
             "h": 8
           },
@@ -1569,7 +1671,7 @@ data:
           "description": "Pods that a new node of the group would serve.",
           "gridPos": {
             "x": 8,
-            "y": 31,
+            "y": 39,
             "w": 8,
             "h": 8
           },
@@ -1622,7 +1724,7 @@ data:
           "description": "1 while a group is not ready, paused, or at its maximum. kubectl describe sang says why.",
           "gridPos": {
             "x": 16,
-            "y": 31,
+            "y": 39,
             "w": 8,
             "h": 8
           },
@@ -1739,7 +1841,7 @@ data:
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 39,
+            "y": 47,
             "w": 24,
             "h": 1
           },
@@ -1752,7 +1854,7 @@ data:
           "description": "Decisions about pods, by result. The operator can decide about a pod several times.",
           "gridPos": {
             "x": 0,
-            "y": 40,
+            "y": 48,
             "w": 8,
             "h": 8
           },
@@ -1935,7 +2037,7 @@ data:
           "description": "Time for one decision, without the write.",
           "gridPos": {
             "x": 8,
-            "y": 40,
+            "y": 48,
             "w": 8,
             "h": 8
           },
@@ -1995,7 +2097,7 @@ data:
           "description": "Left: evaluations. Right: the share of devices that a claim could not use because it sets no key. If this share stays high, the extractors may read the wrong field.",
           "gridPos": {
             "x": 16,
-            "y": 40,
+            "y": 48,
             "w": 8,
             "h": 8
           },
@@ -2107,7 +2209,7 @@ data:
           "description": "Writes of allocations, by outcome, and released allocations. For the red ones, look at the log of the operator.",
           "gridPos": {
             "x": 0,
-            "y": 48,
+            "y": 56,
             "w": 8,
             "h": 8
           },
@@ -2265,7 +2367,7 @@ data:
           "description": "Time from a decision to the end of its write.",
           "gridPos": {
             "x": 8,
-            "y": 48,
+            "y": 56,
             "w": 8,
             "h": 8
           },
@@ -2325,7 +2427,7 @@ data:
           "description": "Errors in the last hour. All values should be zero. The alerts of the same names say what to do.",
           "gridPos": {
             "x": 16,
-            "y": 48,
+            "y": 56,
             "w": 8,
             "h": 8
           },
@@ -2475,7 +2577,7 @@ data:
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 56,
+            "y": 64,
             "w": 24,
             "h": 1
           },
@@ -2488,7 +2590,7 @@ data:
           "description": "Time since the last message of the API server, by kind. After 100 s (--stale-after), the operator allocates nothing.",
           "gridPos": {
             "x": 0,
-            "y": 57,
+            "y": 65,
             "w": 6,
             "h": 8
           },
@@ -2559,7 +2661,7 @@ data:
           "description": "Longest time that an operator was blocked. Above 1 s, it needs more CPU.",
           "gridPos": {
             "x": 6,
-            "y": 57,
+            "y": 65,
             "w": 6,
             "h": 8
           },
@@ -2610,7 +2712,7 @@ data:
           "description": "Longest wait of a pod for its decision, and longest turn of the engine. Above a few seconds, the operator needs more CPU.",
           "gridPos": {
             "x": 12,
-            "y": 57,
+            "y": 65,
             "w": 6,
             "h": 8
           },
@@ -2670,7 +2772,7 @@ data:
           "description": "Resident memory of operators and webhooks.",
           "gridPos": {
             "x": 18,
-            "y": 57,
+            "y": 65,
             "w": 6,
             "h": 8
           },
@@ -2721,7 +2823,7 @@ data:
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 65,
+            "y": 73,
             "w": 24,
             "h": 1
           },
@@ -2734,7 +2836,7 @@ data:
           "description": "Answers of the webhook about SharingAffinitySlices.",
           "gridPos": {
             "x": 0,
-            "y": 66,
+            "y": 74,
             "w": 6,
             "h": 8
           },
@@ -2817,7 +2919,7 @@ data:
           "description": "Time of the webhook to check one slice.",
           "gridPos": {
             "x": 6,
-            "y": 66,
+            "y": 74,
             "w": 6,
             "h": 8
           },
@@ -2868,7 +2970,7 @@ data:
           "description": "Claims that drivers prepared and unprepared, by outcome. Incompatible and rejected: the device is in use with another value.",
           "gridPos": {
             "x": 12,
-            "y": 66,
+            "y": 74,
             "w": 12,
             "h": 8
           },
@@ -3051,7 +3153,7 @@ data:
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 74,
+            "y": 82,
             "w": 24,
             "h": 1
           },
@@ -3064,7 +3166,7 @@ data:
           "description": "Devices that are kept for a waiting pod. sharing-affinity locks names the pods.",
           "gridPos": {
             "x": 0,
-            "y": 75,
+            "y": 83,
             "w": 8,
             "h": 8
           },
@@ -3117,7 +3219,7 @@ data:
           "description": "Devices that were closed, and those that were reopened before their pod got them. If most end as stalled, the holders do not leave, and closing does not help.",
           "gridPos": {
             "x": 8,
-            "y": 75,
+            "y": 83,
             "w": 8,
             "h": 8
           },
@@ -3178,7 +3280,7 @@ data:
           "description": "Requests to evict a holder. Refused: usually by a PodDisruptionBudget. Failed: the log of the operator has the answer of the API server.",
           "gridPos": {
             "x": 16,
-            "y": 75,
+            "y": 83,
             "w": 8,
             "h": 8
           },
@@ -3230,7 +3332,7 @@ data:
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 83,
+            "y": 91,
             "w": 24,
             "h": 1
           },
@@ -3243,7 +3345,7 @@ data:
           "description": "Locked devices that would be clean if the holders of each lock were packed. This is the most that repacking can free; sharing-affinity capacity simulates the moves.",
           "gridPos": {
             "x": 0,
-            "y": 84,
+            "y": 92,
             "w": 12,
             "h": 8
           },
@@ -3296,7 +3398,7 @@ data:
           "description": "Devices that waiting pods got by repacking, and the pods that were moved for it. Always 0 without --repack.",
           "gridPos": {
             "x": 12,
-            "y": 84,
+            "y": 92,
             "w": 12,
             "h": 8
           },
@@ -3358,7 +3460,7 @@ data:
           "collapsed": false,
           "gridPos": {
             "x": 0,
-            "y": 92,
+            "y": 100,
             "w": 24,
             "h": 1
           },
@@ -3371,7 +3473,7 @@ data:
           "description": "Clean devices that were allocated, in pools with keepsSetting. Warm: the device already had the claim's setting. Cold: it had to change its setting.",
           "gridPos": {
             "x": 0,
-            "y": 93,
+            "y": 101,
             "w": 24,
             "h": 8
           },

@@ -105,6 +105,9 @@ def test_capacity_of_cluster_dump_and_metrics_agree(control_plane, namespace, tm
         (tmp_path / "dump.yaml").write_text(cluster.kubectl("get", KINDS, "-A", "-o", "yaml"))
         assert answer(site, kubeconfig, "-f", str(tmp_path / "dump.yaml")) == live
         metrics = as_metrics(live) | {("surplus_devices",): len(live["drains"])}
+        (usage,) = answer(site, kubeconfig, "-n", namespace)["usage"]
+        metrics["namespace_devices", namespace] = usage["devices"]["used"]
+        metrics["namespace_capacity", "slots", namespace] = int(usage["capacity"]["slots"]["used"])
         with suppress(AssertionError):  # the comparison below shows the difference
             eventually("equal metrics", lambda: scraped(process, site.driver) == metrics)
         assert scraped(process, site.driver) == metrics

@@ -40,6 +40,7 @@ BOUNDED = {
     "resource": "kinds of objects the driver writes",
     "state": "states of devices, and of their capacity",
     "capacity": "a bounded number of the names that drivers publish",
+    "claim_namespace": "a bounded number of the namespaces that use devices",
     "category": "who ends the wait of a pod",
     "cause": "causes of refusals",
     "planner": "preemption, scale-up or adoption",

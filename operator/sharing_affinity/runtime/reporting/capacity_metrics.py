@@ -28,6 +28,7 @@ from sharing_affinity.engine.reports.capacity import (
     tally,
 )
 from sharing_affinity.engine.reports.waiting import Category
+from sharing_affinity.runtime.reporting.namespace_metrics import NamespaceMetrics
 from sharing_affinity.runtime.reporting.series import OTHER, BoundedLabel, Series
 
 DRIVERS: Final = 32
@@ -114,6 +115,7 @@ class CapacityMetrics:
                 ("pods_needing_nodes", "Waiting pods that new nodes would serve."),
             )
         }
+        self._namespaces = NamespaceMetrics(gauge)
         self._wait_seconds = wait_seconds
         self._label = BoundedLabel(DRIVERS)
         self._pools: dict[PoolId, _Share] = {}
@@ -132,6 +134,7 @@ class CapacityMetrics:
     def note_pool(self, pool: PoolId, devices: Sequence[DeviceUse] | None) -> None:
         """Replace a pool's contribution to the driver's sums. ``devices`` is None if the pool was deleted."""
         self._awaited.discard(pool[0])
+        self._namespaces.note_pool(pool, devices or ())
         sums = self._sums.setdefault(pool[0], Counter())
         locks = self._locks.setdefault(pool[0], _Locks())
         if (before := self._pools.pop(pool, None)) is not None:
@@ -164,6 +167,7 @@ class CapacityMetrics:
     def clear(self) -> None:
         self._pools, self._sums, self._locks, self._waiting = {}, {}, {}, Counter()
         self._awaited.clear()
+        self._namespaces.clear()
         self.note_scale_up(ScaleUp())
         self.show()
 
@@ -191,6 +195,10 @@ class CapacityMetrics:
         for name, series in self._series.items():
             unit = NANO if name == "capacity" else 1
             series.show({labels: value / unit for labels, value in values[name].items()})
+        capacities: dict[str, set[str]] = {driver: set() for driver, _ in values["devices"]}
+        for driver, name, _ in values["capacity"]:
+            capacities[driver].add(name)
+        self._namespaces.show(capacities)
 
 
 def _share(devices: Sequence[DeviceUse]) -> _Share:
