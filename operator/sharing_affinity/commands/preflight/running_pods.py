@@ -13,6 +13,7 @@ from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.commands.rebalance.planning import planner_of
 from sharing_affinity.engine import DeviceState
 from sharing_affinity.engine.adoption import replacements
+from sharing_affinity.engine.features.rebalancing import density
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.reports.capacity import Availability, device_uses
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
@@ -65,7 +66,7 @@ def _without_clean_device(after: Snapshot, today: AffinityDriver) -> Iterator[Ch
 def moves(
     after: Snapshot, controllers: Answers, idle: Sequence[tuple[str, Pod]], name: str
 ) -> Iterator[CheckResult]:
-    """Report how many pods ``rebalance`` would move after the change.
+    """Report how many pods ``rebalance`` would move after the change, and the pods per device of each tier.
 
     Disruption budgets and volumes are not known here.
     """
@@ -79,3 +80,8 @@ def moves(
         if plan.after.mixed_devices:
             found += f"; {plan.after.mixed_devices} device(s) would stay mixed"
         yield CheckResult("placement", OK, found)
+        changes = density.changes(plan.before.densities, plan.after.densities)
+        tiers = some([f"{one.name} ({one.figures})" for one in changes], 10)
+        yield CheckResult(
+            "placement", OK, f"driver {name}: pods per device, now and after rebalance: {tiers}"
+        )

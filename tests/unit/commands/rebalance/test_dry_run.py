@@ -38,6 +38,10 @@ def test_rebalance_table_shows_each_move_and_the_counts_before_and_after(cli):
             "default/offline-b-0  n0/gpu0  n0/gpu1  mixed device",
             "default/online-a-0   n0/gpu0  n0/gpu2  crowded device",
             "",
+            "KEYS          PODS  DEVICES    PODS PER DEVICE",
+            "tier=offline  1     1, then 1  3.0, then 1.0",
+            "tier=online   2     1, then 2  3.0, then 1.0",
+            "",
             "2 moves. Mixed devices: 1, then 0. Pods that share: 3, then 0.",
         ],
     )

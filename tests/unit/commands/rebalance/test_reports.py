@@ -46,6 +46,12 @@ def test_preflight_counts_the_moves_of_rebalance_before_the_installation():
     assert found["rebalance would move 2 pod(s), 1 of them only with --allow-downtime"] == "ok"
 
 
+def test_preflight_gives_the_pods_per_device_of_each_tier_before_and_after_rebalance():
+    tiers = "tier=offline (3.0, then 1.0), tier=online (3.0, then 2.0)"
+    found = before_adoption(dump("AAb", ""), PREFERRED)
+    assert found[f"pods per device, now and after rebalance: {tiers}"] == "ok"
+
+
 def test_preflight_warns_if_a_required_key_finds_no_clean_device():
     def verdicts(*arguments):
         return [

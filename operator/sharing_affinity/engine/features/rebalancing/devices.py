@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
+from sharing_affinity.api.extractors import LabelExtractor
+from sharing_affinity.api.keys import key_map
+from sharing_affinity.engine.features.rebalancing.density import Density, Tier
 from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.types import PodKey
 
 
 class Counts(NamedTuple):
     mixed_devices: int
     sharing_pods: int
+    densities: Mapping[Tier, Density]
 
 
 class Devices:
@@ -63,7 +68,26 @@ class Devices:
     def counts(self) -> Counts:
         crowds = {device: self.pods_on(device) for device in self.in_use()}
         sharing = {pod.key for pods in crowds.values() if len(pods) > 1 for pod in pods}
-        return Counts(sum(map(self._stays_mixed, crowds)), len(sharing))
+        return Counts(sum(map(self._stays_mixed, crowds)), len(sharing), self._densities(crowds))
+
+    def _densities(self, crowds: Mapping[DeviceId, list[Pod]]) -> dict[Tier, Density]:
+        pods: dict[Tier, set[PodKey]] = defaultdict(set)
+        loads: dict[Tier, dict[DeviceId, int]] = defaultdict(dict)
+        for device, crowd in crowds.items():
+            for tier, pod in self._tiers_on(device):
+                pods[tier].add(pod.key)
+                loads[tier][device] = len(crowd)
+        return {tier: Density(len(pods[tier]), len(loads[tier]), sum(loads[tier].values())) for tier in pods}
+
+    def _tiers_on(self, device: DeviceId) -> Iterator[tuple[Tier, Pod]]:
+        """Yield each active pod on a device with its key values. Its present labels count, as for mixing."""
+        pool, users = self._state.pools[device[:2]], dict(self._claims_on(device))
+        of_labels = [one for one in (*pool.extractors, *pool.preferred) if isinstance(one, LabelExtractor)]
+        for hold in self._state.ledger.occupancy(device).holds:
+            of_claim = dict((*(hold.keys or ()), *hold.preferred))
+            for pod in users.get(f"{hold.namespace}/{hold.claim}", ()):
+                values = of_claim | {one.name: one.value(pod.labels) for one in of_labels}
+                yield (device[0], key_map({key: value for key, value in values.items() if value})), pod
 
     def _stays_mixed(self, device: DeviceId) -> bool:
         staying = {claim for claim, _ in self._claims_on(device)}
