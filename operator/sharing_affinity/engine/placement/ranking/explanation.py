@@ -21,7 +21,7 @@ from sharing_affinity.engine.types import NodeScore, Ranking, Waste
 
 _SPREADING: Final = ("crowds_replicas", "early_spread", "spread_on_shared_devices", "spread")
 _REASONS: Final = dict.fromkeys(_SPREADING, "it spreads the replicas better than {}") | {
-    "device_use": "allocationPolicy Spread: the devices of {} have more claims, or should stay idle",
+    "device_use": "allocationPolicy Spread: the devices of {} have more claims, or should stay clean",
     "preferred_keys_before_locks": "preferred keys: its devices suit the pod better than those of {}",
     "new_locks": "packing: it needs fewer new locks than {}",
     "preferred_keys": "preferred keys: with as many new locks, its devices suit the pod better than on {}",
