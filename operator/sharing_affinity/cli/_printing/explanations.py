@@ -22,6 +22,7 @@ _STUCK: Final = "stuckHolders"
 _DEVICES: Final = 10
 """Rows of devices for a group of pods, except with ``-o wide``."""
 _CORDON: Final = "cordon"
+_UNRECORDED: Final = "unknown: the claim records no setting; an administrator's `explain` shows it"
 
 Running = Container[tuple[str, str]]
 """The namespaces and names of the pods that run."""
@@ -77,6 +78,9 @@ def show(
         for changed in content.get("changedLabels", ()):
             print(terminal.wrap(_changed_label(changed), "  "))
         _show_devices(alike or [content], wide)
+        settings = [device["setting"] for one in alike or [content] for device in one["devices"]]
+        if "reported" in content and None in settings:
+            print(terminal.wrap(_UNRECORDED, "  ", ""))
         show_ranking(content)
         return
     nodes, rest = content["nodes"], content["rest"]
@@ -156,8 +160,8 @@ def _changed_label(changed: Mapping[str, str]) -> str:
     pod = f"the label {label}={changed['podValue']}" if changed["podValue"] else f"no label {label}"
     claim = f"{key}={changed['claimValue']}" if changed["claimValue"] else f"no value for key {key}"
     return (
-        f"the pod has {pod}, but claim {changed['claim']} has {claim}; a label is read only when a claim is "
-        "allocated, so the pod needs a new claim for it to count"
+        f"the pod has {pod}, but claim {changed['claim']} has {claim}; the label is read at scheduling "
+        "time, so recreate the pod with a new claim to change it"
     )
 
 

@@ -45,7 +45,8 @@ def _allocated(simulation: Simulation, claim: Claim) -> Iterator[JSON]:
     if (allocation := claim.allocation) is None:
         return
     record = claim.record.results if claim.record and allocation.fits(claim.record) else ()
-    recorded = {one.identity: all_keys(one) for one in record}
+    # A record without keys may be older than a key, so it does not show that there is none.
+    recorded = {one.identity: all_keys(one) for one in record if all_keys(one)}
     for result in allocation.results:
         keys = _extracted(simulation, claim, result)
         yield _row(claim.meta.name, result, keys or recorded.get(result.identity, keys))

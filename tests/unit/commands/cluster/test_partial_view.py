@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import pytest
 from harness.builders import objects as o
+from harness.engine.preempting import Preempting
 
+from sharing_affinity.api.names import RECORD_ANNOTATION
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.cli._cluster import _live
+from sharing_affinity.cli._printing import explanations
 from sharing_affinity.commands.cluster import partial_view
 from sharing_affinity.commands.explain.explanation import explanation
 from sharing_affinity.engine import Options
@@ -43,3 +46,17 @@ def test_explain_computes_only_device_refusals_when_nodes_are_unreadable():
 def test_explain_ignores_the_pod_condition_once_the_claim_is_allocated():
     answer = explain("ResourceClaim", o.allocated(o.claim("p", "A"), "eth1"))
     assert (answer["node"], answer["finding"]["cause"]) == (None, "ALLOCATED")
+
+
+def test_tenant_sees_an_unknown_setting_if_the_claim_has_recorded_no_keys(capsys):
+    world = Preempting("off", o.node(), o.affinity_driver([]), o.device_slice())
+    world.start("p", "A")
+    assert RECORD_ANNOTATION in str(world.objects)
+    simulation = _live.of_objects(list(world.objects.values()), Options(fence_settle=0.0), offline.EPOCH)
+    assert explanation(simulation, ("default", "p"))["devices"][0]["setting"] == {}
+
+    simulation.unseen = frozenset(["ResourceClaim"])
+    answer = explanation(simulation, ("default", "p"))
+    assert answer["devices"][0]["setting"] is None
+    explanations.show(answer, wide=False)
+    assert "unknown: the claim records no setting" in capsys.readouterr().out
