@@ -170,7 +170,7 @@ def test_a_pod_waits_while_all_nics_are_withdrawn(tenant, drivers):
 
     tenant.start("waiter", nics())
 
-    told = f"driver {DRIVER} no longer publishes 16 device(s) that are in use"
+    told = f"driver {DRIVER} no longer publishes 16 device(s) in use"
     wait_for("an Event", lambda: told in str(tenant.get(f"/api/v1/namespaces/{tenant.namespace}/events")))
     assert told in " ".join(tenant.ask("explain", "pod", "waiter", "-n", tenant.namespace).split())
     assert holders(tenant) == {link: [name] for name, links in pods.items() for link in links}

@@ -4,6 +4,8 @@ A :class:`Cause` is a kind of reason, with its text, advice, and who can act. A 
 with the names of objects. Code compares causes, never texts. Programs rely on causes too, so a special case
 gets a :class:`Variant`: the same cause in more exact words.
 
+A text states the cause in at most fifteen words, in Kubernetes' terms if possible. The advice follows it.
+
 More people may read Events and conditions than claims. So texts name keys, devices and objects, but never a
 value of a claim. `Finding.values` has these for people who may read the claim.
 """
@@ -24,6 +26,7 @@ LENGTH: Final = 300
 """Maximum length of a reason in a message."""
 DETAILS: Final = " For details run `kubectl sharing-affinity explain pod NAME`."
 """The end of a message that sums up several nodes."""
+_IF_FLAGS: Final = "this happens only if the operator runs with the flags that you gave"
 _BEFORE_CORRECTIONS: Final = 400
 """Maximum length of all reasons if corrections follow, because Events are cut at 1,000 bytes."""
 
@@ -151,15 +154,14 @@ class Cause(Enum):
         Actor.NOBODY,
     )
     UNFENCED = (
-        "driver {driver}: pool {pool} has extractors but no fence, so kube-scheduler allocates its devices "
-        "without comparing keys",
+        "driver {driver}: pool {pool} has extractors but no fence, so kube-scheduler ignores its keys",
         "run `sharing-affinity doctor` to see why the devices are not tainted",
         Actor.ADMINISTRATOR,
     )
     NATIVE_CLAIM = (
-        "claim {claim}: request {native} needs a native pool, and {ordinary} needs ordinary devices. With "
-        "the native feature, kube-scheduler allocates both, but such a claim is not simulated",
-        "leave the claim as it is",
+        "claim {claim} is not simulated: request {native} needs a native pool, {ordinary} needs ordinary "
+        "devices",
+        "leave the claim as it is; with the native feature, kube-scheduler allocates both",
         Actor.NOBODY,
     )
     NOTHING_PUBLISHED = (
@@ -179,8 +181,8 @@ class Cause(Enum):
         Actor.DRIVER,
     )
     WITHDRAWN = (
-        "no published device matches request {request}, and driver {driver} no longer publishes {devices} "
-        "device(s) that are in use",
+        "no published device matches request {request}; driver {driver} no longer publishes {devices} "
+        "device(s) in use",
         "wait until one is released; `kubectl sharing-affinity locks` lists their holders",
         Actor.NOBODY,
     )
@@ -210,7 +212,7 @@ class Cause(Enum):
         Actor.DRIVER,
     )
     NEVER_STARTED = (
-        "the pod holds its devices, and has been Pending on its node for longer than the operator's --grace",
+        "the pod has a node and devices, but has not started within the operator's --grace",
         "see its Events with `kubectl describe pod`",
         Actor.OWNER,
     )
@@ -241,8 +243,8 @@ class Cause(Enum):
         Actor.OWNER,
     )
     ALIGNED_CLAIM = (
-        "claim {claim}: a constraint ties request {managed}, which needs devices with sharing affinity, to "
-        "request {ordinary}, whose devices kube-scheduler allocates",
+        "claim {claim}: a constraint ties request {managed} (with sharing affinity) to request {ordinary} "
+        "(without it)",
         "create a SharingAffinityDriver named {driver} with an empty list of extractors",
         Actor.ADMINISTRATOR,
     )
@@ -272,12 +274,12 @@ class Cause(Enum):
         Actor.OWNER,
     )
     NODE_NAME = (
-        "spec.nodeName is set, but claims for devices with sharing affinity need a pod that is scheduled",
+        "spec.nodeName is set, so the pod cannot get devices with sharing affinity",
         "use a nodeSelector instead",
         Actor.OWNER,
     )
     POD_GROUP = (
-        "the pod uses a claim of pod group {group}, and such claims cannot get devices with sharing affinity",
+        "a claim of pod group {group} cannot get devices with sharing affinity",
         "give each pod a claim of its own",
         Actor.OWNER,
     )
@@ -315,13 +317,12 @@ class Cause(Enum):
         Actor.DRIVER,
     )
     FAILED_EXTRACTOR = (
-        "the extractor of sharing affinity key {key} failed on claim {claim} (pool {pool}, driver {driver}, "
-        "{kind} error)",
+        "the extractor of key {key} failed on claim {claim} (pool {pool}, driver {driver}, {kind} error)",
         "publish an extractor that works for this claim",
         Actor.DRIVER,
     )
     LOST_ALLOCATION = (
-        "a claim of the pod lost its allocation on node {node} or never had one, and cannot get one there",
+        "a claim of the pod is not allocated, and cannot be allocated on node {node}",
         "delete the pod; if it sets spec.nodeName, use a nodeSelector instead",
         Actor.OWNER,
     )
@@ -372,7 +373,7 @@ class Cause(Enum):
         Actor.NOBODY,
     )
     AWAITS_MOVES = (
-        "the operator moves pods from {devices} to other devices for this pod, and {victims} of them remain",
+        "the operator moves pods from {devices} for this pod, and {victims} of them remain",
         "wait; each is evicted when the replacement of the one before is ready",
         Actor.NOBODY,
     )
@@ -387,36 +388,33 @@ class Cause(Enum):
         Actor.NOBODY,
     )
     PODS_CANNOT_MOVE = (
-        "other pods would fit on fewer devices, but cannot be moved; with --lock-preemption=evict, a pod of "
-        "higher priority evicts them",
+        "other pods would fit on fewer devices, but cannot be moved (see --lock-preemption=evict)",
         "give the pod a higher priority and turn on --lock-preemption=evict, or add devices",
         Actor.ADMINISTRATOR,
     )
     STALLED = (
-        "the rollout of {kind} {name} cannot finish: no new pod fits, and its strategy removes no further "
-        "old pod before a new one runs{others}",
+        "the rollout of {kind} {name} cannot finish: no new pod fits beside its old pods{others}",
         "{remedies}",
         Actor.OWNER,
     )
     PAUSED_ROLLOUT = (
-        "the rollout of Deployment {name} is paused, and no new pod fits beside its old pods",
+        "Deployment {name} is paused, and no new pod fits beside its old pods",
         "run 'kubectl rollout resume deployment/{name}'",
         Actor.OWNER,
     )
     UNREADY_ROLLOUT = (
-        "the rollout of {workload} removes further old pods only when its {pods} unready pod(s) are ready",
+        "the rollout of {workload} waits for {pods} unready pod(s) before it removes more old pods",
         "if that takes too long, see `kubectl describe pod {pod}`",
         Actor.OWNER,
     )
     OLD_POD_WAITS = (
-        "pod {pod} has an outdated template, and {workload} does not replace a pod that has not started",
+        "pod {pod} has an outdated template, and {workload} does not replace a pending pod",
         "run `kubectl delete pod {pod}`, which takes no replica down",
         Actor.OWNER,
     )
     OWN_OLD_PODS = (
-        "no new pod of {workload} fits beside its {pods} old pod(s), and the operator does not know when its "
-        "rollout removes them",
-        "if they stay until a new pod runs, {remedies}",
+        "no new pod of {workload} fits beside its {pods} old pod(s)",
+        "wait if its rollout removes them; if they stay until a new pod runs, {remedies}",
         Actor.OWNER,
     )
     OTHER_ROLLOUT = (
@@ -445,14 +443,13 @@ class Cause(Enum):
         Actor.ADMINISTRATOR,
     )
     GROUP_WITHOUT_PLAN = (
-        "the operator closes no device and evicts or moves no holder for the pod, because it is in PodGroup "
-        "{group}",
+        "the operator frees no device for the pod, because it is in PodGroup {group}",
         "add devices, or free some with `kubectl sharing-affinity drain device`; a higher priority does not "
         "help",
         Actor.ADMINISTRATOR,
     )
     GROUP_IN_THE_WAY = (
-        "the holders of {devices} have a lower priority, but the operator evicts no pod of PodGroup {group}",
+        "pods of lower priority use {devices}, but the operator evicts no pod of PodGroup {group}",
         "wait until the group ends, or delete its {pods} pod(s)",
         Actor.ADMINISTRATOR,
     )
@@ -467,7 +464,7 @@ class Cause(Enum):
         Actor.NOBODY,
     )
     NO_NODE_GROUP = (
-        "no node group has DeviceClass {device_class}, and {autoscaler} adds no node for a lock without one",
+        "no node group has DeviceClass {device_class}, so {autoscaler} adds no node for a lock",
         "create a SharingAffinityNodeGroup; see docs/tasks/autoscaling.md",
         Actor.ADMINISTRATOR,
     )
@@ -497,20 +494,18 @@ class Cause(Enum):
         Actor.ADMINISTRATOR,
     )
     COULD_REPACK = (
-        "replicas are spread over more devices than they need, and moving {victims} pod(s) would free device "
-        "{device}",
+        "moving {victims} pod(s) would free device {device}",
         "turn on --repack=true with its Helm value or kustomize component, to move them",
         Actor.ADMINISTRATOR,
     )
     SPREAD_OUT = (
-        "replicas are spread over {devices} more device(s) than they need, but repacking cannot free one for "
-        "this pod now{why}",
+        "replicas use {devices} more device(s) than they need, but repacking cannot free one now{why}",
         "`kubectl sharing-affinity capacity` says whether a drain would help; with a lower --spread-devices, "
         "new workloads lock fewer devices",
         Actor.ADMINISTRATOR,
     )
     SHARE_CLOSED = (
-        "no device is closed for the pod, because its namespace has closed its share of the devices",
+        "no device is closed for the pod, because its namespace has reached --closed-share",
         "wait until other pods of the namespace have their devices, or raise the operator's --closed-share",
         Actor.ADMINISTRATOR,
     )
@@ -538,8 +533,8 @@ class Cause(Enum):
         Actor.OWNER,
     )
     HIDDEN_BY_KUEUE = (
-        "Kueue's topology-aware scheduling set the pod's node selector ({labels}), which excludes node "
-        "{node}, where device {device} {state}",
+        "the node selector from Kueue's topology-aware scheduling ({labels}) excludes node {node}, where "
+        "device {device} {state}",
         "give such jobs a ResourceFlavor without a Topology, because Kueue does not look at devices",
         Actor.ADMINISTRATOR,
     )
@@ -585,12 +580,12 @@ class Cause(Enum):
     CANNOT_JUDGE = ("{problem}", "correct the claim or its DeviceClass", Actor.OWNER)
     REQUEST_POLICY = ("device {problem}", "ask for an amount that the device's policy allows", Actor.OWNER)
     GAVE_WAY = (
-        "the pod has just given its devices to a more important pod, and cannot change its node yet",
+        "a pod of higher priority took this pod's devices, and its node cannot change yet",
         "wait until kube-scheduler has tried the pod again, and at least half a minute",
         Actor.NOBODY,
     )
     LOCK_LIMIT = (
-        "the pod would exceed its namespace's lock limit for driver {driver} (limit {limit}, in use {held})",
+        "pod would exceed its namespace's lock limit for driver {driver} (limit {limit}, in use {held})",
         "use the values of a locked device that has room, ask an administrator to raise spec.lockLimits of "
         "SharingAffinityDriver {driver}, or free devices that the namespace uses",
         Actor.OWNER,
@@ -611,8 +606,7 @@ class Cause(Enum):
         Actor.NOBODY,
     )
     NO_LOCK = (
-        "device is not locked to the claim's values of sharing affinity key {keys}, and the claim has the "
-        "strategy NeverSetLock",
+        "claim has NeverSetLock, and device is not locked to its values of key {keys}",
         "start a pod with the same values that may set the lock, or remove the label "
         "sharingaffinity.dev/strategy from the claim",
         Actor.OWNER,
@@ -639,7 +633,7 @@ class Cause(Enum):
     )
     NO_CAPACITY = (
         "insufficient {capacity} on device",
-        "wait until other claims release some, ask for less, or add devices",
+        "wait until other claims release some, or add devices",
         Actor.NOBODY,
     )
     TOO_LARGE = ("device has less {capacity} than the claim asks for", "ask for less", Actor.OWNER)
@@ -804,7 +798,7 @@ class Cause(Enum):
         Actor.NOBODY,
     )
     NOTHING_TO_JOIN = (
-        "node(s) without room on a device that is locked to the values of a claim with NeverSetLock",
+        "node(s) had no matching locked device with room for a claim with NeverSetLock",
         "start a pod with the same values that may set the lock",
         Actor.OWNER,
     )
@@ -824,7 +818,9 @@ class Cause(Enum):
 
     def __call__(self, *, values: str = "", **names: object) -> Finding:
         """Return the finding for the objects that the texts name."""
-        return Finding(self, tuple((name, str(value)) for name, value in names.items()), values)
+        texts = tuple((name, str(value)) for name, value in names.items())
+        situation = names.get("situation")
+        return Finding(self, texts, values, situation=situation if isinstance(situation, Finding) else None)
 
 
 class Variant(Enum):
@@ -840,8 +836,7 @@ class Variant(Enum):
     WRONG_DRIVER = (Cause.NO_POOL, Cause.NO_POOL.text, Cause.NO_POOL.advice, Actor.ADMINISTRATOR)
     HALF_NATIVE = (
         Cause.MIXED_CLAIM,
-        "claim {claim}: request {managed} needs devices that the operator allocates, but {ordinary} needs a "
-        "native pool of kube-scheduler",
+        "claim {claim}: request {managed} needs the operator's devices, but {ordinary} needs a native pool",
         Cause.MIXED_CLAIM.advice,
         Actor.OWNER,
     )
@@ -877,34 +872,44 @@ class Variant(Enum):
     )
     LABEL_NOT_ACCEPTED = (
         Cause.NOT_ACCEPTED,
-        "pod label {label} (sharing affinity key {key}) is missing, or its value is not accepted for driver "
-        "{driver}",
+        "pod label {label} is missing, or its value is not accepted for driver {driver}",
         "set the label of the pod or its pod template to one of these values: {accepted}",
         Actor.OWNER,
     )
     LOCKED_BY_LABEL = (
         Cause.LOCKED,
+        "device is in use by pods with a different value of {labels}",
+        Cause.LOCKED.advice,
+        Actor.NOBODY,
+    )
+    LOCKED_IN_SEVERAL_KEYS = (
+        Cause.LOCKED,
         Cause.LOCKED.text + " ({labels})",
+        Cause.LOCKED.advice,
+        Actor.NOBODY,
+    )
+    LOCKED_BY_NAMESPACE = (
+        Cause.LOCKED,
+        "device is in use by pods of another namespace",
         Cause.LOCKED.advice,
         Actor.NOBODY,
     )
     LOCKED_TO_SEVERAL = (
         Cause.LOCKED,
-        "device has pods with several values of sharing affinity key {keys}, and takes no other workload",
+        "device has pods with several values of key {keys}, and takes no other workload",
         "separate the pods with `sharing-affinity rebalance`, or add a device",
         Actor.ADMINISTRATOR,
     )
     LOCKED_WITHOUT_LABEL = (
         Cause.LOCKED,
-        Cause.LOCKED.text + " (pod label {labels} is missing)",
-        "without the label {labels}, the pod has the key's default; set the label in the pod template "
-        "(spec.template.metadata.labels), or add devices",
+        "pod label {labels} is missing, and device is in use by pods with other values",
+        "set the label {labels} in the pod template (spec.template.metadata.labels), or add devices for "
+        "pods without it",
         Actor.OWNER,
     )
     NO_ROOM_FOR_LABELS = (
         Cause.LARGE_CONFIGS,
-        "claim {claim} and its DeviceClasses have 64 or more configs, so the allocation cannot store the "
-        "pod's labels",
+        "claim {claim} and its DeviceClasses have 64 or more configs, leaving no room for labels",
         "recreate the claim with fewer configs",
         Actor.OWNER,
     )
@@ -930,9 +935,33 @@ class Variant(Enum):
     )
     OTHER_UNREADY = (
         Cause.OTHER_ROLLOUT,
-        "old pods of {workload} are in the way, and its rollout waits for {pods} unready pod(s)",
+        "old pods of {workload} are in the way; its rollout waits for {pods} unready pod(s)",
         Cause.UNREADY_ROLLOUT.advice,
         Actor.OWNER,
+    )
+    WOULD_CLOSE = (
+        Cause.AWAITS_HOLDERS,
+        "the operator would close {devices} for this pod, and {holders} holder(s) would remain",
+        "if the operator runs with the flags that you gave, wait until they end",
+        Actor.NOBODY,
+    )
+    WOULD_EVICT = (
+        Cause.AWAITS_VICTIMS,
+        "the operator would evict {victims} pod(s) from {devices} for this pod",
+        _IF_FLAGS,
+        Actor.NOBODY,
+    )
+    WOULD_MOVE = (
+        Cause.AWAITS_MOVES,
+        "the operator would move {victims} pod(s) from {devices} for this pod",
+        _IF_FLAGS,
+        Actor.NOBODY,
+    )
+    WOULD_PREEMPT = (
+        Cause.ALSO_FULL,
+        "{situation}; then kube-scheduler would preempt {victims} pod(s) on the node ({problem})",
+        _IF_FLAGS,
+        Actor.NOBODY,
     )
 
     def __init__(self, cause: Cause, text: str, advice: str, actor: Actor) -> None:
@@ -947,6 +976,10 @@ _RANK: Final[Mapping[Cause, int]] = {cause: rank for rank, cause in enumerate(Ca
 CORRECTABLE: Final = (Cause.NO_KEYS, Cause.REQUEST_POLICY, Cause.TOO_LARGE, Cause.TOGETHER)
 """The causes whose advice a `Correction` replaces."""
 _ALWAYS_ADVISED: Final = (Variant.LOCKED_TO_SEVERAL, Variant.LOCKED_WITHOUT_LABEL)
+_WHAT_IF: Final[Mapping[Cause, Variant]] = {
+    one.cause: one
+    for one in (Variant.WOULD_CLOSE, Variant.WOULD_EVICT, Variant.WOULD_MOVE, Variant.WOULD_PREEMPT)
+}
 
 _STAY: Final = "long-running pods use the devices, so "
 _FREE_ONE: Final = "add a device, or stop these pods"
@@ -982,6 +1015,8 @@ class Finding:
     lasting: bool = False
     """Whether the pods in the way do not end by themselves."""
     variant: Variant | None = None
+    situation: Finding | None = None
+    """The finding whose text is a part of this one."""
 
     def __str__(self) -> str:
         return (self.variant or self.cause).text.format(**dict(self.names))
@@ -999,6 +1034,13 @@ class Finding:
         """Return the finding with advice that needs no waiting, if the pods in the way are ``lasting``."""
         waits = self.cause in _WITHOUT_WAITING and (self.variant or self.cause).advice == self.cause.advice
         return replace(self, lasting=True) if lasting and waits else self
+
+    def as_what_if(self) -> Finding:
+        """Return the finding with "would", for a plan that follows from the flags of a command."""
+        names = dict(self.names)
+        if self.situation is not None:
+            names["situation"] = str(self.situation.as_what_if())
+        return replace(self, names=tuple(names.items()), variant=_WHAT_IF.get(self.cause, self.variant))
 
     @property
     def sentence(self) -> str:

@@ -99,12 +99,20 @@ class _Question(NamedTuple):
     pod: str
     workload: Subject | None
     selector: LabelSelector | None
+    kind: str = "Pod"
+    """Without a name, the kind of the workloads whose pods are meant."""
 
     def pods(self, simulation: Simulation) -> list[Pod]:
-        from sharing_affinity.commands.explain.workload_pods import live_pods
+        from sharing_affinity.commands.explain.workload_pods import has_owner_of_kind
 
         if self.workload:
             return self.workload.pods(simulation)
+        pods = self._of_any_owner(simulation)
+        return pods if self.kind == "Pod" else [pod for pod in pods if has_owner_of_kind(pod, self.kind)]
+
+    def _of_any_owner(self, simulation: Simulation) -> list[Pod]:
+        from sharing_affinity.commands.explain.workload_pods import live_pods
+
         if self.selector:
             return [pod for pod in live_pods(simulation, self.namespace) if self.selector.matches(pod.labels)]
         here = (pod for key, pod in sorted(simulation.every_pod.items()) if self.namespace in (None, key[0]))
@@ -119,7 +127,8 @@ class _Question(NamedTuple):
 
 def _question(target: Target, workload: Subject | None, args: argparse.Namespace) -> _Question:
     namespace = None if args.all_namespaces and not target.name else target.namespace
-    return _Question(namespace, "" if workload else target.name, workload, vars(args).get("selector"))
+    selector = vars(args).get("selector")
+    return _Question(namespace, "" if workload else target.name, workload, selector, target.kind)
 
 
 def run(args: argparse.Namespace) -> int:
@@ -142,7 +151,7 @@ def _run(target: Target, args: argparse.Namespace) -> int:
 
     if target.name and vars(args).get("selector"):
         raise CommandError("give either a name or a selector (-l), not both")
-    if target.kind != "Pod" and args.all_namespaces:
+    if target.is_workload and args.all_namespaces:
         raise CommandError(f"cannot find a {target.kind} by name in all namespaces; use -n NAMESPACE")
     target = target._replace(namespace=target.namespace or args.namespace or "")
     unseen: list[JSON] = []
@@ -157,6 +166,7 @@ def _run(target: Target, args: argparse.Namespace) -> int:
             foresight.plan_all(simulation)  # otherwise only the stored plans are true
         elif partial_view.can_decide(simulation.unseen):
             foresight.plan_moves(simulation)
+    simulation.what_if = bool(args.lock_preemption or args.repack)
     if question.workload or question.selector:
         answers, is_whole = _explain_groups(simulation, question, unseen, args.output)
     else:
@@ -227,7 +237,8 @@ def _explain_pending(
         for pod in pods:
             show_ranking(pod)
     else:
-        print(f"no pending pods with claims in {question.where}")
+        owners = "" if question.kind == "Pod" else f" of {question.kind}s"
+        print(f"no pending pods{owners} with claims in {question.where}")
     return pods
 
 
@@ -269,7 +280,7 @@ def _of_files(target: Target, args: argparse.Namespace) -> tuple[_Question, Simu
     warn(controller_manager.stalled(offline.run(simulation)))
     warn(pod_affinity.doubts(simulation))
     target, workload = target._replace(namespace=target.namespace or "default"), None
-    if target.kind != "Pod":
+    if target.is_workload:
         workload = workload_pods.in_files(simulation, Ref(*target), args.namespace or "default")
     return _question(target, workload, args), simulation
 
@@ -290,7 +301,7 @@ async def _of_cluster(
     if not partial_view.can_decide(simulation.unseen):
         unseen = [entry | {"means": _REPORTED} for entry in unseen]
     target, workload = target._replace(namespace=namespace), None
-    if target.kind != "Pod":
+    if target.is_workload:
         workload = await workload_pods.in_cluster(client, simulation, Ref(*target))
         if workload.forbidden:
             means = "it is not known whether the workload lacks pods"

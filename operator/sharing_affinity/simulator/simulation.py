@@ -73,6 +73,8 @@ class Simulation:
     now: float = EPOCH
     outage: Finding | None = None
     """Why the operator of the cluster allocates nothing."""
+    what_if: bool = False
+    """Whether the flags of a command have turned on preemption or repacking, so that plans are no facts."""
     templates: dict[tuple[str, str], JSON] = field(default_factory=dict)
     users: dict[PodKey, list[PodKey]] = field(default_factory=dict)
     """The pods that have named each claim."""

@@ -128,7 +128,8 @@ class Node:
         """Whether a pod has no node because the devices are locked, once the operator has refused it."""
         message = self.event(name, "FailedAffinityAllocation")
         print(message)
-        return "locked" in message and "nodeName" not in self.pods()[name]["spec"]
+        is_locked = "locked to other values" in message or "device is in use by pods" in message
+        return is_locked and "nodeName" not in self.pods()[name]["spec"]
 
     def locks(self):
         """The lock of each device that has one, as `sharing-affinity locks` lists them."""

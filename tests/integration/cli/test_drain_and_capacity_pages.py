@@ -71,7 +71,7 @@ def test_manual_steps_for_draining_nodes_work_on_a_full_cluster(plane, reader):
     reader.check(f"{other_tier} | kubectl apply -f -; kubectl rollout status deployment/reports")
     drain = "kubectl drain node-b --ignore-daemonsets --delete-emptydir-data"
     reader.check(f"{drain} --timeout=10s", ("...", "error when evicting pods/... disruption budget."))
-    locked = "node-a gpu-0 device is locked to other values ..."
+    locked = "node-a gpu-0 device is in use by pods with a different value ..."
     reader.check(
         "sharing-affinity explain deployment/chat", ("...", "pod ...: FailedAffinity...", "...", locked)
     )

@@ -33,7 +33,7 @@ def summaries(site):
 def test_a_pod_waits_for_a_withdrawn_device_and_starts_when_it_returns(operator, site):
     adopted.contend(site)
     list_devices(site)
-    says = f"driver {site.driver} no longer publishes 1 device(s) that are in use"
+    says = f"driver {site.driver} no longer publishes 1 device(s) in use"
     eventually("the condition", lambda: says in site.condition_of("waiter")["message"], process=operator)
     eventually("the Event", lambda: any(says in event["note"] for event in site.events("waiter")))
     eventually("the pool's view", lambda: summaries(site) == ["eth1 Withdrawn (1)"])

@@ -195,7 +195,7 @@ def test_two_pods_with_different_values_for_one_device(operator: Process, site: 
     ("config", "says"),
     [
         ({"kind": "NICConfig", "subnet": 7}, "the value of sharing affinity key subnet is not a string"),
-        ({"subnet": "a"}, "the extractor of sharing affinity key subnet failed on claim bad"),
+        ({"subnet": "a"}, "the extractor of key subnet failed on claim bad"),
         ({"apiVersion": 1, "kind": ["NICConfig"], "subnet": {}}, "no value for sharing affinity key subnet"),
     ],
     ids=["number", "no-kind", "wrong-types"],

@@ -63,7 +63,7 @@ def test_it_is_turned_on_and_off_under_running_pods(
     for tenant, other in ((site, neighbour), (neighbour, site)):
         tenant.run("new")
         eventually("the new pod to be refused", lambda t=tenant: t.condition_of("new") and t.events("new"))
-        assert "key @namespace" in tenant.condition_of("new")["message"]
+        assert "in use by pods of another namespace" in tenant.condition_of("new")["message"]
         assert other.namespace not in json.dumps([tenant.get_pod("new")["status"], tenant.events()])
         assert not tenant.events(reason="MixedKeys")
     assert [tenant.get_claim("old")["status"] for tenant in (site, neighbour)] == before

@@ -98,7 +98,7 @@ def test_mistakes_are_explained_and_corrected_with_the_role_edit(teams):
         "many-locks": (site.claim_spec("green"), ["lock limit", "use the values of a locked device"], blue),
         "large-share": (
             site.claim_spec("blue", slots=15),
-            ["asks for 15 of slots", "had 12 free", "at most 12"],
+            ["insufficient slots for request", "requested 15, available 12", "at most 12"],
             site.claim_spec("blue", slots=12),
         ),
     }

@@ -97,7 +97,7 @@ def test_a_waiter_learns_neither_the_other_namespace_nor_its_settings(subnet: st
     w.start("holder", "A", namespace=RED)
     w.start("waiter", subnet, namespace=BLUE)
     message = w.answers["waiter"].message
-    assert "locked to other values of sharing affinity key @namespace." in message
+    assert "device is in use by pods of another namespace." in message
     assert RED not in message
 
 

@@ -62,8 +62,8 @@ def test_only_pods_with_equal_labels_share(scoring):
     found = [w.start(f"pod-{n}", None, labels=one) for n, one in enumerate(labels)]
     assert found == [["eth1"], ["eth2"], ["eth1"], ["eth2"], [], []]
     message = w.answers["pod-4"].message
-    assert f"locked to other values of sharing affinity key tier (pod label {LABEL} is missing)" in message
-    assert "set the label in the pod template (spec.template.metadata.labels)" in message
+    assert f"pod label {LABEL} is missing, and device is in use by pods with other values" in message
+    assert f"Set the label {LABEL} in the pod template (spec.template.metadata.labels)" in message
     assert "online" not in message
     w.end("pod-0")
     w.end("pod-2")
@@ -145,7 +145,7 @@ def test_values_that_met_while_the_key_was_preferred_are_no_fault():
     assert locks(w) == {"eth1": "tier=(several)"}
     assert "several values of key tier" in lock_table(w.engine.state)[0].devices[0].reason
     assert w.start("next", None, labels=ONLINE) == []
-    assert "Make the key preferred, and separate the pods" in w.answers["next"].message
+    assert "Separate the pods with `sharing-affinity rebalance`, or add a device" in w.answers["next"].message
     w.end("offline")
     w.wait(12)
     assert w.devices("next") == ["eth1"]

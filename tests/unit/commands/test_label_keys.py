@@ -49,7 +49,7 @@ def test_commands_name_the_label_that_a_pending_pod_lacks_or_has_another_value_f
     w = cluster(NEEDED)
     w.start("holder", None, labels=ONLINE)
     w.start("waiter", None, labels=OFFLINE)
-    assert f"key tier (pod label {LABEL})" in text(cli, w, *command)
+    assert f"in use by pods with a different value of pod label {LABEL}" in text(cli, w, *command)
     w.change(("default", "waiter"), "metadata", labels={})
     said = text(cli, w, *command)
     assert f"label {LABEL}" in said

@@ -199,5 +199,15 @@ def test_explain_shows_the_victims_of_both_preemptions_on_a_full_node(cli):
     content = cli.answer(*argv, code=1)
 
     assert [content["plan"][kind][0]["name"] for kind in ("victims", "preempted")] == ["holder", "filler"]
-    assert content["outlook"]["reason"].endswith("has to preempt 1 pod(s) on the node (Insufficient cpu)")
+    assert content["outlook"]["reason"].endswith("would preempt 1 pod(s) on the node (Insufficient cpu)")
+    assert content["outlook"]["reason"].startswith("the operator would evict 1 pod(s)")
     assert "default/holder, default/filler" in cli.run(*argv)[1]
+
+
+@pytest.mark.parametrize(("flag", "says"), [(CLOSE, "would close device"), (EVICT, "would evict 2 pod(s)")])
+def test_explain_with_a_preemption_flag_says_what_the_operator_would_do(cli, flag, says):
+    file = dump(cli, waiting())
+    for target in (["pod", "urgent"], ["pods"]):
+        text = " ".join(cli.run("explain", *target, "-f", file, flag)[1].split())
+        assert f"the operator {says}" in text
+        assert [fact for fact in ("has closed", "evicts pods", "until they have ended") if fact in text] == []

@@ -19,7 +19,7 @@ RESULTS = {
     "deployment": [{"web": [A1] * 3}],
     "second-deployment": [{"db": [A1] * 2, "web": [A2] * 3}],
     "larger-share": [{"video": [A1] * 2, "web": [A2] * 3}],
-    "never-set-lock": [{"backup": "has the strategy NeverSetLock"}, {"backup": [A1], "web": [A1] * 3}],
+    "never-set-lock": [{"backup": "claim has NeverSetLock"}, {"backup": [A1], "web": [A1] * 3}],
     "rollout": [{"proxy": [A1] * 4 + [A2] * 4}],
     "router": [{"router": [A1]}],
     "nic-tiers": [{"billing": [A1], "shop": [A1] * 2}],

@@ -34,6 +34,11 @@ class Target(NamedTuple):
     namespace: str
     name: str
 
+    @property
+    def is_workload(self) -> bool:
+        """Whether one workload is named."""
+        return self.kind != "Pod" and bool(self.name)
+
 
 def workload_kind(word: str) -> str:
     """The kind that a word such as ``deploy``, ``Deployment`` or ``deployments.v1.apps`` names, or empty."""
@@ -92,9 +97,11 @@ def of_other_kind(words: Sequence[str]) -> Target | None:
 
 
 def parse(words: Sequence[str]) -> Target:
-    """Raises `CommandError`. A single word without a slash is the name of a pod."""
+    """Raises `CommandError`. A single word without a slash is a kind, or else the name of a pod."""
     first, slash, name = words[0].partition("/") if words else ("", "", "")
-    if (kind := workload_kind(first)) and (slash or words[1:]):
+    if kind := workload_kind(first):
+        if not (slash or words[1:]):
+            return Target(kind, "", "")
         names = [name, *words[1:]] if slash else words[1:]
         if len(names) > 1 or not names[0].rpartition("/")[2]:
             raise CommandError(f'can only explain "{kind.lower()} NAME", not "{" ".join(words)}"')

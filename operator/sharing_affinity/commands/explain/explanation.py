@@ -113,6 +113,8 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
     assert not isinstance(decision, Placed)
     if isinstance(decision, Unplaced):
         decision = stuck_holders.blamed(simulation, decision)
+        if simulation.what_if and decision.outlook is not None:
+            decision = replace(decision, outlook=decision.outlook.as_what_if())
     if decision.finding is not None and decision.finding.cause is Cause.NOT_GENERATED:
         decision = replace(decision, finding=simulation.without_claim.get(key, decision.finding))
     content.update(reason=decision.reason.value, message=decision.message or simulation.notes.get(key, ""))

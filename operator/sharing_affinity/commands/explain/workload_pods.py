@@ -53,9 +53,7 @@ class Subject:
             return True
         if controller in self.objects:
             return False
-        # A CronJob names its Jobs after the minute of their schedule.
-        scheduled = re.fullmatch(r"(.+)-[0-9]{8,}", controller.name) if controller.kind == "Job" else None
-        return scheduled is not None and self.ref == Ref("CronJob", controller.namespace, scheduled[1])
+        return self.ref == _cron_job_of(controller)
 
     def lack(self, simulation: Simulation, pods: int) -> Lack | None:
         """Return the reason why the workload has no pods or too few, or None if nothing is missing.
@@ -92,6 +90,19 @@ class Subject:
             elif other.namespace == namespace:
                 hint = hint or f'; did you mean "{other.kind.lower()}/{name}"?'
         return f'{kind.lower()} "{name}" not found in namespace "{namespace}"{hint}'
+
+
+def _cron_job_of(controller: Ref) -> Ref | None:
+    """Guess the CronJob of a Job. A CronJob names its Jobs after the minute of their schedule."""
+    scheduled = re.fullmatch(r"(.+)-[0-9]{8,}", controller.name) if controller.kind == "Job" else None
+    return Ref("CronJob", controller.namespace, scheduled[1]) if scheduled else None
+
+
+def has_owner_of_kind(pod: Pod, kind: str) -> bool:
+    """Check whether a pod belongs to a workload of this kind, without reading its controllers."""
+    if (controller := controller_of(pod)) is None:
+        return False
+    return any(ref and ref.kind == kind for ref in (controller, workload_of(pod), _cron_job_of(controller)))
 
 
 def live_pods(simulation: Simulation, namespace: str | None) -> list[Pod]:

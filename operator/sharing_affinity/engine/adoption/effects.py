@@ -77,7 +77,10 @@ _REMEDIES: Final[Mapping[Cause | Variant | None, str]] = {
     Variant.LABEL_NOT_ACCEPTED: "add the label's value or the key's default to spec.acceptedValues, or have "
     "the pod's owner set the label",
     Variant.NO_LABEL: "add the label to the pod template, or give the extractor a default",
-    Variant.LOCKED_BY_LABEL: "it shares a device with other values today; add devices, or use fewer values",
+    **dict.fromkeys(
+        (Variant.LOCKED_BY_LABEL, Variant.LOCKED_IN_SEVERAL_KEYS),
+        "it shares a device with other values today; add devices, or use fewer values",
+    ),
 }
 """Remedies for causes that a SharingAffinityDriver can remove, or that differ during an adoption."""
 

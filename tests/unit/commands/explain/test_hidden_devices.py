@@ -82,7 +82,7 @@ def test_explain_blames_kueue_only_for_node_selectors_that_kueue_has_set(cli, an
 def test_explain_does_not_advise_changing_a_node_selector_that_kueue_has_set(cli, target):
     spec, third = {"nodeSelector": {HOST: "node-a", "zone": "a"}}, o.equipped("node-c", labels={"zone": "a"})
     out = cli.run("explain", *target, "-f", cluster(cli, spec, *third, annotations=ADMITTED | TOPOLOGY))[1]
-    assert f"scheduling set the pod's node selector ({HOST}), which excludes node node-c" in out
+    assert f"selector from Kueue's topology-aware scheduling ({HOST}) excludes node node-c" in out
     assert "check nodeSelector" not in out
 
 

@@ -152,7 +152,7 @@ def test_lowering_the_lock_limit_evicts_no_pod_and_removing_it_requeues_pending_
     w.apply(bounded(1))
     assert w.start("joins", "c")
     assert not w.start("waiter", "d")
-    assert f"available: {count} node(s): the pod {LIMIT}" in w.answers["waiter"].message
+    assert f"available: {count} node(s): pod {LIMIT}" in w.answers["waiter"].message
     w.wait(60)
     assert (len(w.held()), w.evicted, w.events, [*w.engine.deallocations(w.now)]) == (3, [], [], [])
     w.gone("SharingAffinityDriver", o.DRIVER)
@@ -165,7 +165,7 @@ def test_message_names_the_lock_limit_also_when_the_locked_devices_are_full(devi
     w = Bounded(bounded(2), count=1, devices=devices)
     assert [bool(w.start(name, "A", slots="4")) for name in "abc"] == [True, True, False]
     assert LIMIT in w.answers["c"].message
-    assert "had 0 free" in w.answers["c"].message
+    assert "available 0" in w.answers["c"].message
     assert [one.category for one in waiting_pods(w.engine.state)] == ["user"]
 
 

@@ -29,7 +29,7 @@ def test_pending_pod_is_told_of_a_withdrawn_device_and_gets_it_when_it_is_republ
     w = withdrawn()
     refusal = w.refuse("pending", "B")
     assert (refusal.reason, refusal.finding.cause) == (Reason.NO_NODE, Cause.WITHDRAWN)
-    assert f"driver {o.DRIVER} no longer publishes 1 device(s) that are in use" in refusal.message
+    assert f"driver {o.DRIVER} no longer publishes 1 device(s) in use" in refusal.message
     w.turns()
     assert [(one.driver, one.category) for one in waiting_pods(w.engine.state)] == [
         (o.DRIVER, Category.SHORTAGE)

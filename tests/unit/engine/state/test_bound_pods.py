@@ -88,7 +88,9 @@ def test_a_bound_pod_that_cannot_get_its_device_back_gets_a_reason() -> None:
     w.now += 5.0
     refused = w.decide("pod")
     assert isinstance(refused, Unplaced)
-    assert refused.message.startswith("a claim of the pod lost its allocation on node node-a")
+    assert refused.message.startswith(
+        "a claim of the pod is not allocated, and cannot be allocated on node node-a"
+    )
 
 
 def test_a_pod_created_with_a_node_name_gets_no_device_at_first() -> None:

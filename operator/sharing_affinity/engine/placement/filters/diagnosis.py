@@ -188,9 +188,9 @@ def _affinity_reason(
                     )
                 if len(keys) > 1:
                     labels = ", ".join(f"{key} is pod label {label_keys[key]}" for key in of_labels)
-                else:
-                    labels = f"pod label {label_keys[of_labels[0]]}"
+                    return Variant.LOCKED_IN_SEVERAL_KEYS(keys=differing, labels=labels, values=values)
+                labels = f"pod label {label_keys[of_labels[0]]}"
                 return Variant.LOCKED_BY_LABEL(keys=differing, labels=labels, values=values)
-            cause = Cause.NO_LOCK if joins else Cause.LOCKED
+            cause = Cause.NO_LOCK if joins else Variant.LOCKED_BY_NAMESPACE if foreign else Cause.LOCKED
             return cause(keys=differing, values=f"claim has {render(extraction.keys)}")
     return Cause.TAINTED_LATELY() if candidate.id in problem.unsettled else None

@@ -198,11 +198,13 @@ class _Offer(NamedTuple):
         total, used = self.device.capacity[name].value, (self.used or {}).get(name)
         return Quantity(max(0, total.nano - (used.nano if used else 0)), total.form)
 
-    def asks(self, name: str) -> str:
+    def shortage(self, subject: str, name: str) -> str:
+        """Name the capacity that a request lacks, and the amount that it would take."""
         amount, named = self.demand.amounts[name], self.requested.get(name)
+        text = f"insufficient {name} for {subject}: requested"
         if named is None:
-            return f"names no amount of {name}, so it takes {amount}"
-        return f"asks for {named} of {name}" + ("" if named == amount else f" (rounded up to {amount})")
+            return f"{text} {amount} (the default)"
+        return f"{text} {named}" + ("" if named == amount else f" (rounded up to {amount})")
 
 
 def _offers(
@@ -258,8 +260,8 @@ def _too_full(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
         return
     name, offer = max(short, key=lambda pair: (pair[0], pair[1].free(pair[0])))
     most = _largest(offer.device.capacity[name], free := offer.free(name))
-    text = f"{subject} {offer.asks(name)}, and a device that it may share had {free} free"
-    remedy = f": to fit there, {_RECREATE} at most {most}" if most.nano else ""
+    text = f"{offer.shortage(subject, name)}, available {free}"
+    remedy = f"; to fit, {_RECREATE} at most {most}" if most.nano else ""
     yield Correction(text + remedy, passing=True, has_remedy=bool(remedy))
 
 
@@ -273,8 +275,7 @@ def _too_large(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
     if limits:
         name, most, offer = max(limits, key=lambda limit: limit[:2])
         yield Correction(
-            f"{subject} {offer.asks(name)}, and an empty device allows {most}, so ask for less: "
-            f"{_RECREATE} at most {most}"
+            f"{offer.shortage(subject, name)}, maximum {most}; ask for less: {_RECREATE} at most {most}"
         )
 
 

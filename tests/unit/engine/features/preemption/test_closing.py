@@ -170,7 +170,7 @@ def test_namespace_closes_only_its_share_of_devices_for_its_highest_priority_pod
     for number in range(4):
         w.start(f"low-{number}", f"S{number}", 1)
     assert set(w.closed().values()) == {"low-0", "low-1"}
-    assert "closed its share" in str(w.engine.explain(("default", "low-3"), w.now).advice)
+    assert "has reached --closed-share" in str(w.engine.explain(("default", "low-3"), w.now).advice)
     w.start("neighbour", "N", 1, namespace="other")
     w.start("high", "H", 5)
     assert set(w.closed().values()) == {"low-0", "high", "neighbour"}

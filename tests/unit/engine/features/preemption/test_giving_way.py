@@ -206,7 +206,7 @@ def test_unbound_victim_changes_node_only_after_kube_scheduler_has_refused_it(ne
 def test_explain_says_why_an_unbound_victim_cannot_use_a_free_device_yet():
     world = loser_beside_a_free_node()
     answer = world.engine.explain(("default", "low0"), world.now)
-    assert "has just given its devices" in answer.message
+    assert "took this pod's devices" in answer.message
     assert "Wait until kube-scheduler has tried the pod again" in answer.message
     assert answer.advice is None
 
@@ -245,7 +245,7 @@ def test_unbound_victim_takes_devices_from_lower_priority_pods_on_another_node(m
     assert world.answers["middle0"].outlook is None
     world.wait(100)
     assert [world.node_of(f"low{number}") for number in range(4)] == [""] * 4
-    assert "1 node(s): the pod has just given its devices" in world.answers["middle0"].message
+    assert "1 node(s): a pod of higher priority took this pod's devices" in world.answers["middle0"].message
     for name in ("middle0", "middle1"):
         world.refuse_with(name, UNALLOCATED)
     world.wait(12)

@@ -151,7 +151,7 @@ def test_advice_to_wait_for_another_rollout_changes_when_its_new_pod_stays_unrea
     world.wait(world.engine.state.options.grace + 20)
     assert remedies(world) == ["if that takes too long, see `kubectl describe pod api-new`"]
     assert world.answers["web-new"].message.startswith(
-        "old pods of Deployment api are in the way, and its rollout waits for 1 unready pod(s)"
+        "old pods of Deployment api are in the way; its rollout waits for 1 unready pod(s)"
     )
 
 

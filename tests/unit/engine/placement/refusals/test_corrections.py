@@ -94,13 +94,13 @@ def test_correction_names_the_second_claim_of_a_pod_when_that_has_the_mistake():
 @pytest.mark.parametrize(
     ("policy", "held", "asked", "says"),
     [
-        ({}, 3, 15, "asks for 15 of SLOTS, and a device that it may share had 13 free"),
-        ({}, 3, None, "names no amount of SLOTS, so it takes 16, and"),
-        ({}, 0, 17, "asks for 17 of SLOTS, and an empty device allows 16"),
-        ({"default": "2", "validRange": {"min": "2", "step": "3"}}, 5, 12, "12 of SLOTS (rounded up to 14)"),
-        ({"default": "3", "validRange": {"min": "3", "step": "3"}}, 3, 13, "had 13 free"),
-        ({"default": "1", "validRange": {"min": "1", "max": "8"}}, 0, 9, "allows 8"),
-        ({"default": "1", "validValues": ["1", "4", "16"]}, 1, 5, "had 15 free"),
+        ({}, 3, 15, "Insufficient SLOTS for request nic: requested 15, available 13"),
+        ({}, 3, None, "Insufficient SLOTS for request nic: requested 16 (the default), available 13"),
+        ({}, 0, 17, "Insufficient SLOTS for request nic: requested 17, maximum 16"),
+        ({"default": "2", "validRange": {"min": "2", "step": "3"}}, 5, 12, "requested 12 (rounded up to 14)"),
+        ({"default": "3", "validRange": {"min": "3", "step": "3"}}, 3, 13, "available 13"),
+        ({"default": "1", "validRange": {"min": "1", "max": "8"}}, 0, 9, "maximum 8"),
+        ({"default": "1", "validValues": ["1", "4", "16"]}, 1, 5, "available 15"),
     ],
 )
 def test_refusal_suggests_the_largest_capacity_amount_that_fits(policy, held, asked, says):
@@ -112,6 +112,15 @@ def test_refusal_suggests_the_largest_capacity_amount_that_fits(policy, held, as
     most = int(re.search(r"at most (\d+)", message)[1])
     w.refuse("more", "A", **asking(most + 1))
     w.place("corrected", "A", **asking(most))
+
+
+def test_refusal_of_the_smallest_share_on_a_full_device_does_not_suggest_less():
+    w = with_policy(default="1", validRange={"min": "1"})
+    w.place("holder", "A", **asking(16))
+    refused = w.refuse("pod", "A")
+    assert "requested 1 (the default), available 0. " in refused.message
+    advice = " ".join([refused.message, *(finding.advice for finding in refused.diagnosis.counts())])
+    assert not re.search("less|at most", advice)
 
 
 @pytest.mark.parametrize(
@@ -132,7 +141,7 @@ def test_refusal_gives_one_free_amount_and_ignores_devices_with_other_locks():
         w.place(f"holder-{slots}", "A", **asking(slots))
     refused = w.refuse("pod", "A", **asking(12))
     assert sorted(refused.diagnosis.counts().values()) == [1, 3]
-    assert re.findall(r"had (\d+) free", refused.message) == ["7"]
+    assert re.findall(r"available (\d+)", refused.message) == ["7"]
 
 
 def test_free_amount_in_a_refusal_message_is_updated_only_every_five_minutes():
@@ -145,7 +154,7 @@ def test_free_amount_in_a_refusal_message_is_updated_only_every_five_minutes():
     def told(after):
         w.now += after
         answers = [one for turn in iter(lambda: w.engine.work(w.now, w.new_uuid), ()) for one in turn]
-        return {free for one in answers for free in re.findall(r"had (\d+) free", one.decision.message)}
+        return {free for one in answers for free in re.findall(r"available (\d+)", one.decision.message)}
 
     assert told(0) == {"8"}
     for number in range(5):
