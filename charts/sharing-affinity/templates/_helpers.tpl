@@ -37,9 +37,9 @@
 {{- end }}
 {{- end }}
 
-{{- /* Not empty unless moves are off. The values of an earlier release lack the setting. */}}
+{{- /* Not empty unless moves are off. Only a policy makes their rights safe. The values of an earlier release lack the setting. */}}
 {{- define "sharing-affinity.movesPods" -}}
-{{- if dig "movePods" true .Values.operator }}true{{ end }}
+{{- if and .Values.policies.enabled (dig "movePods" true .Values.operator) }}true{{ end }}
 {{- end }}
 
 {{- /* off, close, evict, or nothing for the default. YAML reads an unquoted off as false. */}}
