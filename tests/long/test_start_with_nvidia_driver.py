@@ -68,9 +68,36 @@ def test_tiers_are_separated_and_everything_is_removed_without_losing_a_replica(
     neighbours = {}
     for name in node.pods():
         neighbours.setdefault(gpu(node, name), []).append(name.split("-")[0])
-    assert sorted(neighbours.values()) == [["chat"], ["chat", "chat"], ["reports"]]
+    assert sorted(neighbours.values()) == [["chat"], ["chat"], ["chat"], ["reports"]]
     assert cluster.kubectl("get", kinds, "-o", "name") == before
     reader.check("kubectl rollout restart deployments; kubectl rollout status deployments --timeout=2m")
+
+
+@pytest.mark.parametrize("node", [2], indirect=True)
+def test_gpu_is_taken_back_for_a_later_tier_while_a_service_keeps_its_endpoints(node, tmp_path):
+    cluster, reader = node.cluster, Reader(node.cluster, "default", tmp_path)
+    template, chat, reports = recipes.objects("gpu-tiers", "ResourceClaimTemplate", "Deployment")[:3]
+    reader.check("kubectl apply --server-side -k manifests/overlays/default; sharing-affinity doctor --wait")
+    cluster.apply(*recipes.objects("gpu-tiers", "SharingAffinityDriver"))
+    reader.check("kubectl wait --for=condition=Ready sad --all --timeout=2m")
+    reader.write("first.yaml", yaml.safe_dump_all([template, chat]))
+    reader.write("later.yaml", yaml.safe_dump(reports))
+    reader.check("kubectl apply -f first.yaml; kubectl rollout status deployment/chat --timeout=2m")
+    assert len({gpu(node, name) for name in node.pods() if name.startswith("chat")}) == 2
+    service = "kubernetes.io/service-name=chat"
+    reader.check("kubectl expose deployment chat --port=80")
+    reader.check(
+        "kubectl wait --for=jsonpath={.endpoints[1].conditions.ready}=true endpointslices -l " + service
+    )
+
+    with History(cluster.kubeconfig, "default", path=f"{ENDPOINTS}?labelSelector={service}") as endpoints:
+        reader.check("kubectl apply -f later.yaml; kubectl rollout status deployment/reports --timeout=3m")
+
+    ready = [
+        sum(one["conditions"]["ready"] for one in listed["endpoints"]) for _, _, listed in endpoints.events
+    ]
+    assert (min(ready), max(ready), endpoints.problem) == (2, 3, "")
+    assert len({gpu(node, name) for name in node.pods() if name.startswith("chat")}) == 1
 
 
 @pytest.mark.parametrize("node", [2], indirect=True)

@@ -47,8 +47,6 @@ class _Outlook(Enum):
     MOVES = auto()
     POSTPONED = auto()
     NO_MOVES = auto()
-    PINNED = auto()
-    """A device could be emptied, but its pods cannot move."""
 
 
 _HOPEFUL: Final = (_Outlook.NOT_PLANNED, _Outlook.MOVES, _Outlook.POSTPONED)
@@ -59,6 +57,8 @@ class TakeBack(Feature):
         self._state, self._lent, self.limits = state, LentDevices(state), Limits(state)
         self.unfinished = UnfinishedMoves(state)
         self._outlooks: dict[Hashable, _Outlook] = {}
+        self._pinned: set[str] = set()
+        """The drivers with a device that could be emptied, if its pods could move."""
         self._emptyings: list[Emptying] = []
         self._moves: list[tuple[Move, Pod]] = []
         self._is_round_open = False
@@ -136,9 +136,10 @@ class TakeBack(Feature):
         if outlook in (_Outlook.MOVES, _Outlook.POSTPONED):
             return Cause.PODS_MOVE()
         may_evict = self._state.options.lock_preemption == LockPreemption.EVICT
-        if outlook is _Outlook.PINNED and refusal.needs_clean_device and not (may_evict or refusal.outlook):
-            return Cause.PODS_CANNOT_MOVE()
-        return None
+        if outlook is not _Outlook.NO_MOVES or may_evict or refusal.outlook or not refusal.needs_clean_device:
+            return None
+        drivers = {device.driver for node in refusal.diagnosis.nodes for device in node.devices}
+        return Cause.PODS_CANNOT_MOVE() if drivers & self._pinned else None
 
     def moves_pods_for(self, key: PodKey) -> bool:
         return bool(self._outlooks) and self._outlooks.get(self._state.likeness(key)) in _HOPEFUL
@@ -266,8 +267,8 @@ class TakeBack(Feature):
             elif group.like in plan.postponed:
                 outlooks[group.like] = _Outlook.POSTPONED
             else:
-                outlooks[group.like] = _Outlook.PINNED if survey.pinned else _Outlook.NO_MOVES
-        self._moves, self._is_round_open = plan.moves, bool(plan.moves)
+                outlooks[group.like] = _Outlook.NO_MOVES
+        self._moves, self._is_round_open, self._pinned = plan.moves, bool(plan.moves), survey.pinned
         self._offset += _GROUPS
         self._end_plan(outlooks)
 

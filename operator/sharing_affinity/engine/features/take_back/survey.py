@@ -64,7 +64,7 @@ def survey_steps(state: Handle, can_start_first: Callable[[Pod], bool]) -> Steps
             cost = cost_of(pods, can_start_first) if pods else None
             if cost is not None and (state.options.repack or not cost.has_downtime):
                 survey.sources.append(Source(cost, device.id, device.node, lock, is_emptiable))
-            elif is_emptiable:
+            elif is_emptiable and not all(pod.meta.deleting for pod in state.pods_on(device.id)):
                 survey.pinned.add(lock[0])
     survey.sources.sort()
     return survey

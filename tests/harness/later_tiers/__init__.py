@@ -1,0 +1,1 @@
+"""Tiers that arrive one after the other on a cluster with Spread, with real controllers."""
