@@ -63,7 +63,8 @@ def redundancy_of(state: Handle, pod: Pod) -> Redundancy:
 def would_end_on_one_node(state: Handle, leaving: Collection[Pod], nodes: Collection[str]) -> bool:
     """Check whether a workload would shrink from two nodes to one if the ``leaving`` pods moved.
 
-    The pods share one device, and can only go to ``nodes``. This checks rule 2 before any search.
+    The pods share one device, and can only go to ``nodes``. This is a quick check that needs no device
+    search.
     """
     for pod in {pod.owner: pod for pod in leaving}.values():
         by_node = _replicas(state, pod).by_node

@@ -59,9 +59,9 @@ class Arrival(NamedTuple):
         return Destination(self.node, self.devices)
 
     def finish(self, world: WhatIf) -> None:
-        """Apply the finished move to the simulation ``world``.
+        """Simulate in ``world`` that the move has finished, with the pod on its new node and devices.
 
-        The old pod and claims stand for the new ones.
+        The old pod and its claims are moved there, and stand for the replacement.
         """
         world.arrive(self.mover.pod, self.node, self.mover.claims, (*self.holds, *self.ordinary))
 
@@ -92,9 +92,10 @@ class Destinations:
     def fullest(
         self, closed: Container[DeviceId], drivers: Container[str], *, overlaps: bool
     ) -> Arrival | None:
-        """Find the fullest devices that are no worse than the old pod's place, and not ``closed``.
+        """Find the place with the fullest devices for the replacement pod, among those that are no worse.
 
-        Of these ``drivers``, the pod gets only devices that are in use.
+        The ``closed`` devices are left out, and so are the unused devices of ``drivers``. With ``overlaps``,
+        the old pod is still running. Returns None if there is no such place.
         """
         state = self._state
 
@@ -108,7 +109,12 @@ class Destinations:
     def _no_worse(
         self, choose: Callable[[Attempt, str], Winner | None], is_excluded: IsExcluded, *, overlaps: bool
     ) -> Arrival | None:
-        """Let ``choose`` select among the places that are no worse. Its second argument is the only node."""
+        """Simulate placing the replacement pod where its workload loses nothing. Returns the place, or None.
+
+        Nodes that are worse than the old pod's node are left out, and so are devices for which
+        ``is_excluded`` is true. ``choose`` selects among the rest. Its second argument names the only allowed
+        node, or is empty.
+        """
         if (baseline := self._baseline()) is None:
             return None
 
@@ -149,7 +155,10 @@ class Destinations:
         return True
 
     def without_baseline(self, *, overlaps: bool = False) -> Arrival | None:
-        """Find the place that any new pod would get, apart from the pod's own devices. It may be worse."""
+        """Find the best place for the replacement pod, even if it is worse than the old pod's place.
+
+        The old pod's own devices are left out. With ``overlaps``, the old pod is still running.
+        """
         own = {one for claim in self._mover.claims for one in self._state.ledger.devices_of(claim.meta.uid)}
 
         def place(attempt: Attempt) -> Winner | None:
@@ -188,7 +197,11 @@ class Destinations:
         return None if winner is None or winner.victims else winner
 
     def _fullest(self, attempt: Attempt, only: str) -> Winner | None:
-        """Compare some nodes with room, the tightest first. Preferred keys count before fullness."""
+        """Return the node and the fullest devices on which a pod fits, among a few nodes, or None.
+
+        Agreement with the pod's preferred keys counts first, then the number of claims on the devices. If
+        ``only`` names a node, no other is tried.
+        """
         state = self._state
         choice = state.choose(attempt.pod_claims)
         joinable = choice.supplies[0][0].packed
@@ -205,7 +218,7 @@ class Destinations:
         return max(found, key=lambda one: (one.solution.agreement, sum(self._holders(one))), default=None)
 
     def _ever_fuller(self, attempt: Attempt, node: Node) -> Iterator[Winner]:
-        """Yield the devices that a node gives a pod, and then fuller ones as long as there are any."""
+        """Yield the pod's placement on a node, and then further placements there on ever fuller devices."""
         while (solution := attempt.search(node)) is not None:
             yield (winner := Winner(node, solution))
             fewest = min(filter(None, self._holders(winner)), default=0)
@@ -250,9 +263,9 @@ class Destinations:
     def _with_values(
         self, attempt: Attempt, holds: Iterable[tuple[DeviceId, Hold]]
     ) -> Iterable[tuple[DeviceId, Hold]]:
-        """Yield the holds with the values of preferred keys added, and with the names of the old claims.
+        """Yield the simulated holds of a replacement pod, with the values of their preferred keys added.
 
-        The old claims are named because their pod has the labels.
+        Each hold gets the name of the old claim, so that keys from pod labels are read from the old pod.
         """
         for device, hold in holds:
             preferred = attempt.pod_claims.preferred.get((device[0], hold.uid, hold.request), ())

@@ -107,9 +107,9 @@ class Movers:
         return _refusal_of_owner(pod, deletes_empty_dirs=self._deletes_empty_dirs)
 
     def mover(self, pod: Pod) -> Mover:
-        """Return a pod with its claims, as its controller would create it again.
+        """Return the pod that the controller would create in place of ``pod``, with its claims, as a `Mover`.
 
-        Until the workload is read, that is the pod itself.
+        If that replacement is not known, ``pod`` itself is used.
         """
         replacement = self.workloads.replacement(pod)
         return self._state.mover_of(replacement if isinstance(replacement, Pod) else pod)
@@ -146,9 +146,9 @@ class Movers:
 
     @cached_property
     def _unmade(self) -> dict[str, set[str]]:
-        """The ResourceClaimTemplates whose claims pending pods still lack, by namespace.
+        """By namespace, the names of the ResourceClaimTemplates from which a pending pod has no claim yet.
 
-        If such a template exists, a ResourceQuota may be used up.
+        If such a template exists, a ResourceQuota may be keeping the claim from being created.
         """
         found: dict[str, set[str]] = {}
         for key in self._state.pending:

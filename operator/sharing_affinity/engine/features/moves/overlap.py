@@ -40,7 +40,7 @@ def downtime(state: Handle, pod: Pod) -> str:
 
 
 def downtime_of_deployment(deployment: Controller) -> str:
-    """Say why a Deployment starts no further pod beside its replicas. Empty: it does."""
+    """Say why a Deployment cannot start a new pod before an old one ends, or return "" if it can."""
     if deployment.paused:
         return "its Deployment is paused"
     if not deployment.rolls:

@@ -11,7 +11,11 @@ from sharing_affinity.engine.workloads.reader import Replicas, Workloads
 
 
 def rolls_on(state: Handle, workloads: Workloads, pod: Pod, now: float) -> bool:
-    """Check whether a rollout continues without this pending pod, by deleting it or another old pod."""
+    """Check whether a pending pod is part of a rollout that continues even if the pod gets no devices.
+
+    That is so if more replicas than desired have devices. If exactly the desired number has devices, the pod
+    must be of an old revision, and no replica may have stayed unready for long.
+    """
     if (rollout := workloads.rollout(pod)) is None:
         return False
     if lacking := missing(state, rollout):

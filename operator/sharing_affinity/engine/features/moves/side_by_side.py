@@ -32,9 +32,11 @@ class Move(NamedTuple):
 
 
 def startable(state: Handle, moves: Iterable[Move], start: Callable[[Move, WhatIf], bool]) -> list[Move]:
-    """Return the moves that need no room which another move frees. They keep their order within a workload.
+    """Select the planned moves that can all start now, before any old pod has ended.
 
-    ``start`` simulates that the replacement of a move starts, and returns whether it fits.
+    Such a move starts its new pod first, is within maxSurge, and goes to no device that an earlier move
+    leaves. If a move has to wait, so do the later moves of its ReplicaSet. ``start`` simulates the start of a
+    move's new pod, and returns whether it fits.
     """
     selected: list[Move] = []
     begun: Counter[str] = Counter()

@@ -60,7 +60,10 @@ def new_pods(move: OpenMove, replicas: Replicas) -> list[Pod]:
 
 
 def replacements(move: OpenMove, replicas: Replicas) -> list[Pod]:
-    """List the new pods on the node of a move's destination."""
+    """List the pods that a ReplicaSet has created since a move began, and that are bound to its new node.
+
+    If the move names no destination, any node counts.
+    """
     bound = [pod for pod in new_pods(move, replicas) if pod.node_name]
     return [pod for pod in bound if move.destination is None or pod.node_name == move.destination.node]
 

@@ -72,7 +72,10 @@ class UnfinishedMoves:
         return bool(replacements(pod.move, Replicas(deployment_of_released(pod), pods, len(pods))))
 
     def review(self, now: float) -> list[DueStep]:
-        """Return the steps that are due, and record Events for overdue ones. Call this regularly."""
+        """List the ReplicaSets whose open moves must now be finished or undone. Call this regularly.
+
+        Moves that another process began are listed only after a delay. Overdue moves get an Event.
+        """
         before, self._watches, due = self._watches, {}, list[DueStep]()
         for deployment, replica_set, uid, released in self._groups():
             key = frozenset(pod.meta.uid for pod in released)

@@ -41,9 +41,10 @@ class NodeGroups(Feature):
             self._placeholders.pop(before.key, None)
 
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
-        """Check whether a node group is getting a node with the pods' DeviceClass, or may soon for new pods.
+        """Check whether a node group for the DeviceClass of these pending pods is getting a node.
 
-        A requested node counts until it is overdue, whichever pod it is for. Tenants cannot forge this.
+        A requested node counts until it is overdue, whichever pod it is for. With ``is_new``, any such group
+        counts that is not paused, because it may soon request one.
         """
         requests = (request for claim in self._state.open_claims(pods[0]) for request in claim.requests)
         classes = {spec.device_class for request in requests for _, spec in request.alternatives()}
@@ -92,7 +93,10 @@ class NodeGroups(Feature):
         return self._announce()
 
     def _announce(self) -> Changes:
-        """Tell the core which DeviceClasses get devices from a group. Their pods wait for the operator."""
+        """Tell the engine which DeviceClasses will get devices from a node group.
+
+        Pods of such a class then wait for the operator, even while no such device exists.
+        """
         groups = sorted(self.groups.items(), reverse=True)
         found = ((one, name) for name, group in groups for one in group.device_classes)
         awaited = {one: Cause.NO_GROUP_DEVICE(device_class=one, group=name) for one, name in found}

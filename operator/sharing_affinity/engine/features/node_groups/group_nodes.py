@@ -44,7 +44,10 @@ def has_withdrawn(state: Handle, node: Node) -> bool:
 
 
 def is_out_of_service(state: Handle, node: Node) -> bool:
-    """Whether a node has started, and then has died or had a device drained."""
+    """Check whether a node has a cordoned device, or is down after it had started.
+
+    A new node that is only not ready yet does not count.
+    """
     devices = [device for pool in own_pools(state, node) if pool.affinity for device in pool.devices]
     drained = any(taint.key == CORDON.key for device in devices for taint in device.taints)
     if drained or not node.is_down:

@@ -36,7 +36,11 @@ class KeptNodes:
         self._state, self._groups = state, groups
 
     def review(self) -> Iterator[list[Annotating]]:
-        """Yield the annotations to write, for a batch of nodes at a time. Events may come between batches."""
+        """Yield the writes that add or remove the pod annotation that forbids a node's scale-down.
+
+        A node with a locked device and no node group needs it on one pod. Each list covers a batch of nodes,
+        and events may come between two lists.
+        """
         names = list(self._state.nodes)
         for first in range(0, len(names), _NODES_PER_STEP):
             nodes = filter(None, map(self._state.nodes.get, names[first : first + _NODES_PER_STEP]))

@@ -64,9 +64,9 @@ class Missing:
         return index not in self._asks, wish.nodes is not None, _size(wish.requests)
 
     def take(self, node: Node, room: Amounts, *, asked: bool = True) -> Need | None:
-        """Remove and return a need that a node satisfies, or None.
+        """Remove and return one needed node that the real ``node`` provides with its free ``room``, or None.
 
-        If ``asked`` is false, only needs without an ask pod are considered.
+        The ask pod of that need becomes surplus. If ``asked`` is false, only needs without an ask pod count.
         """
         for position, index in enumerate(self._hardest):
             if index in self._asks and not asked:

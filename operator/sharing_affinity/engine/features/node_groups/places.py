@@ -73,7 +73,11 @@ def share_out(
 def _with_whole_gangs(
     free: int, unasked: Sequence[tuple[Rank, Need]], asked: Sequence[Rank]
 ) -> list[tuple[Rank, Need]]:
-    """Return ``unasked`` without the nodes that only a gang would use, if the gang cannot get them all."""
+    """Filter the ranked, needed nodes ``unasked``, so that a gang requests all its nodes or none.
+
+    A gang can have the ``free`` places below maxNodes, and those of less urgent ask pods, whose ranks are in
+    ``asked``. If that is too few, the nodes that only its members would use are left out.
+    """
     sizes = Counter(need.gang for _, need in unasked)
     whole: dict[GroupKey | None, bool] = {None: True}
     wanted: list[tuple[Rank, Need]] = []

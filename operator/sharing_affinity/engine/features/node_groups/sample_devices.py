@@ -41,8 +41,9 @@ class _Filling(NamedTuple):
 class DeviceSearch(NamedTuple):
     """The prepared search for one pod's devices on a planned node with one `Equipment`.
 
-    ``problems`` has the operator's claims, then kube-scheduler's. If all requests have the same ``keys``,
-    pods that differ only in their values share the cache ``filling``.
+    ``problems`` has the claims that the operator allocates, then those that kube-scheduler allocates.
+    ``filling`` caches the results for a series of equal pods. ``keys`` are the pod's key values if all its
+    requests agree. Pods that differ only in these values then share the cache.
     """
 
     problems: tuple[Problem, ...]

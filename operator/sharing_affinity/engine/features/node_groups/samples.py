@@ -49,9 +49,10 @@ _STEP: Final = 100
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Equipment:
-    """The slices of a node, and the devices that its DaemonSet and static pods hold.
+    """The devices of a sample node: its slices, and the shares that its DaemonSet and static pods hold.
 
-    ``lacking`` has the drivers that no longer publish devices which other pods hold.
+    ``devices`` counts the usable devices. ``lacking`` has the drivers that no longer publish a device which
+    another pod holds.
     """
 
     slices: tuple[ResourceSlice, ...]

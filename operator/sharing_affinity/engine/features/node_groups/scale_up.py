@@ -17,7 +17,8 @@ from sharing_affinity.engine.types import PodKey
 class Need(NamedTuple):
     """A node that ``pods`` need, and that does not exist yet.
 
-    An ask pod stands for this node if it has the same constraints, and fits into ``room``.
+    ``wish`` has the node affinity and requests for its ask pod. ``room`` has the resources that the node
+    would offer. An existing ask pod with that affinity counts for the node if it fits into ``room``.
     """
 
     wish: Wish

@@ -71,9 +71,11 @@ class SpareNode:
         return self._chosen
 
     def _in_order(self, nodes: Sequence[str], stored: set[str]) -> Steps[deque[str]]:
-        """Return the nodes with devices in use, in the order in which they are tried for removal.
+        """Return those of ``nodes`` that have devices in use, in the order to try them for removal.
 
-        They are sorted by their last turn, and then by the devices in use, which the autoscaler counts.
+        The node that was offered for removal longest ago, or never, comes first, then that with the fewest
+        devices in use. ``stored`` has the nodes that the groups' status names, so that a new leader continues
+        after them.
         """
         self._turns = {name: turn for name, turn in self._turns.items() if name in self._state.nodes}
         ranks, self._unread = [], ""

@@ -171,7 +171,11 @@ class Steering:
         return orders
 
     def _follow(self, fleet: Fleet, now: float) -> None:
-        """Update the states of the group's nodes, as far as that needs no scale-up plan."""
+        """Update the remembered state of each node of the group from the snapshot ``fleet``.
+
+        This records which nodes were added for an ask pod and await a holder, which no longer count as new,
+        and since when a kept node is unused. A changed spec of the group resets the back-offs.
+        """
         group, first = fleet.group, self._generation is None
         if group.generation != self._generation:
             self._generation, self._pause, self._backoff = group.generation, group.pause, Backoff()
@@ -195,7 +199,11 @@ class Steering:
         self._offset = (self._offset & fleet.nodes.keys()) - fleet.keeps.keys()
 
     def _is_new(self, fleet: Fleet, name: str, now: float) -> bool:
-        """Check whether a node without a holder may have been added for an ask pod, even a replaced one."""
+        """Check whether a node without a holder may have just been added by the autoscaler for an ask pod.
+
+        That is so if it is young and has no devices yet or has a bound ask pod, or if an older ask pod would
+        fit on it. A node that had a holder or a block pod is never new.
+        """
         if name in self._old:
             return False
         node = fleet.nodes[name]
@@ -207,7 +215,11 @@ class Steering:
         )
 
     def _protect(self, fleet: Fleet, orders: Orders, spare: set[str]) -> list[Pod]:
-        """Order placeholders for the nodes with a holder or a bound ask pod. Returns the pending ask pods."""
+        """Add to ``orders`` a keep pod or block pod for each node with a holder or a bound ask pod.
+
+        A ``spare`` node, which the autoscaler may remove, gets a block pod. Placeholder pods that have served
+        their purpose are added for deletion. Returns the ask pods that stay pending.
+        """
         staying = {name: node for name, node in fleet.nodes.items() if not is_leaving(node)}
         bound = {pod.node_name for pod in fleet.asks}
         unkept = staying.keys() - fleet.keeps.keys() - spare
@@ -230,9 +242,11 @@ class Steering:
         return pending
 
     def _try_nodes(self, review: _Review, untried_since: Mapping[str, float]) -> set[str]:
-        """Match new nodes with the needs of the plan, and end the wait for unneeded or timed-out nodes.
+        """Decide which nodes without a holder lose their keep pod, and return their names.
 
-        Returns the nodes whose keep pod is to be deleted.
+        A node loses it if no pending pod needs the node, or if the group's startup timeout has passed. After
+        a timeout, the pods that did not use the node back off. If a new node got no devices, the group pauses
+        instead. Each new node that stays satisfies one needed node of the plan.
         """
         fleet, needs, expected, missing, orders, now, whole = review
         timeout, released = fleet.group.startup_timeout, set()
@@ -267,7 +281,11 @@ class Steering:
         return released
 
     def _ask(self, review: _Review) -> list[Pod]:
-        """Create and delete ask pods, within the maximum. Returns the ask pods that stay."""
+        """Add to the review's orders an ask pod for each missing node, as far as maxNodes allows.
+
+        Surplus ask pods, and those that more urgent needs displace, are added for deletion. Returns the
+        existing ask pods that stay pending.
+        """
         fleet, needs, expected, missing, orders, now, whole = review
         group = fleet.group
         held, counted = fleet.nodes.keys() - fleet.unused.keys(), needs.held | expected.keys()
@@ -309,11 +327,18 @@ class Steering:
         return asks
 
     def _is_better_informed(self, ask: Pod, needs: GroupNeeds) -> bool:
-        """Check whether an ask pod was made for a kind of node that was known then, and is forgotten now."""
+        """Check whether an ask pod should stay although it matches no needed node of the current plan.
+
+        That is so if an earlier leader or spec made it for a kind of node of which there is no sample now.
+        """
         return ask.meta.uid in self._inherited and ask.node_affinity in needs.unseen
 
     def _block(self, review: _Review, pending: Iterable[Pod], released: set[str], spare: set[str]) -> None:
-        """Keep ask pods off the old nodes, and then delete the placeholders that these no longer need."""
+        """Order a block pod for each unused node that an ask pod could be bound to, unless the node is new.
+
+        If pending pods are about to be placed on such a node, it gets a keep pod instead. Needless block pods
+        are ordered for deletion. So are the keep pods of the ``released`` nodes, once they lack no block pod.
+        """
         fleet, orders = review.fleet, review.orders
         bound = {pod.node_name for pod in fleet.asks}
         asked = (*orders.ask, *(Wish(pod.node_affinity, pod.requests) for pod in pending))

@@ -80,7 +80,10 @@ class Admission:
         return key in self._queued
 
     def rest(self, plan: Plan, now: float, *, evicting: bool) -> None:
-        """Start a back-off for the devices of a failed plan, during which new plans avoid them."""
+        """Start a back-off for the devices of a failed plan, during which new plans avoid them.
+
+        With ``evicting``, it holds for plans that evict. Otherwise it holds for plans that only close.
+        """
         first = self._state.options.reopen_after
         self._backoff.forget(now - first * 2**DOUBLINGS)
         for device in plan.devices:
@@ -94,7 +97,8 @@ class Admission:
     def closes_for(self, pod: Pod) -> bool:
         """Check whether `--lock-preemption` allows closing a device for this pod.
 
-        By default, a device is closed only if a pod of lower priority may come.
+        The default mode `jobs` needs a PriorityClass in the cluster. The pod's priority must also be above 0,
+        or above that of another pod.
         """
         state = self._state
         if state.options.lock_preemption != LockPreemption.JOBS:
@@ -102,7 +106,10 @@ class Admission:
         return bool(state.priority_classes) and (pod.priority > 0 or state.usage.has_below(pod.priority))
 
     def may_evict(self, pod: Pod, now: float) -> bool:
-        """Check whether evictions of lower-priority pods may begin for a pod. The mode is not checked."""
+        """Check whether a pod may start to evict pods of lower priority, whatever `--lock-preemption` says.
+
+        Its preemptionPolicy and `may_disrupt` must allow that, and a pod of lower priority must exist.
+        """
         return pod.preempts and self._state.usage.has_below(pod.priority) and self.may_disrupt(pod, now)
 
     def may_escalate(self, pod: Pod, now: float) -> bool:
@@ -110,7 +117,11 @@ class Admission:
         return self._state.options.lock_preemption == LockPreemption.EVICT and self.may_evict(pod, now)
 
     def may_disrupt(self, pod: Pod, now: float) -> bool:
-        """Check whether other pods may be evicted for this pod, without comparing priorities."""
+        """Check whether evictions may start for this pod now, without comparing priorities.
+
+        They may not while the pod awaits earlier victims or is in back-off, or while a replica that was moved
+        for it may still return. PodDisruptionBudgets must be readable.
+        """
         return (
             not self._state.reservations.awaits_victims(pod)
             and pod.meta.uid not in self.plans.returning
@@ -119,9 +130,10 @@ class Admission:
         )
 
     def attempt(self, key: PodKey, now: float, work: Callable[[Attempt], T], soon: bool = False) -> T | None:
-        """Run ``work`` on a scheduling attempt for a pod, as `Placer.attempt` does, and return its result.
+        """Call ``work`` with a scheduling attempt for the pod ``key``, and return the result of ``work``.
 
-        Raises `NotReady`, also while the locks of the devices or the pod's owners are not known yet.
+        Returns None if no attempt can be made for the pod. Raises `NotReady`, also while the locks of the
+        devices or the pod's owners are not known yet.
         """
 
         def checked(attempt: Attempt) -> T:
@@ -134,7 +146,11 @@ class Admission:
         return self._state.placer.attempt(key, now, checked, soon)
 
     def step(self, now: float) -> Changes | None:
-        """Do one short step of planning for the next queued pod. None: other work has to be done first."""
+        """Do one short step of the search for the next queued pod's plan, and begin the plan if one is found.
+
+        Returns the resulting `Changes`, or None if the search must wait for other work. If the queue is
+        empty, the pods that got no plan earlier are queued again.
+        """
         state = self._state
         if not self._order:
             # A plan has ended. It may have had the device or share that a pod needs.
@@ -183,7 +199,11 @@ class Admission:
         return plan, list(dict.fromkeys(rivals))
 
     def _option(self, attempt: Attempt, planner: Planner, closes: bool, evicts: bool = True) -> Option | None:
-        """Find victims, or else devices to close, as far as arguments and settings allow."""
+        """Find pods to evict for a pending pod, or else devices to close for it. None: neither is possible.
+
+        ``evicts`` and ``closes`` allow each way, within the mode of `--lock-preemption`. If there are victims
+        but the pod will get devices soon anyway, the result is None too.
+        """
         state, pod, now, mode = self._state, attempt.pod, attempt.now, self._state.options.lock_preemption
         closes = closes and self.closes_for(pod) and pod.meta.uid not in self.plans.returning
         evicts = evicts and mode == LockPreemption.EVICT and self.may_evict(pod, now)
@@ -208,7 +228,7 @@ class Admission:
         return self.plans.new(attempt.pod, self._content(attempt, option), attempt.now)
 
     def _planned(self, pod: Pod, serving: list[Plan]) -> None:
-        """Let a subclass react when planning for a pod has ended. ``serving`` are the plans that help it."""
+        """Do nothing. A subclass learns here that planning for a pod has ended, and which plans help it."""
 
     def _begin(self, plan: Plan, replaced: list[Plan], now: float) -> Changes:
         changes = Changes()
@@ -261,9 +281,11 @@ class Admission:
         return any(self.displaced(attempt.pod, [(driver, "", "")]) is not None for driver in sorted(drivers))
 
     def displaced(self, pod: Pod, devices: Iterable[DeviceId]) -> list[Plan] | None:
-        """List the plans that must end so that the pod's namespace may close ``devices`` too.
+        """List the other plans of a pod's namespace that must end before ``devices`` are closed for the pod.
 
-        A namespace may close only a share of a driver's devices. None: the namespace cannot stay within it.
+        A namespace may close only a share of a driver's devices. The list is empty if no plan has to end.
+        Returns None if staying within the share would end a plan that evicts, or the plan of a pod that is
+        ahead in the queue.
         """
         wanted = set(devices)
         others = [
@@ -295,9 +317,10 @@ class Admission:
         return ended
 
     def is_within_limits(self, attempt: Attempt, devices: Collection[DeviceId] = ()) -> bool:
-        """Check that the namespace is below its lock limits, and stays within them with these devices.
+        """Check that a pod's namespace is below its lock limits, and stays within them with ``devices``.
 
-        Besides reservations, all plans that evict count, and the closings for pods that are ahead.
+        Reserved devices count as locked. So do the devices of the namespace's other plans, if these evict or
+        are for pods ahead in the queue.
         """
         if attempt.headroom is None:
             return True

@@ -88,7 +88,7 @@ class CoolDowns:
             self.unreserve(pod)
 
     def _is_refused(self, key: PodKey) -> bool:
-        """Check that a pod is still pending only for lack of devices, and not because a claim is gone."""
+        """Check that a pod is still pending, and not for a problem of its own, such as a missing claim."""
         answer = self._state.pending.answer(key)
         return key in self._state.pending and (answer is None or not answer.finding)
 

@@ -55,9 +55,9 @@ class Preemption(Feature):
     def cache_key(self, pod: Pod) -> Hashable:
         """Return the facts about a pod that must be equal for two pods to share a cached refusal.
 
-        The workload counts, because closed devices stay open to a workload's replacements. A back-off applies
-        to one pod only. Only the refusal of a Job's pod reads the Jobs of the holders, which may be its
-        siblings.
+        One fact is the pod's workload, or else whether the pod belongs to a Job, because closed devices stay
+        open to some such pods. A pod for which others were evicted in vain shares no refusal. Returns None if
+        no pod can get a plan.
         """
         if not self._may_plan():
             return None
@@ -91,7 +91,11 @@ class Preemption(Feature):
         )
 
     def _may_evict_later(self, pod: Pod, now: float) -> bool:
-        """Check whether the pod could evict once back-offs are over and budgets have recovered."""
+        """Check whether a pending pod would find victims to evict, if temporary obstacles were gone.
+
+        The search ignores the back-offs of devices, and the PodDisruptionBudgets that will recover. Returns
+        False unless the mode is `evict` and the pod itself may evict now.
+        """
         mode = self._state.options.lock_preemption
         if mode != LockPreemption.EVICT or not self.admission.may_evict(pod, now):
             return False

@@ -155,7 +155,11 @@ class GivingWay(Feature):
                     return
 
     def _search(self, candidates: Candidates, paused: dict[str, Progress], attempt: Attempt) -> None:
-        """Begin or continue the search for a pod's victims. If it finds some, reserve their devices."""
+        """Search for unbound pods of lower priority whose devices the pod of ``attempt`` can take.
+
+        If there are some, their devices are reserved for the pod. ``candidates`` and ``paused`` keep the
+        state of a search that has paused.
+        """
         pod, now = attempt.pod, attempt.view.now
         if not paused:
             candidates |= unbound.candidates_for(self._state, pod)
@@ -171,7 +175,11 @@ class GivingWay(Feature):
         self._state.activate(pod.key)  # its answer has changed
 
     def delays_plan_for(self, key: PodKey) -> bool:
-        """Check whether a preemptor must not evict running pods yet, because it will soon get devices."""
+        """Check whether a pending pod gets no preemption plan yet, because it may soon get devices without.
+
+        That is so while it takes devices from unbound pods, has devices reserved during its cool-down, or
+        waits to repeat its search for unbound pods.
+        """
         is_paused = key in self._later and self._backoff[key].failures < TRIES
         return key in self.by_pod or key in self._cool_downs.kept or is_paused
 

@@ -36,9 +36,10 @@ class Holder(NamedTuple):
         return self.known and all(pod.ends_by_itself for pod in (*self.pods, *self.leaving))
 
     def victim_for(self, state: Handle, preemptor: Pod, now: float) -> Pod | None:
-        """Return the pod whose eviction deallocates the claim, if the preemptor has a higher priority.
+        """Return the claim's only active pod if the preemptor may evict it to free the claim, or else None.
 
-        A claim that pods share by name stays allocated: replacements join it without the operator.
+        The pod must have a lower priority, and be in no PodGroup. A claim that a controller's pods share by
+        name has no victim: replacements would join it, so it would stay allocated.
         """
         if not self.known or len(self.pods) != 1:
             return None
@@ -53,7 +54,10 @@ class Holder(NamedTuple):
 
 
 def holders_of(state: Handle, devices: Iterable[DeviceId], evicted: Collection[str] = ()) -> list[Holder]:
-    """List the claims on these devices, with their pods. ``evicted``: UIDs of pods that may be gone."""
+    """List the claims that are allocated on ``devices``, each with its active and its ending pods.
+
+    ``evicted`` has the UIDs of evicted pods. A claim that is still reserved for such a pod counts as `known`.
+    """
     keys = {(h.namespace, h.claim): None for device in devices for h in state.ledger.occupancy(device).holds}
     return [_holder(state, state.claims[key], evicted) for key in keys if key in state.claims]
 
@@ -85,13 +89,16 @@ def has_evicted(state: Handle, plan: Plan) -> bool:
 
 
 def claims_of(state: Handle, pods: Iterable[Pod]) -> Iterator[str]:
-    """Yield the UIDs of the claims that only these pods use."""
+    """Yield the UIDs of the claims of ``pods``, except the claims that another pod uses too."""
     keys = {pod.key for pod in pods}
     claims = (claim for key in keys for claim in state.claims_of(state.pods[key]))
     return (c.meta.uid for c in claims if all(user.key in keys for user in state.users_of(c.key)))
 
 
 def allowance_beside(plans: Plans, own: Plan | None) -> Allowance:
-    """Return the evictions that budgets allow once the other plans have evicted their victims."""
+    """Return the evictions that PodDisruptionBudgets still allow for the plan ``own``, or for a new plan.
+
+    The running victims of all other plans count as evicted.
+    """
     others = (plan for plan in plans.by_pod.values() if plan is not own and plan.content.victims)
     return Allowance(plans.state, (pod for plan in others for pod in live_victims(plans.state, plan)))

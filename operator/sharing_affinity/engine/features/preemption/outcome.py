@@ -105,9 +105,9 @@ def carried_out(
 
 
 def can_follow(state: Handle, attempt: Attempt, node: Node, plan: Plan) -> bool:
-    """Check whether a pod fits beside the preemptor of another plan, without further victims.
+    """Check whether the pod of ``attempt`` fits on the devices of another pod's ``plan``, beside that pod.
 
-    The other plan is a plan that evicts. Raises `Abort`.
+    The plan's victims count as gone, and no further pod may have to be preempted. Raises `Abort`.
     """
     victims = plan.content.victims
     gone = [

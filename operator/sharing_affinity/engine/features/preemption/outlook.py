@@ -55,10 +55,10 @@ def outlook(state: Handle, plan: Plan, now: float) -> Finding:
 def stay_held(
     state: Handle, preemptor: Pod, devices: Iterable[DeviceId], locks: Container[tuple[str, KeyMap]]
 ) -> bool:
-    """Check whether one of these devices stays in use until somebody stops a pod.
+    """Check whether one of the ``devices`` that a preemptor waits for stays held until a pod is stopped.
 
-    If a device already has one of the preemptor's ``locks``, the end of any pod there may free enough
-    capacity.
+    That is so if a pod on the device does not end by itself. If the device already has one of the preemptor's
+    ``locks``, it must be true of every claim there, because any claim may free enough capacity.
     """
     for device in devices:
         others = (

@@ -68,9 +68,9 @@ class Planner(VictimSearch):
         """The locks that the pod's requests need, each as a driver and its key values."""
 
     def _begin(self, *, evicts: bool) -> None:
-        """Leave out the devices that are reserved for other preemptors, unless this one may take them.
+        """Prepare a search by excluding the devices of other pods' plans that this preemptor may not take.
 
-        A pod that would only wait closes no device on which a place is reserved for another pod.
+        Without ``evicts``, devices on which a place is reserved for another pod are excluded too.
         """
         targets = {device for place in self._given.view.places for device, _ in place.holds if not evicts}
         is_taken = partial(_is_taken, self._plans, self._pod, evicts)
@@ -87,9 +87,11 @@ class Planner(VictimSearch):
         *,
         by_priority: bool = True,
     ) -> Option | None:
-        """Reduce a set of victims that works to those whose devices the preemptor really needs.
+        """Build the `Option` for a node from a successful simulation, without needless devices and victims.
 
-        ``emptied`` lists the devices of the victims. The last device is the first to be given back.
+        ``found`` is the simulated outcome after ``victims``, or else all pods, have left the devices
+        ``emptied``. Each device is dropped if the preemptor fits as well without it, the last one first.
+        Returns None if the preemptor does not fit, or a needed device is in back-off.
         """
         uids, devices = {pod.meta.uid for pod in victims}, {*emptied, *devices_of(found.solution)}
         simulate = partial(
@@ -203,7 +205,11 @@ class Planner(VictimSearch):
     # --- evicting ---
 
     def to_evict(self, allowance: Allowance) -> Option | None:
-        """Find the victims that cost least. There are none if the pods in the way are terminating."""
+        """Find the node and the victims whose eviction lets the preemptor fit at least cost, or return None.
+
+        ``allowance`` has the evictions that PodDisruptionBudgets allow. The option has no victims if all pods
+        in the way are already terminating.
+        """
         self._begin(evicts=True)
         return self._best("evict", lambda node, held, bound: self._evict_on(node, held, bound, allowance))
 
@@ -264,7 +270,10 @@ class Planner(VictimSearch):
     def _fewest(
         self, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost, allowance: Allowance
     ) -> Option | None:
-        """Select the cheapest victims among the pods on these devices, if they cost less than ``bound``."""
+        """Return the option that evicts the cheapest set of pods from the ``held`` devices of a node.
+
+        Returns None if no set lets the preemptor fit, costs less than ``bound``, and is within ``allowance``.
+        """
         holders = list(chain.from_iterable(held.values()))
         ending, able = [holder for holder in holders if holder.ending], self._victims(holders)
         best: Option | None = None
@@ -283,9 +292,10 @@ class Planner(VictimSearch):
     def _subsets(
         self, node: Node, ending: list[Holder], able: list[Pod], allowance: Allowance
     ) -> Iterator[Sequence[Pod]]:
-        """Yield the sets of victims to try: the empty set, kube-scheduler's choice, and smaller sets.
+        """Yield the sets of victims to try on a node, chosen among the evictable pods ``able``.
 
-        kube-scheduler reprieves pods one by one, which can leave more victims than needed.
+        The empty set comes first, if some claims are ``ending`` anyway. Then comes kube-scheduler's choice.
+        That can have more victims than needed, so other combinations follow, the smallest first.
         """
         if ending:
             yield ()

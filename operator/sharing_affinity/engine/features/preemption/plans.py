@@ -142,10 +142,10 @@ class Plan(Reservation):
         return is_behind and not (job_of(pod) and self._has_sibling(pod, device, view.now))
 
     def _has_sibling(self, pod: Pod, device: DeviceId, now: float) -> bool:
-        """Check whether a pod's Job has the same controller as the Job of an early pod on the device.
+        """Check whether a pod's Job has the same controller as the Job of a pod that runs on a closed device.
 
-        This is rule 7 of the module. The pod's own Job is read only if the Job of a holder has such a
-        controller.
+        Such a pod may join the device. Only running pods count that were created at most `close_after` after
+        the plan began.
         """
         state, namespace = self.plans.state, pod.meta.namespace
         owners, latest = state.workload_objects.job_owners, self.content.since + state.options.close_after
@@ -175,9 +175,9 @@ class Plan(Reservation):
         return is_newer and not self.plans.state.reservations.awaits_victims(pod)
 
     def owes(self) -> bool:
-        """Check whether a moved replica may have to return to the plan's devices.
+        """Return False. A repacking plan returns True while a moved replica may have to return.
 
-        In that case no other pod may take the devices, whatever its priority.
+        No other pod may then take the plan's devices, whatever its priority.
         """
         return False
 
@@ -194,7 +194,7 @@ class Plan(Reservation):
         return Changes(self.plans.state.freed(self.devices), frozenset(device[:2] for device in self.devices))
 
     def note_eviction(self, pod: Pod, now: float) -> str:
-        """Record that a victim is terminating. Returns the last words of the victim's Event."""
+        """Record that a victim's eviction was seen. Returns the reason that ends the text of its Event."""
         self.reported.add(pod.meta.uid)
         self.sent_at = NEVER
         return ", which has a higher priority"
@@ -261,7 +261,7 @@ class Plans:
         return Changes(hints) | self._wind_up(plan, now)
 
     def _outlasts_preemptor(self, content: StoredPlan) -> bool:
-        """Check whether a stored plan may still keep its devices when its pod no longer waits for them."""
+        """Return False: a stored plan keeps no devices once its pod stops waiting, except in repacking."""
         return False
 
     def _wind_up(self, plan: Plan, now: float) -> Changes:
@@ -329,7 +329,10 @@ class Plans:
         return changes
 
     def take_over(self, now: float) -> Changes:
-        """Replace all plans by the stored ones, for a new leader."""
+        """Discard the plans and back-offs in memory, and restore the plans that are stored in pod conditions.
+
+        This is called when the process becomes the leader.
+        """
         changes, reported = Changes(), {key: plan.reported for key, plan in self.by_pod.items()}
         for plan in tuple(self.by_pod.values()):
             changes |= self.end(plan, now)

@@ -84,7 +84,11 @@ _UNFIT: Final = "the pod would not get enough devices there"
 
 
 class Execution:
-    """Carries out one plan that closes devices or evicts pods. An instance serves one review."""
+    """Supplies `Supervisor` with the checks, deadlines and next victims of one plan, during one review.
+
+    It sends no request itself. This class is for plans that close devices or evict pods of lower priority.
+    Repacking overrides it.
+    """
 
     checks_priorities = True
     """Whether the preemptor has to outrank its victims."""
@@ -93,7 +97,11 @@ class Execution:
         self._state, self._admission, self._plan, self._now = admission.plans.state, admission, plan, now
 
     def is_allowed(self) -> bool:
-        """Check the plan against the operator's settings."""
+        """Check whether the mode of `--lock-preemption` allows the plan.
+
+        Evictions need the mode `evict`, and a pod that may preempt. Closing needs any mode but `off`. In the
+        mode `jobs`, all holders must also end by themselves, and pods of lower priority must be possible.
+        """
         mode, plan = self._state.options.lock_preemption, self._plan
         if not plan.victims:
             if mode == LockPreemption.JOBS:
@@ -104,10 +112,14 @@ class Execution:
         return is_own_kind and mode == LockPreemption.EVICT and plan.preemptor.preempts
 
     def follow(self) -> None:
-        """Let a subclass update the plan's progress. Plans that close or evict need no update."""
+        """Do nothing. Repacking overrides this hook to record a plan's progress during a review."""
 
     def overdue(self) -> Ending | None:
-        """Return how the plan ends if its evictions have missed a deadline, or else None."""
+        """Return the `Ending` of a plan whose evictions have missed a deadline, or else None.
+
+        REFUSED: a victim is not terminating after `eviction_deadline`. STALLED: the grace period and
+        `reopen_after` have passed too.
+        """
         options, plan = self._state.options, self._plan
         deadline = max(plan.content.since, plan.restored_at) + options.eviction_deadline + plan.paused_for
         if self._now >= deadline and live_victims(self._state, plan):
@@ -115,7 +127,7 @@ class Execution:
         return Ending.STALLED if self._now >= deadline + plan.grace + options.reopen_after else None
 
     def next_victims(self) -> list[Pod]:
-        """List the pods to evict if the plan passes its check."""
+        """List the plan's victims that are not terminating yet. They are the next to be evicted."""
         return live_victims(self._state, self._plan)
 
     def simulate(self, attempt: Attempt, node: Node, devices: Collection[DeviceId]) -> Outcome | None:
@@ -123,20 +135,24 @@ class Execution:
         return carried_out(self._state, attempt, node, devices, victims, by_priority=self.checks_priorities)
 
     def to_evict_now(self, victims: list[Pod]) -> list[Pod]:
-        """Return the victims to evict. Unbound victims only lose their allocation, where that is possible."""
+        """Return those of ``victims`` that need an eviction request.
+
+        For an unbound victim, this starts the deallocation of its claims instead, where that is possible.
+        """
         return self._admission.giving_way.spare_victims(self._plan.preemptor, victims, self._now)
 
     def evicted_together(self, victims: list[Pod]) -> list[Pod]:
-        """Return the victims whose evictions PodDisruptionBudgets must allow all at once."""
+        """Return the victims whose evictions PodDisruptionBudgets must allow at once. Here, that is all."""
         return victims
 
     def check_interval(self) -> float:
         return durations.PLAN_REQUEST_RETRY if self._plan.problem else durations.PLAN_RECHECK
 
     def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
-        """Simulate the plan again, and return the outcome, or a text that says why no pod may be evicted now.
+        """Simulate the plan again, and return the outcome for the preemptor, or None if it would not fit.
 
-        Returns None if the preemptor would not fit. Raises `NotReady`.
+        A subclass may return a text that says why no pod may be evicted now. Raises `NotReady` if the
+        preemptor does not fit while a victim's controller is still being read.
         """
         outcome, unread = (
             self.simulate(attempt, node, self._plan.devices),
@@ -147,15 +163,18 @@ class Execution:
         return outcome
 
     def places(self) -> Sequence[Place]:
-        """List the nodes and devices that the plan needs for the replacements of moved pods."""
+        """Return the places that the plan needs for replacements of moved pods. Only repacking has any."""
         return ()
 
     def is_stranded(self) -> bool:
-        """Check whether a pause would leave a victim's workload without a replica."""
+        """Return False. Repacking returns True if a moved pod's replacement has no room, to end the plan."""
         return False
 
     def why_stalled(self) -> str:
-        """Return why the plan has stalled. Empty: the pods on its devices just do not leave."""
+        """Return "", so that a stalled plan gets the default reason: its holders do not leave.
+
+        Repacking overrides this to give another reason.
+        """
         return ""
 
 
@@ -172,7 +191,7 @@ class Supervisor:
 
     @property
     def busy(self) -> bool:
-        """Whether :meth:`review` has to be called soon, also if nothing changes."""
+        """Whether `review` has work: a plan exists, or a pod's stored plan has to be written or removed."""
         return bool(self._plans.by_pod or self._plans.returning) or any(self._unstored())
 
     def review(self, now: float) -> Review:
@@ -202,9 +221,9 @@ class Supervisor:
         return review
 
     def _advance(self, plan: Plan, now: float, orders: list[PlanOrder]) -> Ending | None:
-        """Add a plan's due evictions to ``orders``. Returns why the plan must end, or None.
+        """Review one plan: update its progress, validate it if due, and add its due evictions to ``orders``.
 
-        Raises `NotReady`.
+        Returns why the plan must end, or None if it goes on. Raises `NotReady`.
         """
         state = self._state
         if (served := state.is_served(plan.preemptor)) != plan.served:
@@ -233,9 +252,10 @@ class Supervisor:
         return ending
 
     def _follow_holders(self, plan: Plan, now: float) -> bool:
-        """Record which claims have left a plan's devices.
+        """Record in a plan which claims are on its devices now, and retry the preemptor if a claim has left.
 
-        Returns whether a higher-priority pod has joined.
+        Returns whether a pod that outranks the waiting preemptor has joined the devices since the last
+        review.
         """
         state, before = self._state, plan.holders
         holds = (hold for device in plan.content.devices for hold in state.ledger.occupancy(device).holds)
@@ -362,7 +382,10 @@ class Supervisor:
         return self._admission.end(plan, now, why)
 
     def _unstored(self) -> Iterator[tuple[Pod, StoredPlan | None]]:
-        """Yield each pod whose stored condition differs from its plan, with the content to store."""
+        """Yield each pod whose plan in memory differs from the plan that is stored in its status condition.
+
+        Each pod comes with the content to store. None means that the stored plan is to be removed.
+        """
         plans = self._plans
         for pod in (
             {key: plan.preemptor for key, plan in plans.by_pod.items()} | plans.with_condition

@@ -93,7 +93,11 @@ class UnboundSearch(VictimSearch):
         return self._cheapest("give way", nodes, on_node, is_enough) if candidates else None
 
     def _fewest(self, node: Node, claims: Iterable[Claim]) -> Option | None:
-        """Select victims as kube-scheduler does: remove all, then reprieve the most important ones first."""
+        """Choose the fewest unbound pods that must lose their ``claims`` for the preemptor to fit on a node.
+
+        As in kube-scheduler, all pods of lower priority are removed, and the most important ones are then
+        reprieved first. Returns None if there is no such pod, or removing all of them does not help.
+        """
         units: dict[frozenset[str], list[Holder]] = {}
         holders = yielding(self._state, claims, self._pod)
         for holder in sorted(holders, key=lambda holder: min(map(rank, holder.pods))):

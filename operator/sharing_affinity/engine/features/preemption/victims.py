@@ -126,9 +126,10 @@ class VictimSearch:
         on_node: Callable[[Node, Cost], Option | None],
         is_enough: Callable[[Progress], bool],
     ) -> Option | None:
-        """Try nodes in order until ``is_enough``, and return the victims that cost least.
+        """Try ``nodes`` in order until ``is_enough``, and return the option of least cost, or None.
 
-        ``on_node`` selects the victims of one node, but only if they cost less than the best ones so far.
+        ``on_node`` returns the option of one node, if it costs less than the best so far. A long search
+        stores its progress under the key ``purpose``, and raises `UnfinishedError`.
         """
 
         def try_node(name: str, limit: Cost) -> Option | None:

@@ -29,7 +29,10 @@ _REMEDIES: Final = {
 
 
 class Candidates:
-    """Decides which pods ``rebalance`` may move, and caches the answers. Planned moves do not change them."""
+    """Decides which pods ``rebalance`` may move, and which would be down during their move.
+
+    The answers are cached for the whole plan.
+    """
 
     def __init__(self, state: Handle, now: float, scope: Scope) -> None:
         self._state, self.now, self._scope = state, now, scope
@@ -66,7 +69,7 @@ class Candidates:
         return self._downtimes[pod.key]
 
     def any_stays(self, pods: Iterable[Pod]) -> bool:
-        """Check whether one of these pods may not leave a mixed device."""
+        """Check whether any of these pods must not move, or needs downtime that this run does not allow."""
         may_be_down = self._scope.allow_downtime
         return any(self.objection(pod) or (self.downtime(pod) and not may_be_down) for pod in pods)
 

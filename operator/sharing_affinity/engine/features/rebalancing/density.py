@@ -16,7 +16,10 @@ Tier = tuple[str, KeyMap]
 
 
 class Density(NamedTuple):
-    """The pods of one tier, and their devices. ``load`` adds up the pods of all tiers on each of these."""
+    """The numbers of pods and of devices of one tier, which is one set of key values.
+
+    ``load`` is the total number of pods on these devices, including pods of other tiers.
+    """
 
     pods: int = 0
     devices: int = 0
@@ -45,7 +48,7 @@ class Change(NamedTuple):
 
 
 def changes(before: Mapping[Tier, Density], after: Mapping[Tier, Density]) -> list[Change]:
-    """Pair the densities of each tier. The tiers whose density changes come first, and then the others."""
+    """Return each tier's pods per device before and after the moves. Tiers that change come first."""
     found = [
         Change(*tier, before.get(tier, Density()), after.get(tier, Density()))
         for tier in sorted({*before, *after})

@@ -80,7 +80,10 @@ class Devices:
         return {tier: Density(len(pods[tier]), len(loads[tier]), sum(loads[tier].values())) for tier in pods}
 
     def _tiers_on(self, device: DeviceId) -> Iterator[tuple[Tier, Pod]]:
-        """Yield each active pod on a device with its key values. Its present labels count, as for mixing."""
+        """Yield each active pod on a device with its tier: the driver, and the pod's key values.
+
+        Keys that come from pod labels are read from the pod's current labels.
+        """
         pool, users = self._state.pools[device[:2]], dict(self._claims_on(device))
         of_labels = [one for one in (*pool.extractors, *pool.preferred) if isinstance(one, LabelExtractor)]
         for hold in self._state.ledger.occupancy(device).holds:

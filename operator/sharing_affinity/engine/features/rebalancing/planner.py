@@ -1,4 +1,4 @@
-"""Chooses the moves of ``rebalance``, and keeps them few. Each is planned as if the earlier had finished.
+"""Chooses as few moves as possible for ``rebalance``. Each is planned as if the earlier ones had finished.
 
 1. The pods of a mixed device are grouped by their values. All groups leave but one: a group that has to stay,
    or else the largest. Devices that need the fewest moves come first.
@@ -75,10 +75,10 @@ class Planner:
             return RebalancePlan(self._moves, stays, before, self._devices.counts())
 
     def side_by_side(self, moves: Sequence[Move]) -> list[Move]:
-        """Return the first move of a plan, and the later moves that can run at the same time.
+        """Return the first of the planned ``moves``, and the later ones that can start at the same time.
 
-        They need no room that another move frees, and keep their order within a workload. An eviction runs
-        alone, because it may not recover.
+        These need no room that another move frees, and keep their order within a workload. If the first move
+        evicts its pod before the replacement starts, it is returned alone.
         """
         if not moves or not moves[0].overlaps:
             return list(moves[:1])
@@ -90,7 +90,7 @@ class Planner:
         return startable(self._state, moves, start) or [moves[0]]
 
     def describe(self, released: Pod) -> Move:
-        """Return the open move of a pod that an earlier run has released."""
+        """Build the `Move` that an earlier run began for a pod, from the destination stored on the pod."""
         assert released.move is not None
         assert released.move.destination is not None
         source = self._devices.held_by(released)
@@ -107,7 +107,11 @@ class Planner:
     # --- mixed devices ---
 
     def _separate(self, *, only_cheapest: bool = False) -> bool:
-        """Try once to separate the pods of each mixed device. Returns whether a move was planned."""
+        """Go once through the mixed devices, and plan moves that leave each with pods of equal values.
+
+        With ``only_cheapest``, only the cheapest set of leaving pods is tried for a device. Returns whether a
+        move was planned.
+        """
         sizes = {}
         for device in self._devices.in_use():
             if groups := self._groups_on(device):

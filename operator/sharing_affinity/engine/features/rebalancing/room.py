@@ -62,21 +62,30 @@ class Room:
         return None
 
     def crowded_out(self, nodes: Collection[str]) -> Ref | None:
-        """Find a workload whose next pod has no room, after moves to these nodes were tried."""
+        """Return a workload without pods, such as a CronJob, whose next pod now fits nowhere, or else None.
+
+        Call this after simulating moves to ``nodes``. Only next pods that counted on these nodes are checked.
+        """
         for one in self.next_pods:
             if one.node in nodes and self._node_for(one.pod, one.node) is None:
                 return one.workload
         return None
 
     def follow(self, nodes: Collection[str]) -> None:
-        """Find a node again for each future pod that counted on these nodes, which planned moves now use."""
+        """After planned moves to ``nodes``, find a node again for each future pod that counted on them.
+
+        A future pod is the next pod of a workload that has none now, such as a CronJob.
+        """
         for one in self.next_pods:
             if one.node in nodes:
                 one.node = self._node_for(one.pod, one.node) or ""
 
     @cached_property
     def next_pods(self) -> list[_NextPod]:
-        """The next pod of each workload without pods, if a node has room. Read this before the first move."""
+        """The next pod of each workload that has none now, such as a CronJob, with a node that has room.
+
+        Pods without claims or without room are left out. Read this before the first move is simulated.
+        """
         found = []
         for kind, template in self._idle:
             pod = self._as_admitted(template)

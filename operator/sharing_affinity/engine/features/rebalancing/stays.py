@@ -34,9 +34,10 @@ class Stays:
         self._candidates, self._devices, self._benefit = candidates, devices, benefit
 
     def find(self, evaluated: Evaluated) -> dict[PodKey, str]:
-        """Return the pods whose move would help, each with the reason why the pod stays.
+        """Return the pods that stay on mixed or crowded devices although a move would help, each with why.
 
-        ``evaluated`` repeats a call that raises `NotReady`.
+        Each reason is computed through ``evaluated``, which repeats a call until it no longer raises
+        `NotReady`.
         """
         found: dict[PodKey, str] = {}
         on_mixed: set[PodKey] = set()

@@ -1,4 +1,4 @@
-"""Tries repacking for an unschedulable pod before evictions and closing, because all moved pods run again.
+"""Decides whether running pods are moved for an unschedulable pod. That is tried before evicting or closing.
 
 No pod is moved or evicted for a pod that will get room anyway (:mod:`coming_room`).
 
@@ -107,7 +107,10 @@ class RepackAdmission(Admission):
         return option or super()._option(attempt, planner, closes, evicts=not coming)
 
     def _repacking(self, attempt: Attempt, planner: Planner) -> tuple[Option | None, bool]:
-        """Return the best moves for a pending pod, and whether the pod will get room without any move."""
+        """Search for pods to move so that a pending pod fits. Returns the best option or None, and a flag.
+
+        The flag is true if moves would help, but the pod will get room without them. The option is then None.
+        """
         now, began, searches = attempt.now, self._began[attempt.pod.key], planner.scope.searches
         repacker = Repacker(self.plans, now, began - durations.WORKLOAD_READ_FRESH)
         survey = self._survey[2] if searches else self._recent_survey(attempt.pod, repacker, now)

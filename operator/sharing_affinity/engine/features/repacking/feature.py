@@ -47,14 +47,17 @@ class Repacking(Preemption):
                     final_answer(ask, self._state.evaluations.run)
 
     def cache_key(self, pod: Pod) -> Hashable:
-        """Return the key under which pods share a cached refusal. A moved pod's replacement shares none."""
+        """Return the key that must be equal for two pods to share a cached refusal.
+
+        A moved pod's replacement with a reserved place gets a key of its own. Others get that of preemption.
+        """
         has_place = self.plans.active and View(self._state.reservations, pod, 0.0).own_places()
         return pod.key if has_place else super().cache_key(pod)
 
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
-        """Check whether evictions may help these pods.
+        """Check whether other pods are being moved or evicted for these pending pods, or may be later.
 
-        For new pods, a running search for moves counts too.
+        With ``is_new``, an unfinished search for a plan for one of the pods counts too.
         """
         is_planning = is_new and any(self.admission.is_planning_for(pod.key) for pod in pods)
         return is_planning or super().is_at_work_for(pods, is_new, now)

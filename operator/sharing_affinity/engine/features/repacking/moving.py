@@ -95,9 +95,10 @@ class Moving(Execution):
         return bool(waits and self._now > self._plan.paused_at and self._plan.unplaced())
 
     def next_victims(self) -> list[Pod]:
-        """Return the next pod to evict, as a list of at most one, if the plan passes its check.
+        """Return the next pod to evict for a repacking plan, as a list of at most one.
 
-        The list is empty until the workloads were read again after the eviction became due.
+        The list is empty unless an eviction is due, budgets and limits allow it, and the victims' workloads
+        have been read again since it became due.
         """
         plan, now = self._plan, self._now
         due_at = max(min(plan.due_at, now), now - durations.WORKLOAD_READ_FRESH)

@@ -2,7 +2,7 @@
 
 A moved pod is evicted only if its replacement has room elsewhere. So the fewest moves win. But its
 workload lacks a replica meanwhile, so no pod is evicted for a pod of lower priority.
- :mod:`victims` compares the nodes.
+:mod:`victims` compares the nodes.
 """
 
 from __future__ import annotations
@@ -23,7 +23,10 @@ _READS: Final = 60
 
 class RepackPlanner(Planner):
     def to_repack(self, repacker: Repacker, survey: Survey) -> Option | None:
-        """Find the fewest pods to move. ``survey`` lists the devices worth trying, and may be outdated."""
+        """Find the node and the fewest pods to move away so that the pending pod fits, or return None.
+
+        ``survey`` has the devices that are worth trying. It may be outdated.
+        """
         self._begin(evicts=False)
         nodes = {device.node for _, device in survey.values()}
         on_node = partial(self._repack_on, repacker, survey)

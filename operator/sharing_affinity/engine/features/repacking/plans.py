@@ -70,7 +70,10 @@ class RepackPlan(Plan):
         return [reader.replicas(lineages[uid] or Lineage.by_uid(uid), n) for uid, n in self.content.replicas]
 
     def reserve(self, since: float = -inf) -> None:
-        """Add a reservation for each workload whose name has become known."""
+        """Add a `MovedWorkload` reservation for each of the victims' workloads that has none yet.
+
+        Controllers that were last read before ``since`` are requested again.
+        """
         for workload in (one.workload for one in self.workloads(since) if one.workload not in self.moved):
             self.moved[workload] = MovedWorkload(self, workload)
             self.plans.state.reservations.add(self.moved[workload])
@@ -85,11 +88,11 @@ class RepackPlan(Plan):
         return phases.owed(self.content, self.workloads())
 
     def unplaced(self) -> list[Replicas]:
-        """List the workloads whose replacement has no devices."""
+        """List the workloads of evicted victims that lack a replica, and whose replacement has no devices."""
         return [replicas for replicas in self.owed() if missing(self.plans.state, replicas) > 0]
 
     def goes_on(self) -> bool:
-        """Check whether the preemptor still needs the devices."""
+        """Check that the plan has not failed, and that its preemptor has no devices yet."""
         return not (self.content.has_failed or self.plans.state.is_served(self.preemptor))
 
     def open(self) -> list[NewPlace]:
@@ -262,7 +265,10 @@ class RepackPlans(Plans):
         return plan.stored and owes and in_time and not plan.has_devices()
 
     def end_returns(self, now: float) -> Changes:
-        """Open the devices that ended plans keep for a replica, once that is bound, unwanted or overdue."""
+        """Remove the ended plans that no longer need to keep their devices for a moved replica's return.
+
+        That is so once the replica is bound, is no longer wanted, or is overdue. The devices then open.
+        """
         changes = Changes()
         for plan in [one for one in self.active if one.pod is None and not self._is_returning(one, now)]:
             changes |= self._remove(self.returning.pop(plan.preemptor.meta.uid))

@@ -92,13 +92,16 @@ class Repacker:
         ) and not any(workload_of(pod) in busy or allowance.obstacle([pod]) for pod in pods)
 
     def survey(self) -> Survey:
-        """Find the devices whose holders may move. This looks at all locks, and reads no workload."""
+        """Find the devices that repacking might empty, each with its lock.
+
+        Their pods show no reason to stay. Their workloads are not read, so this is only a first selection.
+        """
         return at_once(self.survey_steps())
 
     def survey_steps(self) -> Steps[Survey]:
-        """Find the devices whose pods may move, as `survey` does, but in short steps.
+        """Find the devices that repacking might empty, each with its lock. Yields after each device.
 
-        The state may change between the steps, so `movers_on` checks each device again.
+        No workload is read, and the state may change between steps. So `movers_on` checks each device again.
         """
         found: Survey = {}
         for lock in (yield from self._state.loose_locks()):

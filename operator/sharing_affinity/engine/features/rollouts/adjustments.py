@@ -17,7 +17,10 @@ from sharing_affinity.engine.features.rollouts.simulation import RolloutSimulati
 
 
 class MoreUnavailable(Adjustment):
-    """Raises maxUnavailable. If a StatefulSet would ignore that, all its old pods are deleted instead."""
+    """Simulates a higher maxUnavailable for stalled rollouts. ``numbers`` has the values, by workload.
+
+    If a workload would ignore maxUnavailable, the deletion of all its old pods is simulated instead.
+    """
 
     def __init__(self) -> None:
         self.numbers: dict[Ref, int] = {}
@@ -42,7 +45,10 @@ class MoreUnavailable(Adjustment):
 
 
 class MoreDevices(Adjustment):
-    """Adds clean devices. ``count`` is their number, of which the pod's namespace would lock ``locked``."""
+    """Simulates adding clean devices, one more at a time, until stalled rollouts finish.
+
+    ``count`` is the number of added devices. The namespace of the pending pod would lock ``locked`` of them.
+    """
 
     def __init__(self, clean: CleanDevices, pending_pod: Pod) -> None:
         self._clean, self._pending_pod, self._supply = clean, pending_pod, clean.with_rivals()
@@ -74,7 +80,7 @@ class MoreDevices(Adjustment):
 
 
 class HigherLimits(Adjustment):
-    """Raises the lock limits of the rollout's namespace to the given values."""
+    """Simulates the given lock limits, by driver, for the namespace of a stalled rollout."""
 
     def __init__(self, limits: Mapping[str, int]) -> None:
         self._limits = limits
@@ -84,7 +90,10 @@ class HigherLimits(Adjustment):
 
 
 class NoCordon(Adjustment):
-    """Uncordons nodes and devices, one after the other. The pending pods in ``rivals`` use them first."""
+    """Simulates uncordoning nodes and devices, one after the other, until stalled rollouts finish.
+
+    ``uncordoned`` collects them. The pending pods in ``rivals`` get the new room before the rollouts do.
+    """
 
     def __init__(self, rivals: Sequence[Sequence[Pod]]) -> None:
         self._rivals, self.uncordoned = rivals, Uncordoned(set(), set())

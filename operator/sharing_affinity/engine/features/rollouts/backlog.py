@@ -58,9 +58,10 @@ class Backlog:
         self.sort(now)
 
     def sort(self, now: float) -> None:
-        """Move pending pods up in the queue once their controller has been read.
+        """After a takeover, move pending pods up in the queue as soon as their controller has been read.
 
-        The queue is paused until no pod is left to sort.
+        Pods of a workload that may be restarting go to the front. Others are queued by the age of their
+        workload. The paused queue resumes when no pod is left to sort.
         """
         state, pending, objects = self._state, self._state.pending, self._state.workload_objects
         for workload, pods in list(self.unsorted.items()):

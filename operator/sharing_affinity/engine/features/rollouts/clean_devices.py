@@ -31,7 +31,10 @@ _TRIED: Final = 64
 
 
 class Need(NamedTuple):
-    """A pod takes the fraction ``part`` of each of ``devices`` devices, and locks them to ``values``."""
+    """The devices that one pod needs: the fraction ``part`` of each of a number of ``devices``.
+
+    ``values`` are the locks that the pod sets, and ``drivers`` are the drivers of the devices.
+    """
 
     devices: int
     part: Fraction
@@ -126,7 +129,7 @@ class CleanDevices:
         return self._needs[pod.key]
 
     def with_rivals(self) -> Supply:
-        """Return a new `Supply` from which the pending pods of other workloads have taken their devices."""
+        """Return a new `Supply` that already counts the clean devices for other workloads' pending pods."""
         supply = Supply(self)
         for pods in self._rivals:
             supply.add(pods[0], len(pods))
@@ -158,7 +161,10 @@ class Supply:
             self.take(pod)
 
     def take(self, pod: Pod) -> bool:
-        """Put a copy of a pod on the added devices, and add more if needed. Returns whether the pod fits."""
+        """Put one copy of a pod on the simulated added devices, and count further clean devices if needed.
+
+        Returns False if the pod cannot use such devices, or their number would exceed ``most``.
+        """
         if (need := self.clean.need_of(pod)) is None:
             return False
         equal = self._open[need.values, need.devices]

@@ -23,7 +23,10 @@ class Uncordoned(NamedTuple):
     devices: set[DeviceId]
 
     def left(self, state: Handle, pod: Pod, node: str, devices: Iterable[DeviceId]) -> Uncordoned:
-        """Return the remaining cordons that keep a pod off ``node``, ``devices`` and the devices' nodes."""
+        """Return the cordoned nodes and devices that would still keep a pod off a place.
+
+        It checks ``node``, ``devices`` and their nodes, and leaves out those that this object has uncordoned.
+        """
         names, cordoned = {node}, set[DeviceId]()
         for device in devices:
             pool = state.pools[device[:2]]

@@ -37,9 +37,9 @@ class Costs:
             self._in_use[cost] += 1
 
     def missing(self, owner_uid: str) -> list[tuple[Pod, int]]:
-        """Return the deletion costs that still have to be written to the pods of a controller.
+        """Return a controller's opted-in pods that lack a deletion cost, each with the cost to write.
 
-        A controller without such pods is no longer listed as lacking costs, until one of its pods changes.
+        If there are none, the controller is removed from `lacking_costs` until one of its pods changes.
         """
         if not (costs := self._due(owner_uid)):
             self._state.workload_objects.lacking_costs.pop(owner_uid, None)

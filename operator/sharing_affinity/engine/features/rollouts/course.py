@@ -62,7 +62,7 @@ class Rollout:
 
     @property
     def numbers(self) -> Hashable:
-        """Return the values that the rollout's remedies depend on, besides its pods. They serve as a key."""
+        """A key for cached results: the workload, its course, and its counts `missing` and `unavailable`."""
         return self.workload, self.course, self.missing, self.unavailable
 
     @property
@@ -94,7 +94,10 @@ class Courses:
         self._state, self._objects, self._since, self._now = state, state.workload_objects, since, now
 
     def read(self, workloads: Collection[Ref]) -> None:
-        """Request all controllers of these workloads together, so that one round of API reads is enough."""
+        """Request the controllers of these workloads and of their pods, unless they were read recently.
+
+        All are requested together. Raises `NotReady` while any of them is still to be read.
+        """
         pods = (pod for one in workloads if one.kind == "Deployment" for pod in self._objects.pods_of(one))
         refs = {*workloads, *map(controller_of, pods)}
         outdated = [ref for ref in refs if ref and self._objects.controller(ref, self._since)[1]]
@@ -102,7 +105,7 @@ class Courses:
             raise NotReady(())
 
     def read_beside(self, workload: Ref) -> None:
-        """Request the controllers of all rollouts in a workload's namespace from the API server."""
+        """Request the controllers of all rollouts in a workload's namespace. Raises `NotReady` until read."""
         self.read(self._objects.rolling.get(workload.namespace, ()))
 
     def of(self, workload: Ref) -> Rollout | None:
@@ -196,7 +199,10 @@ class Courses:
         return controller
 
     def _ages(self, old: Sequence[Pod]) -> dict[str, str]:
-        """Find when each ReplicaSet was created. Its oldest pod stands in for one that cannot be read."""
+        """Return the creationTimestamp of each ReplicaSet of the ``old`` pods, or {} if there is only one.
+
+        If a ReplicaSet cannot be read, the time of its oldest pod is used.
+        """
         oldest = {pod.controller: pod for pod in sorted(old, key=lambda pod: pod.meta.created, reverse=True)}
         known = {name: self._read(controller_of(pod)) for name, pod in oldest.items() if len(oldest) > 1}
         return {name: (made_by or oldest[name]).meta.created for name, made_by in known.items()}

@@ -44,9 +44,10 @@ class Rollouts(Feature):
         self._backlog.begin(self.restarts.by_workload, now, is_new=is_new)
 
     def cache_key(self, pod: Pod) -> Hashable:
-        """Return the pod's workload if the pod cannot share a cached refusal with equal pods of others.
+        """Return a key that must be equal for two pods to share a cached refusal, or None if none is needed.
 
-        That is so if devices are reserved for the workload, or if the pod's message may name a rollout.
+        The key is the pod's workload if devices are reserved for it, or its namespace has a rollout. For the
+        pod of a Job, the key may depend on the Job's controller.
         """
         if (workload := service_of(pod)) is None:
             return self._job_owners.likeness(pod) if self._job_owners.namespaces else None

@@ -70,14 +70,20 @@ class Adjustment:
     """
 
     def begin(self, simulation: RolloutSimulation, parts: Sequence[SimulatedRollout]) -> None:
-        """Apply the adjustment to a new simulation, in the size that earlier simulations have needed."""
+        """Apply the adjustment to a new simulation, in the size reached so far. The default does nothing."""
 
     def grow(self, simulation: RolloutSimulation, stopped: Sequence[SimulatedRollout]) -> bool:
-        """Enlarge the adjustment by one step for the ``stopped`` rollouts. Returns whether it grew."""
+        """Enlarge the adjustment by one step for the ``stopped`` rollouts, and return whether it grew.
+
+        The default does nothing, and returns False.
+        """
         return False
 
     def place(self, part: SimulatedRollout) -> bool:
-        """Put a new pod of a rollout on a device that the adjustment adds. Returns whether the pod fits."""
+        """Put a new pod of a rollout on a device that the adjustment adds, and return whether the pod fits.
+
+        The default adds no device, and returns False.
+        """
         return False
 
 
@@ -97,7 +103,11 @@ class _Run:
     """The number of old pods of all rollouts, by their devices. It is empty if there is only one rollout."""
 
     def step(self, part: SimulatedRollout) -> bool:
-        """Place a new pod, or else let old pods leave. Returns whether either was possible."""
+        """Simulate one step for the rollout ``part``. Returns False if no step is possible.
+
+        A pod of any rollout that is pending now is placed first. Otherwise a new pod of ``part`` is placed,
+        or else its next old pods leave.
+        """
         if first := next(filter(self._place, dict.fromkeys(self.queue)), None):
             self.queue.remove(first)
             return True
@@ -152,10 +162,11 @@ class _Run:
 
 
 class Forecast:
-    """A forecast of whether ``rollouts`` finish. ``rivals`` only compete for the room that is not reserved.
+    """Simulates ``rollouts`` to their end, to find out whether they finish with some `Adjustment`.
 
-    With ``by_device``, all old pods are assumed to opt in to deletion costs by device. Methods raise the
-    exceptions of `RolloutSimulation`.
+    ``rivals`` are other rollouts that compete for unreserved room, but need not finish. With ``by_device``,
+    all old pods are assumed to opt in to deletion costs by device. Methods raise the exceptions of
+    `RolloutSimulation`.
     """
 
     def __init__(
@@ -200,9 +211,10 @@ class Forecast:
         return False
 
     def _once(self, adjustment: Adjustment, first: int, in_turns: bool) -> Steps[bool | None]:
-        """Simulate the rollouts in one order, and grow the adjustment when they are stuck.
+        """Simulate the rollouts once, and grow the adjustment whenever they are stuck.
 
-        Returns whether the adjustment has grown, or None if it cannot grow enough.
+        The rollout with the index ``first`` begins. With ``in_turns``, the rollouts alternate after each
+        step. Returns whether the adjustment had to grow, or None if it cannot grow enough.
         """
         with self.simulation() as simulation:
             parts = [

@@ -61,9 +61,10 @@ class _Found:
 
 
 class Remedies:
-    """Searches the remedies for the stalled rollout ``own``. The rollouts in ``others`` are stalled too.
+    """Searches for changes that would let the stalled rollout ``own`` finish, such as adding devices.
 
-    Methods raise the exceptions of `RolloutSimulation`.
+    ``others`` are further stalled rollouts, which may share its devices or compete for room. Methods raise
+    the exceptions of `RolloutSimulation`.
     """
 
     def __init__(self, state: Handle, own: Rollout, others: Sequence[Rollout], now: float) -> None:
@@ -229,7 +230,11 @@ class Remedies:
 
     @cached_property
     def _joining(self) -> list[Rollout]:
-        """Other pending pods with equal lock values, which may join devices that the rollout empties."""
+        """The pending pods of other workloads that need the same locks as the rollout's new pods.
+
+        They may join the devices that the rollout empties. Each group of equal pods is given as a `Rollout`
+        without old pods, so that a forecast can simulate it.
+        """
         if (clean := self._clean) is None or (own := clean.own) is None:
             return []
         equal = [

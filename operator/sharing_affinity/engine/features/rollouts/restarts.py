@@ -229,9 +229,10 @@ class Restarts:
                 self._hand_on(pod, workload, now)
 
     def _successor_of(self, pod: Pod, before: Pod | None, now: float) -> Ref | None:
-        """Return the workload of a pod that has a node, or None.
+        """Return the workload whose reserved devices a bound pod may take over, or None.
 
-        The pod's Job is read only if the pod may have got a reserved share.
+        That is the pod's long-running workload. For the pod of a Job, it is the Job's controller, which is
+        looked up only if the namespace has devices reserved for such a controller.
         """
         if not job_of(pod) or (before and before.node_name and before.ready == pod.ready):
             return service_of(pod)
@@ -246,9 +247,9 @@ class Restarts:
         return [k for k in self._table.by_namespace.get(pod.meta.namespace, ()) if isinstance(k, KeptDevice)]
 
     def _forget(self, pod: Pod, workload: Ref | None) -> None:
-        """Remove the shares that an ending pod has reserved for ``workload``.
+        """Remove the device shares that were reserved for ``workload`` when ``pod`` began to end.
 
-        They were reserved before the pod's topmost controller, or its success, was known.
+        This is needed if the pod turns out to have succeeded, or to belong to another topmost controller.
         """
         if not workload:
             return
@@ -388,7 +389,10 @@ class Restarts:
         return kept
 
     def _hand_on(self, pod: Pod, workload: Ref, now: float) -> None:
-        """Give a new pod an old pod's reserved share. If that ends the restart, free the other shares."""
+        """Remove one reserved share from each device that a newly bound pod of a restarting workload has got.
+
+        If all replicas of the workload are bound again, its other reservations are removed too.
+        """
         state, own = self._state, self.by_workload[workload]
         for device in state.devices_of(pod):
             if (kept := own.get(device)) is not None:
@@ -423,7 +427,10 @@ class Restarts:
         self._trim(now)
 
     def _follow_neighbours(self, now: float) -> None:
-        """Extend the reservations of a quick rollout while a slower rollout has yet to leave the device."""
+        """Extend each reservation that is about to expire, if another workload is still to leave its device.
+
+        That is so if the other workload has a pod there, while its pods of another revision are starting.
+        """
         state, starting = self._state, dict[Ref, set[Revision]]()
         for kept in self._all():
             if not kept.until() - durations.RESTART_RESERVATION / 2 < now < kept.until():
@@ -436,7 +443,10 @@ class Restarts:
                         kept.progress.until = max(kept.progress.until, now)
 
     def _starting(self, workload: Ref, now: float) -> set[Revision]:
-        """Find the revisions of the pods that have a node, and are not available yet."""
+        """Return the revisions of a workload's pods that are bound, but still starting.
+
+        The set is empty if the workload has only one revision.
+        """
         objects, found = self._state.workload_objects, set[Revision]()
         min_ready = getattr(objects.views.get(workload), "min_ready", 0)
         if not objects.has_revisions(workload):

@@ -38,7 +38,7 @@ STEP: Final = 40
 
 
 class RolloutSimulation:
-    """Removes old pods and places new pods on trial. The end of its ``with`` block undoes all changes.
+    """Simulates a rollout by removing old pods and placing new pods. Leaving its ``with`` block undoes that.
 
     New pods are copies of ``pending_pod``, unless a method gets another pod. ``others`` lists such pods in
     advance. Methods raise `Abort`, `NodeError` and `NotReady`.
@@ -107,7 +107,10 @@ class RolloutSimulation:
                 self._left_in_step += sum(map(len, self._changes.values())) // 4
 
     def _recall(self, node: str | None) -> None:
-        """Repeat the changes that a pause has undone: those that ``node`` depends on, or all for None."""
+        """Apply again the simulated changes that were undone for a pause.
+
+        If nodes do not affect each other, only the changes on ``node`` are applied. None means all nodes.
+        """
         names = [node] if node is not None and self._undone and self.is_local else list(self._undone)
         for name in names:
             if name in self._undone:
@@ -157,7 +160,7 @@ class RolloutSimulation:
         return found
 
     def _is_left(self, claim: Claim) -> bool:
-        """Check that no replacement pod will use a claim whose pods have ended."""
+        """Check that a claim whose pods have ended will not be reused: it is a pod's own, or deleted."""
         is_own = any(self._state.may_own(pod, claim) for pod in self._state.users_of(claim.key))
         return bool(claim.owner_pod) or claim.meta.deleting or is_own
 
@@ -211,7 +214,10 @@ class RolloutSimulation:
         return True
 
     def fits(self, like: Pod, node: str | None = None) -> str:
-        """Find a node on which a new pod would fit if nothing were reserved. Returns "" without one."""
+        """Return a node on which a copy of the pod ``like`` would fit if nothing were reserved, or else "".
+
+        If ``node`` is given, only that node is tried. The pod is not placed.
+        """
         self._recall(node)
         self._left_in_step -= 1
         if (attempt := self._relocation.attempt(self._next(None, like), self.closed.__contains__)) is None:
@@ -220,9 +226,10 @@ class RolloutSimulation:
         return winner.node.name if winner is not None else ""
 
     def served(self, pods: Iterable[Pod], *, unreserved: bool = False) -> Steps[list[Pod]]:
-        """Return the pods that would each get devices, also if kube-scheduler has to preempt for CPU.
+        """Return those of ``pods`` that would get devices in the simulation. Each pod is tried alone.
 
-        With ``unreserved``, all reservations of devices are ignored.
+        A pod also counts if kube-scheduler would have to preempt for its CPU or memory. With ``unreserved``,
+        all reservations of devices are ignored.
         """
         found = []
         for pod in pods:
@@ -319,9 +326,9 @@ class RolloutSimulation:
     def _is_void(self, reservation: Reservation) -> bool:
         """Check whether the simulation ignores a reservation.
 
-        It ignores reservations for the pods of the simulated workloads, and on devices that stand for added
-        ones. If several pods are simulated, it also ignores the shares that their workloads have left so far,
-        because these expire while the workloads wait.
+        It ignores the preemption plans of the simulated workloads, and reservations on devices that `clean`
+        has emptied. If several pods are simulated, it also ignores the devices reserved for the restarts of
+        their workloads, because these reservations expire during the wait.
         """
         owner = service_of(self._state.pods[reservation.pod]) if reservation.pod else reservation.owner
         is_simulated = owner is not None and owner in map(service_of, self._pending_pods)

@@ -57,15 +57,15 @@ class _Observed:
 
     @property
     def is_renewal(self) -> bool:
-        """Whether the next judgement only refreshes an answer, instead of giving the workload its first."""
+        """Whether the workload has a current verdict, so that computing it again is only a refresh."""
         has_answer = self.finding is not None or not self.rolls
         return has_answer and self.judged_at > -inf and not self.is_outdated
 
     @property
     def is_early(self) -> bool:
-        """Whether the last judgement found no stall, but ran just after the workload's pods changed.
+        """Whether the last check found no stalled rollout, but ran just after the workload's pods changed.
 
-        Such a judgement may have counted on room that did not become free.
+        Such a check may have counted on room that did not become free.
         """
         return self.finding is None and self.judged_at < self.changed_at + durations.ROLLOUT_REJUDGE
 
@@ -98,7 +98,10 @@ class Stalls:
         """The namespaces with rollouts in which a pod has gone since the last review."""
 
     def owed_at(self) -> float:
-        """Return when the next urgent (owed) judgement of a rollout is due. The time may be too early."""
+        """Return the earliest time at which a missing or outdated verdict on a rollout is to be computed.
+
+        The time may be too early. It is inf if there is no such verdict, or many pods wait in the queue.
+        """
         return self._owed_at if self._owed_at == inf or self._state.pending.in_line <= CROWD else inf
 
     @property
@@ -106,7 +109,7 @@ class Stalls:
         return any(observed.judging is not None for observed in self._observed.values())
 
     def is_concerned(self, workload: Ref) -> bool:
-        """Check whether a message for the pods of a workload may name a rollout."""
+        """Check whether the workload's namespace has a rollout, which may be why the workload's pods wait."""
         return workload.namespace in self._objects.rolling
 
     def offer(self, pod: Pod, now: float) -> None:
@@ -117,9 +120,10 @@ class Stalls:
             self._observe(workload, now, now + durations.ROLLOUT_POLL)
 
     def expired(self, workload: Ref) -> None:
-        """Invalidate a namespace's other verdicts when an observed workload's reservations expire.
+        """Invalidate the cached verdicts of the other workloads in the namespace of ``workload``.
 
-        The remedies of the other workloads may have counted on these reservations.
+        Call this when its reserved devices expire, because advice for the others may have counted on them.
+        Nothing happens unless ``workload`` is observed.
         """
         if workload in self._observed:
             self._doubt_beside(workload)
@@ -159,7 +163,11 @@ class Stalls:
         return at_once(Verdict(self._state, workload, -inf, now, Advised()).find())
 
     def review(self, now: float, more: Callable[[], bool], *, only_owed: bool = False) -> None:
-        """Judge the observed workloads that are due. If a verdict changes, retry the pending pods."""
+        """Check again whether a rollout keeps the pods of each due workload pending, while ``more`` allows.
+
+        If a verdict changes, the pending pods are retried. With ``only_owed``, only the verdicts that are
+        missing or may be outdated are computed.
+        """
         if self._left:
             for workload, observed in self._observed.items():
                 observed.has_waited |= workload.namespace in self._left and observed.counts_on_others
@@ -205,10 +213,10 @@ class Stalls:
             Courses(self._state, now, now).read_beside(workload)
 
     def _tell_neighbours(self, workload: Ref, observed: _Observed) -> None:
-        """Retry the pending pods whose answer may depend on a rollout whose verdict has changed.
+        """Retry the pending pods of other workloads after the verdict on the rollout of ``workload`` changed.
 
-        These are the pods of its namespace, and the pods with closed devices. Their verdicts are invalidated,
-        unless they already count the rollout as stalled.
+        This concerns the pods of its namespace, and all pods with a preemption plan. The cached verdicts of
+        their workloads are invalidated, unless they already count that rollout as stalled.
         """
         state, numbers = self._state, observed.proved[0]
         stopped = numbers if observed.finding and numbers in observed.counted else None

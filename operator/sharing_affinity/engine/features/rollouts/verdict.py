@@ -130,7 +130,11 @@ class Verdict:
         return self._state.gets_help(pending_pods, age < durations.NEW_POD_HELP_WAIT, self._now)
 
     def _others(self) -> Steps[list[Rollout]]:
-        """Return the rollouts that may free room for this workload, or for another such rollout."""
+        """Return the other rollouts whose old pods may free room for this workload's pending pods.
+
+        They are in its namespace, or on nodes that its pods could use. The rollouts that may free room for
+        those are included too.
+        """
         objects, found = self._state.workload_objects, list[Rollout]()
         # Those two kinds have a second revision only when their first old pod has gone.
         replacing = self._with_ending_pods("StatefulSet", "DaemonSet").union(*objects.rolling.values())
@@ -250,10 +254,11 @@ class Verdict:
         return cause(workload=rollout.title, pods=len(names), pod=names[0])
 
     def _in_the_way(self, rollouts: Iterable[Rollout]) -> Steps[Rollout | None]:
-        """Return a rollout of the namespace whose old pods keep this workload's pods from fitting, or None.
+        """Return one of ``rollouts`` whose old pods keep this workload's pending pods from fitting, or None.
 
-        If the workload has no rollout itself, its pod must still fit after that rollout has finished. If that
-        rollout has no pending pod to simulate, equal lock values are enough.
+        Only rollouts of the same namespace count. If this workload has no rollout itself, its pod must still
+        fit once their new pods are placed. A rollout without a pending pod then counts only if its new pods
+        have the locks that this workload needs.
         """
         near = [one for one in rollouts if one.workload.namespace == self._workload.namespace]
         if self.own is None:

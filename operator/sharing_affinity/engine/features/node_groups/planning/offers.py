@@ -101,9 +101,9 @@ def find_offers(
 
 
 def is_remote(state: Handle, claim: Claim) -> bool:
-    """Whether devices match a claim, and none of them belongs to a node. Raises `NotReady`.
+    """Check that some devices match a claim, and that none of them is local to a node.
 
-    A new node brings none of these devices, but may reach them.
+    A new node brings no such device, but may reach one. Raises `NotReady`.
     """
     found = False
     for request in claim.requests:

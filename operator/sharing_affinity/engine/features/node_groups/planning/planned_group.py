@@ -23,9 +23,10 @@ from sharing_affinity.engine.types import PodKey
 
 @dataclass(frozen=True, eq=False)
 class PlannedGroup:
-    """A node group during one scale-up plan. ``room`` is the number of nodes that the group may add.
+    """The nodes that one scale-up plan would add to one node group, and the checks against its maxNodes.
 
-    A method's ``gang`` must be the pods that were planned last.
+    ``room`` is the number of nodes that the group may add. A method's ``gang`` must be the pods that were
+    planned last.
     """
 
     groups: NodeGroups
@@ -38,9 +39,10 @@ class PlannedGroup:
 
     @cached_property
     def _members(self) -> tuple[int, list[tuple[Node, Amounts]]]:
-        """The number of the group's nodes that count against maxNodes in any case, and its other nodes.
+        """The group's existing nodes, as a count and a list, for the check against maxNodes.
 
-        Each of the other nodes comes with its free resources.
+        The count is of the nodes that have a holder or cannot be a requested new node. The list has the other
+        nodes, each with its free resources.
         """
         state, group = self.existing_nodes.state, self.samples.group
         certain = not_coming(state, self.groups, group) | self.needs.held

@@ -68,7 +68,8 @@ class PlannedNodes:
     def candidates(self, offers: Offers) -> Iterator[PlannedNode]:
         """Yield the planned nodes to try for a pod: first with the pod's lock, then with a clean device.
 
-        A node counts as having refused a pod when the caller asks for the next node.
+        If the caller asks for the next node, the last one counts as having refused the pod. A node with too
+        many refusals is no longer yielded.
         """
         for listed in (*(self._locked.get(lock, {}) for lock in offers.locks()), self._clean):
             for planned in tuple(listed):

@@ -150,7 +150,11 @@ class NodePlanner:
     def _pass_on(
         self, packing: _Packing, waiting: Sequence[Party], result: ScaleUp, namespace: str, now: float
     ) -> Steps[None]:
-        """Plan the pods for which a node group gets no node again, in the later groups."""
+        """Plan nodes in later node groups for the pods that an earlier group cannot get a node for.
+
+        A group cannot if its ask pod is overdue, or it has reached maxNodes. The needs of the later groups
+        are replaced in ``result``.
+        """
         only: dict[str, set[PodKey]] = {}
         while len(left := packing.groups_except(only)) > 1:
             first, *later = left
@@ -188,7 +192,7 @@ class _Packing:
         return tuple(name for name, pods in self._only.items() if pod.key not in pods)
 
     def _by_groups(self, pods: Iterable[Pod]) -> Iterable[deque[Pod]]:
-        """Divide equal pods by the groups that they may use."""
+        """Split equal pending pods into queues, by the node groups that each pod may use."""
         found: dict[tuple[str, ...], deque[Pod]] = {}
         for pod in pods:
             found.setdefault(self._closed_to(pod), deque()).append(pod)
@@ -212,7 +216,11 @@ class _Packing:
         self._result.expected = {name: tuple(pod for pod, _ in pods) for name, pods in planned if pods}
 
     def _all_or_none(self, gang: Sequence[Pod], needed: int) -> None:
-        """Remove the gang that was just planned from the plan, unless ``needed`` of its pods have a node."""
+        """Undo the planning of a gang's pods, unless at least ``needed`` of them got a node within maxNodes.
+
+        If only maxNodes is in the way, the group is marked as limited, and the nodes are still reported as
+        missing.
+        """
         usage, existing_nodes = self._population.usage, self._existing_nodes
         nodes = {pod.key: usage.placements()[pod.key] for pod in gang if pod.key in usage.placements()}
         spare = sum(pod.key in nodes or not still_waits(self._state, pod) for pod in gang) - needed

@@ -49,7 +49,10 @@ class Unseen:
         self.kinds: dict[tuple[Constraints, frozenset[str]], UnseenKind] = {}
 
     def add(self, pod: Pod, offers: Offers) -> bool:
-        """Add a pod that fits on no planned node. Returns whether an unknown kind of node may help."""
+        """Record that a pod needs a kind of node that the group has not had, if such a node may help the pod.
+
+        Returns whether the pod was recorded. Pods that need the same kind share one requested node.
+        """
         fit, node = offers.fit.of(pod), blank(offers.group.node_selector)
         if fit.volumes and fit.volumes.is_taken:
             return False

@@ -67,9 +67,10 @@ def parties(
 
 
 def undecided_since(state: Handle, helps: Helps | None) -> str | None:
-    """Return the creationTimestamp of the oldest pod that the plan leaves out until the pod's next attempt.
+    """Return the creationTimestamp of the oldest pending pod that has no decision yet, or None.
 
-    Repacking is tried for one of several equal pods. When that pod gets a node, the others lack a result.
+    A scale-up plan leaves such pods out. With repacking, refused pods count too if their refusal is outdated
+    and ``helps`` has no result for them or an equal pod.
     """
     times = [state.pending.undecided_since()]
     for answer, keys, current in state.pending.refused():
@@ -79,7 +80,7 @@ def undecided_since(state: Handle, helps: Helps | None) -> str | None:
 
 
 def _refused_members(state: Handle) -> Iterator[Pod]:
-    """Yield the gang members that the operator cannot place. The others count as fitting."""
+    """Yield the pending members of PodGroups that the operator has refused, and that have no place yet."""
     for answer, keys, _ in state.pending.refused():
         if answer.reason not in (Reason.NOT_OURS, Reason.EXTRACTION_PENDING, Reason.WAITING):
             pods = (state.pods[key] for key in keys)
@@ -116,7 +117,10 @@ def _is_shortage(answer: Unplaced | NotServed) -> bool:
 
 
 def _awaits_repacking(state: Handle, helps: Helps | None, keys: Collection[PodKey]) -> bool:
-    """Check whether moves serve one of these equal pods, or have not been tried for any."""
+    """Check whether the equal pending pods ``keys`` should wait for moves instead of asking for a node.
+
+    That is so if moves will free a device for one of them, or repacking is on and was tried for none.
+    """
     if state.awaits_moves(next(iter(keys))):
         return True
     if helps is None or state.pods[next(iter(keys))].group:
@@ -132,7 +136,10 @@ def _by_likeness(state: Handle, keys: Collection[PodKey]) -> Collection[list[Pod
 
 
 def _is_on_its_way(state: Handle, key: PodKey) -> bool:
-    """Whether a pod has a node, or gets one when its victims have ended."""
+    """Check whether a pending pod needs no new node, because it is bound or nominated to a node.
+
+    For a pod with a plan that evicts, check instead that all its victims are terminating or gone.
+    """
     pod, plan = state.pods[key], state.reservations.by_preemptor.get(key)
     if plan is None or not plan.victims:
         return bool(pod.node_name or pod.nominated_node)
