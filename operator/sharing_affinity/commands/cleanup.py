@@ -62,7 +62,7 @@ _DELETED = (POOL_VIEWS, TAINT_RULES, CLASSES, LEASES, PODS, TEMPLATES, MUTATING_
 
 
 class Action(StrEnum):
-    """How a leftover is removed."""
+    """What ``cleanup`` does with an object that the operator left behind. The value is the text for users."""
 
     FREE = "free the allocation, which no pod uses, and remove annotation and finalizer"
     REFUTE = "remove annotation and finalizer: the claim has no allocation"
@@ -127,9 +127,9 @@ async def _lease(client: Client, namespace: str, before: lease.Seen | None) -> l
 
 
 async def find(client: Client, namespace: str) -> list[Leftover]:
-    """Find everything that the operator has stored, in the order of removal.
+    """List the objects that the uninstalled operator left behind or changed, in the order of their removal.
 
-    ``namespace`` is that of the operator.
+    Each comes with the action that ``cleanup`` takes. ``namespace`` is that of the operator.
     """
     kinds = [
         CLAIMS,
@@ -207,7 +207,10 @@ async def _of_conversion(client: Client, pods: Iterable[Mapping[str, Any]]) -> l
 
 
 async def unseen(client: Client) -> tuple[Kind, ...]:
-    """Return the kinds that `find` skips because the caller may not list them."""
+    """Return the kinds that ``cleanup`` cannot search for leftovers, because the caller may not list them.
+
+    Only node groups, bindings of mutating policies and claim templates are tested.
+    """
     return (await ClusterReader(client).look((NODE_GROUPS, MUTATING_BINDINGS, TEMPLATES), "default")).unseen
 
 
@@ -235,7 +238,7 @@ async def cordoned_devices(client: Client) -> list[DeviceName]:
 
 
 class Remover:
-    """Removes leftovers one by one, at a low rate."""
+    """Deletes or restores the objects that an uninstalled operator left, at ``rate`` requests per second."""
 
     def __init__(self, client: Client, rate: float = 50.0) -> None:
         self._client = client
@@ -250,9 +253,10 @@ class Remover:
         )
 
     async def remove(self, leftover: Leftover) -> str:
-        """Remove a leftover. Return the reason for a failure, or an empty string on success.
+        """Delete or change one object that the operator left, as ``leftover.action`` says.
 
-        An object that has changed since it was read is left alone. Raises `NoAnswerError`.
+        Returns the reason for a failure, or an empty string on success. An object that has changed since it
+        was read is left alone. Raises `NoAnswerError`.
         """
         problem = await self._attempt(leftover)
         if problem and leftover.action in (Action.FREE, Action.DISOWN):

@@ -97,9 +97,10 @@ class LockView:
         return [*map(self._pool, self.pools)]
 
     def shown(self, labels: Sequence[str], *, users: bool) -> object:
-        """Return a value that ``--watch`` compares to detect a change in the output.
+        """Return a value that ``locks --watch`` compares with the last one, to detect a change in the output.
 
-        The value has the JSON and, with ``users``, the details that only tables show.
+        The value has the JSON of all pools. With ``users``, it also has what only tables show, such as the
+        workloads on each device and their values of the pod ``labels``.
         """
 
         def of_table(pool: PoolUsers, device: DeviceLock) -> object:

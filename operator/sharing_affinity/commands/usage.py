@@ -16,9 +16,10 @@ from sharing_affinity.simulator.simulation import JSON
 
 
 class Usage:
-    """The use of the devices when this object is created. Later decisions of the engine do not change it.
+    """Sums up the pods, devices and capacity in use, for each group of ``capacity --group-by``.
 
-    A ``namespace`` without ``fields`` is one group. ``warnings`` names the fields that nothing has.
+    The sums are taken in the constructor. ``fields`` are what to group by. A ``namespace`` limits the sums,
+    and is the only group if there are no ``fields``. ``warnings`` names the fields that no pod or device has.
     """
 
     def __init__(

@@ -67,7 +67,10 @@ async def run(
     interval: float,
     strict: bool,
 ) -> None:
-    """Audit every ``interval`` seconds until cancelled. With ``strict``, a difference raises `AuditError`."""
+    """Compare the engine's claims with the API server every ``interval`` seconds, until cancelled.
+
+    Differences are logged, counted and repaired. With ``strict``, they also raise `AuditError`.
+    """
     while True:
         await asyncio.sleep(interval)
         try:
@@ -88,9 +91,9 @@ async def run(
 async def once(client: Client, claims: Reflector, controller: Controller) -> tuple[str, ...] | None:
     """Compare the engine's claims with the API server once, and repair any difference.
 
-    Returns the differences, or None if the watch did not reach the list's resourceVersion in time.
-
-    Raises `RestoredError`.
+    Also restores deleted SharingAffinityPools, and writes Events for bound pods whose claim is allocated for
+    another node. Returns the differences, or None if the watch did not reach the list's resourceVersion in
+    time. Raises `RestoredError` if etcd went back to an earlier state.
     """
     lists = claims.status.lists
     differences = await _differences(client, claims, controller)

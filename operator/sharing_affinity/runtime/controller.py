@@ -255,8 +255,10 @@ class Controller:
             await self._applied.wait()
 
     async def ask(self, question: Callable[[Engine], T]) -> T:
-        """Call ``question`` with the engine in its thread, and return the answer. The function has to be
-        fast."""
+        """Call ``question`` with the engine, in the engine's thread, and return its result.
+
+        The function has to be fast, because decisions wait for it.
+        """
         return await self._ask(question, can_wait=False)
 
     async def ask_later(self, question: Callable[[Engine], T]) -> T:
@@ -299,7 +301,7 @@ class Controller:
             self._inbox.put_nowait(None)
 
     def pause(self, seconds: float, problem: str) -> None:
-        """Stop allocating for some time, because no write would succeed."""
+        """Stop allocating for ``seconds``, because ``problem`` would make every write fail."""
         why = f"no allocation can be written: {problem}"
         if why != self._paused_why or self._clock() > self._paused_until:
             log.error("allocation paused", seconds=seconds, problem=problem)
@@ -410,7 +412,10 @@ class Controller:
         return not self._stopping.is_set() and not self.obstacles()
 
     async def _collect(self) -> None:
-        """Move all items from the inbox to the next turn. If idle, first wait for an urgent item."""
+        """Move the queued watch events and questions from the inbox to the next turn of the control loop.
+
+        If none is urgent, first wait until an urgent one arrives or the next turn is due.
+        """
         is_urgent = bool(self._items)
         if self._take_all() or is_urgent or (pause := self._idle_time()) <= 0:
             return
@@ -447,7 +452,10 @@ class Controller:
         return is_urgent
 
     def _take(self, item: _Item | None) -> bool:
-        """Queue an inbox item for the next turn. Returns whether that turn has to begin now."""
+        """Queue a watch event or a question for the next turn. Returns whether that turn has to begin now.
+
+        Routine items can wait. None only wakes the loop.
+        """
         if item is not None:
             self._items.append(item)
         return item is None or not item.is_routine
@@ -631,10 +639,10 @@ class _Stopwatch:
 
 
 def _superseded(items: Sequence[_Item]) -> set[int]:
-    """Return the indexes of the routine changes that a later change makes obsolete.
+    """Return the indexes of the pod and claim updates in ``items`` that the engine can skip.
 
-    The search stops at the first question that is not routine, because a question must see all earlier
-    changes.
+    These are routine updates that a later one, which shows the object bound or allocated, makes obsolete. The
+    search stops at the first question that is not routine, because a question must see all earlier changes.
     """
     changes: dict[int, Change] = {}
     for index, item in enumerate(items):

@@ -50,14 +50,22 @@ class DelayedPods:
         take_turn: Callable[[], None],
         placed: Container[str] = (),
     ) -> None:
-        """``writing`` has the writes in progress by pod UID. ``placed`` has the UIDs of placed pods."""
+        """Take the control loop's state and callbacks by which the webhook knows how long to delay a pod.
+
+        ``writing`` has the writes in progress by pod UID. ``allocates`` says whether the operator allocates
+        now. ``take_turn`` wakes the control loop. ``placed`` has the UIDs of recently placed pods.
+        """
         self._placed = placed
         self._writing, self._allocates, self._take_turn = writing, allocates, take_turn
         self._delayed = 0
         self.undecided: dict[asyncio.Future[None], tuple[PodKey, str]] = {}
 
     async def wait(self, pod: PodKey, uid: str) -> str:
-        """Wait until kube-scheduler may see the pod. Returns why the wait ended, as a metric label."""
+        """Delay a webhook request until the pod is decided and its allocations are written, or time is up.
+
+        Returns why the wait ended: "decided", "timeout", "full" (too many pods wait already) or "paused" (the
+        operator does not allocate). In the last two cases it returns at once.
+        """
         if not self._allocates():
             return "paused"
         if self._delayed >= MAX_DELAYED:

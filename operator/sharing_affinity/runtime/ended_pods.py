@@ -27,7 +27,10 @@ log = structlog.get_logger("ended pods")
 
 
 async def run(client: Client, controller: Controller, lead: Lead, pacer: Pacer) -> None:
-    """Read the final phase of each ended pod, and pass it to the engine, until cancelled."""
+    """Tell the engine whether each ended pod with shared devices failed or succeeded, until cancelled.
+
+    The leader reads the pod's final phase from the API server.
+    """
     seen = UNSEEN
     while True:
         await asyncio.sleep(INTERVAL)

@@ -73,7 +73,10 @@ class ExtendedTemplates:
         """The last logged error of each template, and of the list (key None), to avoid repeating it."""
 
     async def run(self) -> None:
-        """Reconcile the ResourceClaimTemplates until cancelled."""
+        """Create, replace and delete the claim templates of converted extended resources, until cancelled.
+
+        Only the leader does so, after a change of DeviceClasses or pods, and for a periodic sweep.
+        """
         revisions, seen = self._controller.revisions, UNSEEN
         while True:
             await asyncio.sleep(INTERVAL if self._classes else IDLE_INTERVAL)
@@ -94,7 +97,11 @@ class ExtendedTemplates:
         return max(0.0, self._swept_at + self._sweep - self._controller.now()) if is_on else None
 
     async def _turn(self) -> bool:
-        """Reconcile one batch of templates. Returns whether no work is left."""
+        """Create, replace or delete one batch of the ResourceClaimTemplates for converted extended resources.
+
+        A template is created if a waiting pod names it, replaced if its DeviceClass has changed, and deleted
+        if two sweeps found it unused. Returns whether no work is left.
+        """
         sweeps = self._controller.now() - self._swept_at >= self._sweep
         published, pods = await self._controller.ask(_with_all_pods if sweeps else _with_waiting_pods)
         classes, now = extended_resources.converting(published), self._controller.now()
@@ -117,9 +124,9 @@ class ExtendedTemplates:
         return not (lacking or self._tried_at)
 
     def _batch(self, due: Iterable[Key], now: float) -> list[Key]:
-        """Return the templates to write in this round.
+        """Choose up to `BATCH` of the ``due`` ResourceClaimTemplates to write now, and note them as tried.
 
-        Templates that keep failing come after new templates.
+        Templates that were never tried come first. One that was tried waits `RETRY` seconds.
         """
         tried_at = self._tried_at = {key: self._tried_at.get(key, -math.inf) for key in due}
         self._problems = {key: text for key, text in self._problems.items() if key in tried_at}
@@ -135,7 +142,10 @@ class ExtendedTemplates:
         self._listed_at = now
 
     async def _settle(self, key: Key, pods: Iterable[Pod]) -> None:
-        """Create, replace or delete one template. On failure, ``pods`` that lack their claim get an Event."""
+        """Delete the stored ResourceClaimTemplate ``key``, if any, and create it anew unless it is unused.
+
+        On failure, those of ``pods`` that lack their claim get an Event.
+        """
         is_surplus = key in self._surplus
         self._surplus.discard(key)  # after a failure, the next sweep is early enough
         try:
@@ -157,9 +167,10 @@ class ExtendedTemplates:
             )
 
     async def _create(self, key: Key) -> str:
-        """Create a template unless it exists. Returns why it must not be created, or an empty string.
+        """Create the ResourceClaimTemplate ``key`` for a converted extended resource, unless it exists.
 
-        Raises `ApiError`, `NoAnswerError`.
+        Returns an empty string, or why no such template can be made, such as a missing DeviceClass. Raises
+        `ApiError`, `NoAnswerError`.
         """
         path = TEMPLATES.item(*key)
         # A create that ends in a conflict would still count against a quota for a while.

@@ -54,9 +54,10 @@ class PlanTurns:
         """When the control loop has to call `take` again, even if no object changes."""
 
     def take(self, engine: Engine, now: float) -> Review | None:
-        """Plan preemptions and review the plans, if their time budgets allow.
+        """Plan preemptions for one time slice, and review the existing plans, each if its time budget allows.
 
-        Returns the review, if one ran.
+        Returns the review, which has the plans to store and the pods to evict. Returns None if no review was
+        due.
         """
         behind, review = engine.state.pending.next_at() <= now, None
         planning_share = BEHIND_SHARE if behind else PLANNING_SHARE
@@ -76,9 +77,10 @@ class PlanTurns:
         return review
 
     def judge(self, engine: Engine, now: float, *, busy: bool) -> float:
-        """Compute due rollout verdicts for one time slice, if the budget allows. Returns when to call again.
+        """Work out for one time slice whether stalled rollouts can finish, if the time budget allows.
 
-        ``busy``: many writes or some evaluations are in progress.
+        Returns the time at which to call again. ``busy`` says that many writes or some evaluations are in
+        progress, which lowers the budget.
         """
         if (owed_at := engine.rollouts.stalls.owed_at()) > now:
             return owed_at

@@ -18,7 +18,10 @@ POLICY: Final = "sharing-affinity-record-claims"
 
 
 async def check(client: Client, namespace: str) -> None:
-    """Create an annotated claim as a dry run. Raises `UnfitServerError` if the policy refuses it."""
+    """Check that the admission policy lets this user annotate claims, by creating one as a dry run.
+
+    Raises `UnfitServerError` if the policy refuses the claim. Other refusals are ignored.
+    """
     claim = probe(namespace)
     # Not the record itself, which is removed from new claims before the policy sees them.
     claim["metadata"]["annotations"] = {f"{names.GROUP}/probe": ""}

@@ -224,7 +224,10 @@ class Replica:
         self.controller.poke()
 
     def _obstacles(self) -> list[str]:
-        """Return the reasons why the Lease holder does not allocate. The elector's thread calls this."""
+        """Return the reasons why this replica does not allocate, for its report in the Lease.
+
+        The elector's thread calls this.
+        """
         return self.controller.obstacles() if self.elector.leading else ["it is just taking over"]
 
     def _forbidden(self) -> list[str]:
@@ -427,9 +430,10 @@ class Replica:
             self.failed.set_exception(error)
 
     async def _settle_memory(self) -> None:
-        """Pause garbage collection while the caches fill, then exclude their objects from later collections.
+        """Pause garbage collection until all watches have listed, then exempt their objects from it.
 
-        No collection runs before that, because it would block the event loop for a quarter of a second.
+        A collection during the lists would block the event loop for a quarter of a second. Afterwards, and
+        until cancelled, run a full collection whenever the process has grown.
         """
         gc.disable()
         try:

@@ -43,7 +43,11 @@ class Routine:
 
 
 def superseded(changes: Mapping[int, Change]) -> set[int]:
-    """Return the indexes of pod and claim updates that a later update, bound or allocated, makes obsolete."""
+    """Return the indexes of the updates in ``changes`` that can be skipped.
+
+    An update of an unbound pod or unallocated claim can be skipped if a later one shows that object bound or
+    allocated.
+    """
     found, done = set(), set()
     for index in sorted(changes, reverse=True):
         change = changes[index]

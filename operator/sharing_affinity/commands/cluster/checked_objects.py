@@ -47,7 +47,11 @@ class CheckedObjects:
         self.operator_namespace = ""
 
     async def require(self, needed: Iterable[Kind]) -> None:
-        """Read the kinds that all checks need. Raises `ApiError`, `NoAnswerError`."""
+        """List the ``needed`` kinds, and add their objects to ``objects``.
+
+        A kind that the cluster does not serve counts as empty. Raises `ApiError`, also for a missing
+        permission, and `NoAnswerError`.
+        """
         needed = [replace(kind, optional=True) for kind in needed]
         self._taken.update(kind.kind for kind in needed)
         self.objects += await self._reader.read(needed)
@@ -62,9 +66,10 @@ class CheckedObjects:
         return self.gaps("workloads")
 
     async def neighbours(self, lease: str | None) -> list[CheckResult]:
-        """Read the objects that show how autoscalers and Kueue are set up.
+        """Read the objects that show how autoscalers and Kueue are set up, and add them to ``objects``.
 
-        Returns findings for the objects that cannot be read.
+        Returns findings for the objects that cannot be read. ``lease`` is the value of ``--lease``, by which
+        the operator's namespace is found.
         """
         deployments = workloads.KINDS["Deployment"]
         for kind in (kinds.NODE_GROUPS, kinds.NODES, _NODE_POOLS, deployments, kinds.CLASSES, QUOTAS):
@@ -133,7 +138,10 @@ class CheckedObjects:
         return listed
 
     def gaps(self, check: str) -> list[CheckResult]:
-        """Return a finding that names the resources that could not be read since the last call, if any."""
+        """Return a finding that names the resources that could not be read since the last call, if any.
+
+        ``check`` is the name of the check under which the finding appears.
+        """
         refused, self._refused = ", ".join(self._refused), {}
         remedy = "ask an administrator who has ClusterRole sharing-affinity-admin"
         found = f"not all was checked: cannot read {refused}"

@@ -17,7 +17,11 @@ from sharing_affinity.simulator.simulation import JSON
 
 
 async def add(client: Client, sight: Sight) -> Sight:
-    """Return ``sight`` with the SharingAffinityPools appended, or marked as unseen if they cannot be read."""
+    """Return ``sight`` with the SharingAffinityPools, which store the last settings, added to its objects.
+
+    If they cannot be read, their kind is added to ``unseen`` instead. ``sight`` stays as it is if no driver
+    has ``keepsSetting``.
+    """
     if not _any_keeps_setting(sight.objects):
         return sight
     try:

@@ -24,9 +24,10 @@ _BINDING: Final = f"/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{_NAM
 
 
 async def find(client: Client, lease: str | None, *, quick: bool = False) -> Leader | None:
-    """Find the leading operator by the value of ``--lease``.
+    """Read the operator's Lease, and return its holder, the holder's settings, and whether it still leads.
 
-    Returns None if there is no Lease to read, or if the caller may not read it.
+    ``lease`` is the value of ``--lease``. Returns None if that value is empty, or if the caller may not read
+    the Lease.
     """
     place = await unless_forbidden(locate(client, lease)) if lease != "" else None
     return await unless_forbidden(leader_report.find(client, *place, quick=quick)) if place else None
@@ -43,7 +44,10 @@ async def is_installed(client: Client) -> bool:
 
 
 async def last_leader(client: Client, lease: str | None) -> Leader | None:
-    """Return the operator that last held the Lease, without waiting to see whether it still leads."""
+    """Return the operator that last held the Lease, without waiting to see whether it still leads.
+
+    Returns None if ``lease`` (the value of ``--lease``) is empty, or if the Lease is missing or forbidden.
+    """
     place = await unless_forbidden(locate(client, lease)) if lease != "" else None
     raw = await unless_forbidden(snapshot.get(client, LEASES.item(*place))) if place else None
     return leader_report.decode(raw) if raw else None

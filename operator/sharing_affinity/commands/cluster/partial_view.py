@@ -56,9 +56,10 @@ def can_decide(unseen: Set[str]) -> bool:
 
 
 def holds(answer: JSON, pod: Pod, unseen: Set[str]) -> bool:
-    """Check whether an answer of ``explain`` is right regardless of the objects that the caller cannot see.
+    """Check whether an answer of ``explain`` is right although the caller cannot list the ``unseen`` kinds.
 
-    That is the case if all devices reject the pod.
+    It is right if the pod is bound, or if its placement needs none of those kinds. It is also right if the
+    pod is refused only for reasons that do not depend on nodes or volumes.
     """
     if pod.node_name or unseen.isdisjoint(for_placing(pod)):
         return True

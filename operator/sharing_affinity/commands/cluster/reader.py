@@ -51,7 +51,10 @@ class ClusterReader:
         self._lists: dict[tuple[str, str, str], list[JSON]] = {}
 
     async def read(self, wanted: Iterable[Kind], fields: str = "") -> list[JSON]:
-        """List all objects of these kinds."""
+        """List all objects of the ``wanted`` kinds that match the field selector ``fields``.
+
+        Lists are cached.
+        """
         lists = await asyncio.gather(*(self._list(kind, fields) for kind in wanted))
         return [raw for objects in lists for raw in objects]
 
@@ -87,8 +90,9 @@ class ClusterReader:
     ) -> Sight:
         """List the objects of these kinds that the caller may see, and note the kinds that are incomplete.
 
-        Advisory kinds are listed only if a pending pod depends on them, or, with ``running``, any pod with
-        claims. The operator's own kinds count as empty before the installation.
+        A kind that is forbidden in the whole cluster is listed only in ``namespace``. Advisory kinds, such as
+        Services and volumes, are listed only if a pending pod with claims depends on them. With ``running``,
+        bound pods count too. The operator's own kinds count as empty before the installation.
         """
         wanted = [replace(kind, optional=True) if kind == kinds.METADATA else kind for kind in wanted]
         asked = await snapshot.served(self.client, (kind for kind in wanted if not kind.advisory))
@@ -132,7 +136,11 @@ async def _until_served(client: Client, kind: Kind) -> None:
 async def follow(
     client: Client, engine: Engine, watched: Iterable[Kind], now: float, *, ordinary: bool = False
 ) -> AsyncIterator[None]:
-    """Watch the cluster and update ``engine``. Yield after each change, when the state is consistent."""
+    """Watch the ``watched`` kinds, and apply their changes to ``engine``.
+
+    Yields when all lists are complete, and then after each burst of changes to affinity pools. With
+    ``ordinary``, any change counts.
+    """
     changed = asyncio.Event()
     listing = {kind.kind for kind in watched}
 

@@ -23,9 +23,10 @@ from sharing_affinity.engine.types import Diagnosis
 def with_pods(
     engine: Engine, options: Options, pods: Iterable[Pod], now: float, nodes: Iterable[Node] = ()
 ) -> Engine:
-    """Return a new engine with the objects of ``engine`` and these pods and nodes.
+    """Return a new engine with the devices and claims of ``engine``, and with these pods and nodes.
 
-    It resumes the stored plans, as a newly started operator with these ``options`` would.
+    The new engine resumes the stored plans, as a newly started operator with these ``options`` would. So it
+    knows which devices are closed or reserved.
     """
     options = replace(
         engine.state.options,
@@ -48,7 +49,11 @@ def with_pods(
 
 
 def in_the_way(reserved: Iterable[Reserved], pod: Pod, diagnosis: Diagnosis) -> list[Reserved]:
-    """Return the reservations that can block a pod: on its matching devices, or using up its lock limit."""
+    """Return the reservations for others that may be the reason why a pending pod is refused.
+
+    A reservation counts if it is on a device of the pod's ``diagnosis``. If the lock limit refuses the pod,
+    all reservations of its namespace count too.
+    """
     devices = {(one.driver, one.pool, one.device) for node in diagnosis.nodes for one in node.devices}
     is_limited = any(reason.cause is Cause.LOCK_LIMIT for reason in diagnosis.counts())
     return [

@@ -26,7 +26,10 @@ _NEEDS_ALL_GONE = (Cause.LOCKED, Cause.UNKNOWN_LOCK, Cause.IN_USE)
 
 
 def find(claims: Iterable[Claim], pods: Iterable[Pod], now: float, grace: float) -> Unstarted:
-    """Return, by device, the claims whose pods all never started. ``pods`` need not include running pods."""
+    """Return, by device, the allocated claims whose pods are all bound but never started, each with its pods.
+
+    A pod has ``grace`` seconds to start. ``pods`` need not include running pods.
+    """
     users: dict[ClaimKey, dict[str, Pod]] = {}
     for pod in pods:
         if pod.node_name and not pod.finished:

@@ -48,7 +48,10 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
 
 
 def _of_named_claims(simulation: Simulation) -> Iterator[Ref]:
-    """Yield the controllers that show whether a possible victim has its claim from a webhook."""
+    """Yield the controllers of the pods that use a claim by name, and rank below a pending pod in priority.
+
+    Such a pod may be evicted. Its controller's template shows whether a webhook has added the claim.
+    """
     highest = max((pod.priority for pod in simulation.pods.values()), default=float("-inf"))
     for pod in simulation.every_pod.values():
         is_named = not pod.finished and not all(entry.generated for entry in pod.claims)

@@ -14,7 +14,10 @@ WEBHOOK_FAILED: Final = "failed calling webhook"
 
 
 async def dry_run(client: Client, namespace: str, pod: dict[str, Any]) -> tuple[dict[str, Any] | None, str]:
-    """Return the admitted pod, or why it is refused. Raises `ApiError`, `NoAnswerError`."""
+    """Create a pod as a dry run. Return the admitted pod and "", or None and the reason for the refusal.
+
+    Raises `ApiError` if the caller may not create pods or is throttled, and `NoAnswerError`.
+    """
     try:
         answer = await client.request(
             "POST", f"/api/v1/namespaces/{namespace}/pods", params={"dryRun": "All"}, body=pod

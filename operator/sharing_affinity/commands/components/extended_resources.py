@@ -44,10 +44,10 @@ _INSTALLED: Final = {
 async def check(
     reader: ClusterReader, proposed: Iterable[JSON] = (), *, installed: bool = True
 ) -> AsyncIterator[CheckResult]:
-    """Yield the findings for the DeviceClasses that have the conversion label, if there are any.
+    """Check whether anything in the cluster conflicts with converting extended resources into claims.
 
-    ``proposed`` are DeviceClasses that count as applied. If ``installed`` is false, missing admission
-    policies are not reported.
+    Yields nothing if no DeviceClass has the conversion label. ``proposed`` are DeviceClasses that count as
+    applied. If ``installed`` is false, missing admission policies are not reported.
     """
     stored = {raw["metadata"]["name"]: raw for raw in await reader.read([kinds.CLASSES])}
     before = conversion.converting(valid(parse_class, stored.values()))
@@ -150,7 +150,11 @@ def findings(
     installed: bool = True,
     of_admission: Sequence[CheckResult] = (),
 ) -> list[CheckResult]:
-    """Check the DeviceClasses with the conversion label against the other objects of the cluster."""
+    """Return findings on what conflicts with converting the extended resources of ``classes`` into claims.
+
+    Quotas, LimitRanges, device plugins, existing pods and claim templates among ``objects`` are checked. With
+    ``installed``, missing admission policies count too. The findings in ``of_admission`` are appended.
+    """
     of_kind: dict[str, list[JSON]] = defaultdict(list)
     for raw in objects:
         of_kind[raw["kind"]].append(raw)

@@ -78,7 +78,10 @@ async def version(client: Client) -> CheckResult:
 
 
 async def _fields(client: Client, driver: str) -> AsyncIterator[CheckResult]:
-    """Create both kinds of slices as a dry run, and look for fields that the API server dropped."""
+    """Check that the API server stores all device fields that sharing affinity needs.
+
+    A ResourceSlice and a SharingAffinitySlice are created as a dry run. Yields a finding for each.
+    """
     device = {
         "name": "doctor",
         "allowMultipleAllocations": True,

@@ -23,7 +23,10 @@ from sharing_affinity.runtime.reporting.driver_conditions import driver_view
 async def check(
     reader: ClusterReader, driver: str | None, lease: str | None, options: Options
 ) -> AsyncIterator[CheckResult]:
-    """Check one driver, or all that have sharing affinity."""
+    """Read the cluster's objects, and yield the findings of ``doctor`` on drivers, workloads and node groups.
+
+    Autoscalers and Kueue are checked too. A ``driver`` of None means all drivers with sharing affinity.
+    """
     read, client = CheckedObjects(reader), reader.client
     await read.require(kinds.FOR_LOCKS)
     is_in_use = await read.all(kinds.DRIVERS) or await read.all(kinds.METADATA)

@@ -44,7 +44,10 @@ async def moving(client: Client) -> list[CheckResult]:
 
 
 def not_started(pods: Iterable[Mapping[str, Any]]) -> Iterator[CheckResult]:
-    """Yield one finding for all pods of a namespace that have the same problem."""
+    """Yield warnings for the pods whose containers cannot be pulled or created, or keep crashing.
+
+    Pods of one namespace with the same problem share a warning.
+    """
     found: dict[tuple[str, str], list[str]] = {}
     for pod in pods:
         statuses = (pod.get("status") or {}).get("containerStatuses") or ()

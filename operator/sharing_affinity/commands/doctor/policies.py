@@ -42,7 +42,10 @@ _CHECK_LEADER: Final = (
 
 
 class _Attempt(NamedTuple):
-    """A request that ``policy`` has to refuse, or to change so that ``corrected`` accepts the answer."""
+    """A forbidden API request that ``doctor`` sends as a dry run, to test the admission policy ``policy``.
+
+    The policy has to refuse the request, or to change the object so that ``corrected`` returns True for it.
+    """
 
     policy: str
     what: str
@@ -86,7 +89,10 @@ async def check(reader: ClusterReader, options: Options) -> AsyncIterator[CheckR
 
 
 def _fenced(objects: Sequence[dict[str, Any]], options: Options) -> tuple[frozenset[str], set[str], set[str]]:
-    """Return the DeviceClasses and the drivers that the policies must protect, and the tainted drivers."""
+    """Return the names of the DeviceClasses and of the drivers that the admission policies must protect.
+
+    The third result has the drivers of which a device has the fence taint.
+    """
     engine, _ = load(objects, options)
     classes, pools = classes_and_pools(engine.state)
     found = fenced_drivers.find(fenced_drivers.Declarations.of(inventory(engine.state)), pools, ())

@@ -74,7 +74,10 @@ class Rules:
                 raise
 
     async def find_device(self, name: str, driver: str | None, held: Iterable[DeviceName] = ()) -> DeviceName:
-        """Return the device ``POOL/DEVICE``. A cordoned or ``held`` device is found even without a slice."""
+        """Look up the device named ``POOL/DEVICE`` in the ResourceSlices, the cordons and ``held``.
+
+        ``driver`` limits the search to one driver. Raises `CommandError` unless exactly one device matches.
+        """
         known = {*held, *filter(None, map(cordoned_device, self.listed))}
         async for page in snapshot.pages(self.client, SLICES):
             for spec in (raw["spec"] for raw in page["items"]):

@@ -69,7 +69,7 @@ class Holder:
 
     @property
     def other_consumers(self) -> list[str]:
-        """The consumers that no eviction removes, such as PodGroups."""
+        """The claim's consumers that are not pods, such as PodGroups, each as ``resource/name``."""
         return [f"{entry['resource']}/{entry['name']}" for entry in self.consumers if not _is_pod(entry)]
 
 

@@ -57,7 +57,10 @@ class _Survey:
 
 
 async def drain(client: Client, name: str, driver: str | None, options: Options) -> None:
-    """Drain the device ``POOL/DEVICE``. Raises `CommandError` if it is not empty in the end."""
+    """Cordon the device ``POOL/DEVICE``, evict its pods, and wait until no claim holds it.
+
+    The device stays cordoned. Raises `CommandError` if it is not empty in the end.
+    """
     rules = await Rules.read(client)
     device, present = await find(rules, name, driver)
     cordon = next(iter(rules.cordons(device)), None)
@@ -134,9 +137,10 @@ class _Drain:
             raise self._unfinished(f"is not drained after {self._options.timeout:g}s", left) from None
 
     async def _first_survey(self) -> _Survey:
-        """Return the state before the first eviction, and print warnings about DaemonSets and Jobs.
+        """Return the pods to evict and the holders to wait for, before any eviction.
 
-        Raises `CommandError` if the device would not become empty. Then no pod is evicted, as in kubectl.
+        Prints warnings about DaemonSets and Jobs. Raises `CommandError` if the device would not become empty.
+        Then no pod is evicted, as in kubectl.
         """
         survey = self._survey()
         if survey.obstacles:

@@ -31,7 +31,7 @@ _NO_TEMPLATE: Final = 'resource claim template "'
 async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> bool:
     """Find out why pods lack their generated claims, and store the reasons in `Simulation.without_claim`.
 
-    Returns whether the caller may read the Events that are needed.
+    Returns False if a reason stays unknown because the caller may not list Events.
     """
     waiting: dict[str, list[Pod]] = {}
     for pod in filter(_templates, pods):

@@ -1,4 +1,4 @@
-"""The answer of ``sharing-affinity explain`` for one pod, as data."""
+"""Builds the answer of ``sharing-affinity explain`` for one pod, as JSON: its devices, or why it waits."""
 
 from __future__ import annotations
 
@@ -203,7 +203,11 @@ def is_fine(content: Mapping[str, Any]) -> bool:
 
 
 def _with_allocation(simulation: Simulation, pod: Pod, node: str) -> dict[str, Any]:
-    """Return the fields of the answer for a pod whose claims are all allocated on ``node``."""
+    """Return the fields of the ``explain`` answer for a pod whose claims are all allocated on ``node``.
+
+    They say why an unbound pod does not fit on that node. Otherwise they list its devices, and any reason why
+    it does not start.
+    """
     engine = simulation.engine
     if not pod.node_name and pod.key not in simulation.joined:
         misfit = simulation.misfits.get(pod.key) or final_answer(
@@ -250,7 +254,11 @@ def _similar(simulation: Simulation, pod: Pod, finding: Finding) -> str:
 
 
 def finding_fields(finding: Finding, lasting: bool = False) -> dict[str, Any]:
-    """Convert a finding to JSON fields, including key values: a reader of the claim may see its values."""
+    """Convert a finding to the JSON fields of ``explain``: reason, cause, advice and who can act.
+
+    Key values are included, because a reader of the claim may see them. ``lasting`` says that the pods in the
+    way do not end by themselves. The advice then needs no waiting.
+    """
     finding = finding.lasts(lasting)
     return {
         "reason": str(finding),

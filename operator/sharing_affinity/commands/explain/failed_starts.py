@@ -44,7 +44,7 @@ def refusal(simulation: Simulation, pod: Pod) -> Finding | None:
 async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> bool:
     """Store the kubelet's errors from preparing the devices of these pods in `Simulation.not_prepared`.
 
-    Returns whether the caller may read the Events that are needed.
+    Returns False if a pod is overdue to start, and the caller may not list its Events.
     """
     starting: dict[str, list[Pod]] = {}
     for pod in pods:

@@ -60,7 +60,7 @@ def as_json(found: RequestKeys) -> dict[str, Any]:
 
 
 def fields(config: DeviceConfig) -> dict[str, Any]:
-    """Return the opaque parameters of a device config, or an empty dict if they are not an object."""
+    """Return the opaque parameters of a device config, or an empty dict if they are not a JSON object."""
     return dict(config.parameters) if isinstance(config.parameters, Mapping) else {}
 
 
@@ -167,7 +167,11 @@ def _mistakes(fields: Mapping[str, Any], extractors: Iterable[Mapping[str, Any]]
 
 
 def suspect(simulation: Simulation, requests: Iterable[RequestKeys]) -> Finding | None:
-    """Find an extractor of a SharingAffinityDriver whose kind, API group or field no claim has."""
+    """Return a finding if a request lacks a key, and the extractor is probably to blame, not the claim.
+
+    That is so if no claim or template has the kind, API group or field that the extractor reads. Only the
+    extractors of SharingAffinityDrivers count.
+    """
     for request in requests:
         if not isinstance(request.extraction, Unsatisfied):
             continue

@@ -33,9 +33,10 @@ class Report(NamedTuple):
 
 
 async def read(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> None:
-    """For pending pods without the operator's condition, store the operator's last Event as the condition.
+    """Fill in the operator's missing condition of pending pods, from the operator's last Event on each pod.
 
-    The condition is written later than the Event, and can be turned off.
+    Only `Simulation.conditions` is changed. The operator writes the condition later than the Event, and can
+    be set to write none.
     """
     silent = {
         pod.meta.uid: pod.key

@@ -26,9 +26,10 @@ _HELD: Final = (Cause.STUCK_HOLDER, Cause.NODE_DOWN, Cause.NO_CAPACITY, Cause.UN
 
 
 def blamed(simulation: Simulation, refusal: Unplaced) -> Unplaced:
-    """Return the refusal with stuck holders as the reason for each device that they block.
+    """Return a copy of a pod's refusal that names stuck holders as the reason for each device they block.
 
-    This covers all stuck holders, whereas the operator looks only for pods that have not finished.
+    A holder is stuck if it should have left its device. All of them count here, whereas the operator looks
+    only for pods that have not finished.
     """
     engine, nodes = simulation.engine, refusal.diagnosis.nodes
     devices = {device_of(one) for node in nodes for one in node.devices}

@@ -125,7 +125,7 @@ def in_files(simulation: Simulation, ref: Ref, namespace: str) -> Subject:
 
 
 async def in_cluster(client: Client, simulation: Simulation, ref: Ref) -> Subject:
-    """Get a workload from the cluster.
+    """Read the workload that ``explain`` is asked about. A workload that may not be read is marked forbidden.
 
     For a CronJob, also get the Jobs of the pods, because a Job that is started by hand can have any name.
     """

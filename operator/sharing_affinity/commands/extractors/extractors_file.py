@@ -72,7 +72,10 @@ def _has_entries(raw: object) -> bool:
 
 
 def _extractor(raw: object, last_only: bool) -> Extractor:
-    """Read one entry as the operator does, but refuse unknown fields. Raises `BadObject`."""
+    """Parse one entry of ``sharingAffinity`` into an extractor. Raises `BadObject`, also for unknown fields.
+
+    ``last_only`` says that only the last config of a kind counts (``configPrecedence``).
+    """
     entry = Reader(raw if isinstance(raw, dict) else {}, "", (names.DRIVER_KIND, "", ""))
     if unknown := entry.unknown(*_ENTRY_FIELDS):
         raise entry.fail(unknown[0], f"unknown field; an entry can have {', '.join(_ENTRY_FIELDS)}")
@@ -88,7 +91,10 @@ def _message(error: BadObject) -> str:
 
 
 def _extractor_problems(found: Sequence[tuple[int, Extractor]]) -> Iterator[_Problem]:
-    """Yield repeated names, invalid expressions, and the first extractor that exceeds the cost budget."""
+    """Yield a line number and a message for each problem of the extractors, which ``found`` has by line.
+
+    Problems are a repeated name, an invalid extractor, and a total cost above the pool's budget.
+    """
     evaluator = CelEvaluator()
     first: dict[str, int] = {}
     total = 0

@@ -32,7 +32,10 @@ Extractors = tuple[Extractor, ...]
 
 @dataclass(frozen=True, slots=True)
 class DeviceChange:
-    """One device and its holders, in the same order before and after the change."""
+    """The lock and the holders of one device, before and after a change of the extractors.
+
+    Both list the holders in the same order.
+    """
 
     device: str
     before: Occupancy
@@ -40,14 +43,14 @@ class DeviceChange:
 
     @property
     def breaks(self) -> bool:
-        """Whether the change closes a device that accepts new claims today."""
+        """Whether the new extractors make the device Unreconstructable, so that it takes no new claims."""
         closed = LockState.UNRECONSTRUCTABLE
         return self.after.state is closed and self.before.state is not closed
 
 
 @dataclass(frozen=True, slots=True)
 class PoolChange:
-    """One pool with its extractors and devices before and after the change."""
+    """One pool with its extractors and the locks of its devices, before and after a change of extractors."""
 
     pool: str
     before: Extractors
@@ -73,13 +76,13 @@ class PoolChange:
 
     @property
     def breaks(self) -> bool:
-        """Whether the change closes a device."""
+        """Whether the new extractors make a device of the pool Unreconstructable that is not so today."""
         return not self.same and any(device.breaks for device in self.devices)
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class StrandedClaim:
-    """A pending claim that could use the pool today, but not after the change."""
+    """A request of a pending claim from which the old extractors read all keys, but the new ones do not."""
 
     namespace: str
     claim: str
@@ -98,7 +101,9 @@ def impact(
     pods: Iterable[Pod] = (),
     adopted: Collection[str] = (),
 ) -> tuple[PoolChange, ...]:
-    """Return the effect of the new extractors on each pool, with unused pools first.
+    """Predict the lock of each device with the extractors ``before`` and ``after``, which are given by pool.
+
+    Returns an entry for each pool, with unused pools first.
 
     ``pools`` maps pool names to device names. ``by_namespace`` says whether the namespace is a key, before
     and after. The ``adopted`` pools publish no extractors of their own.

@@ -34,8 +34,11 @@ from sharing_affinity.kube.kinds import CLAIMS, CLASSES, DRIVERS, METADATA, SLIC
 
 @dataclass(frozen=True, slots=True)
 class LivePool:
-    """One pool: its device names, its SharingAffinitySlices by name, and the extractors of the driver's
-    SharingAffinityDriver."""
+    """A pool as read from the cluster: its device names, and the sources of its extractors.
+
+    ``metadata`` has its SharingAffinitySlices, sorted by name. ``declared`` has the extractors of the
+    SharingAffinityDriver, or None if there is no such object.
+    """
 
     devices: tuple[str, ...]
     metadata: tuple[dict[str, Any], ...]
@@ -105,9 +108,9 @@ async def read(client: Client, driver: str) -> Snapshot:
 
 
 async def start(client: Client, pool: LivePool, rollout: Rollout) -> bool:
-    """Ask the pool's driver to publish other extractors; False if the pool has changed since it was read.
+    """Ask the pool's driver to publish other extractors, by writing ``rollout`` into a SharingAffinitySlice.
 
-    Raises `ApiError` and `NoAnswerError`.
+    Returns False if that slice has changed or gone since it was read. Raises `ApiError` and `NoAnswerError`.
     """
     first = pool.metadata[0]
     path = METADATA.item("", first["metadata"]["name"])
@@ -123,12 +126,10 @@ async def start(client: Client, pool: LivePool, rollout: Rollout) -> bool:
 async def declare(
     client: Client, declared: dict[str, Any], extractors: Sequence[Extractor], *, separate: bool = False
 ) -> bool:
-    """Replace the extractors of a SharingAffinityDriver. With ``separate``, also set ``shareWithin``.
+    """Replace the extractors of the SharingAffinityDriver ``declared`` in the cluster.
 
-    Returns False, and changes nothing, if the CRD is too old to store all fields. Raises `ApiError` and
-    `NoAnswerError`.
-
-    Raises `ApiError` and `NoAnswerError`.
+    With ``separate``, also set ``shareWithin``. Returns False, and changes nothing, if the CRD is too old to
+    store all fields. Raises `ApiError` and `NoAnswerError`.
     """
     metadata = declared["metadata"]
     spec = {

@@ -1,1 +1,1 @@
-"""Finds problems of objects in files."""
+"""The checks of ``sharing-affinity lint``, which finds mistakes in manifest files without a cluster."""

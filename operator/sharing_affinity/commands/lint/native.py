@@ -50,7 +50,10 @@ _LABEL: Final = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
 def native_findings(documents: Sequence[Document]) -> Iterator[LintFinding]:
-    """Yield the problems that slices and claims would have only with the native feature."""
+    """Yield what in the documents works with the operator, but not with Kubernetes' native sharing affinity.
+
+    Slices, SharingAffinityDrivers, claims and claim templates are checked.
+    """
     slices = []
     for document in documents:
         if has_extractors(document.raw):

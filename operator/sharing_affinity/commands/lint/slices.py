@@ -63,9 +63,10 @@ def lint(
     version: KubernetesVersion | None = None,
     native: bool = False,
 ) -> list[LintFinding]:
-    """Find all problems of slices, drivers and node groups. Other kinds are ignored.
+    """Check the slices, SharingAffinityDrivers and node groups in the documents, and return all errors.
 
-    With ``native``, a pool whose extractors are in ResourceSlices needs no taint.
+    The checks cover schemas, extractors, their cost, and whether each pool is usable. With ``native``, a pool
+    whose extractors are in ResourceSlices needs no taint.
     """
     version = version or kubernetes_version(documents, DEFAULT_VERSION)
     findings: list[LintFinding] = []
@@ -121,7 +122,7 @@ def lint(
 
 
 def finding(document: Document, path: str, rule: str, message: str) -> LintFinding:
-    """Create a finding for a path in a document."""
+    """Create a `LintFinding` for the field ``path`` of a manifest, with its file, line, kind and name."""
     meta = document.raw.get("metadata")
     name = meta.get("name") if isinstance(meta, dict) else None
     path = path.removeprefix("$.").lstrip(".")

@@ -146,9 +146,10 @@ def findings(
     lacks: Collection[str] = (),
     operator_namespace: str = "",
 ) -> list[CheckResult]:
-    """Return the findings for the ``live`` objects with the proposal applied.
+    """Simulate the proposal on top of the cluster's ``live`` objects, and return the findings.
 
-    ``namespace`` is the default for the claim templates of the proposal.
+    They cover mistakes in the resulting objects, and workloads that would wait. ``namespace`` is the default
+    for the claim templates of the proposal. ``lacks`` has the kinds that could not be read.
     """
     stored = {ref_of(raw): raw for raw in live}
     applied = {ref_of(raw): raw for raw in (_as_applied(one, stored, namespace) for one in proposal.objects)}

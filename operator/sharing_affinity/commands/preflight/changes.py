@@ -42,9 +42,11 @@ def findings(
     controllers: Answers | None,
     problems: list[str],
 ) -> Iterator[CheckResult]:
-    """Yield the effects of the proposed ``drivers`` and the changed DeviceClasses on the workloads.
+    """Replay the workloads with the proposed ``drivers`` and DeviceClasses, and yield the findings.
 
-    ``before`` has the changed DeviceClasses as they are stored now.
+    They name the workloads that would wait, the keys that get lost, and how many pods would move. ``after``
+    is the cluster with the proposal, and ``stored`` has its objects without it. ``before`` has the changed
+    DeviceClasses as they are stored now.
     """
     makers = {ref: raw for ref, raw in stored.items() if ref.kind in VERSIONS}
     controllers = Answers({**makers, **(controllers.found if controllers else {})}, {})

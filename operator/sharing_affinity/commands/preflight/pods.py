@@ -31,7 +31,11 @@ _AGAIN: Final = "then check your settings with --manifests"
 async def admission(
     client: Client, workloads: Sequence[Workload], schedulers: Collection[str]
 ) -> AsyncIterator[CheckResult]:
-    """Check that the API server admits a pod of each workload, and adds no gate or other scheduler."""
+    """Create a pod of each workload of the install as a dry run, and yield whether the API server admits it.
+
+    It is also a problem if admission adds a scheduling gate, or sets a scheduler that is not in
+    ``schedulers``.
+    """
     for workload in workloads:
         # A dry run needs a namespace that exists. The rules of the whole cluster hold in any namespace.
         exists = await snapshot.get(client, f"/api/v1/namespaces/{workload.namespace}")
@@ -89,7 +93,10 @@ async def _admit(client: Client, workload: Workload, namespace: str) -> tuple[Po
 
 
 async def quotas(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[CheckResult]:
-    """Report quotas without room for all replicas of new Deployments. A dry run counts only one pod."""
+    """Yield a finding for each quota without room for all replicas of the install's new Deployments.
+
+    The dry runs do not show this, because each counts only one pod.
+    """
     needs: dict[str, Counter[str]] = {}
     for one in workloads:
         path = f"/apis/apps/v1/namespaces/{one.namespace}/deployments/{one.name}"
@@ -113,7 +120,10 @@ async def quotas(client: Client, workloads: Sequence[Workload]) -> AsyncIterator
 
 
 async def nodes(reader: ClusterReader, workloads: Sequence[Workload]) -> AsyncIterator[CheckResult]:
-    """Report workloads that the labels and taints of all nodes exclude."""
+    """Yield a finding for each workload of the install whose pods no node can run.
+
+    A node is ruled out by its labels, its taints, a cordon, or because it is down.
+    """
     known = [parse_node(raw) for raw in await reader.read([NODES])]
     for workload in workloads:
         if problem := without_node(workload.name, workload.pod, known):
@@ -133,7 +143,10 @@ def without_node(name: str, pod: Pod, known: Sequence[Node]) -> CheckResult | No
 
 
 async def network(client: Client, workloads: Sequence[Workload]) -> AsyncIterator[CheckResult]:
-    """Report NetworkPolicies that block the API server. They apply to the port behind its Service."""
+    """Yield a finding for each workload of the install whose NetworkPolicy blocks the API server's port.
+
+    The port that counts is the one behind the Service ``kubernetes``.
+    """
     for port in (await snapshot.get(client, _API_SERVERS) or {}).get("ports") or ():
         for workload in workloads:
             if workload.egress and port["port"] not in workload.egress:

@@ -20,7 +20,11 @@ from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 
 
 def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Iterator[CheckResult]:
-    """Report whether the pods on mixed devices would all fit once the proposed keys separate them."""
+    """Yield findings on whether a driver's running pods would all fit once the proposed keys separate them.
+
+    If no device would be mixed, say so, and warn if no device is clean. ``after`` is the cluster with the
+    proposal. ``today`` is the SharingAffinityDriver without it.
+    """
     name, inventory = today.meta.name, after.inventory
     driver, devices = inventory.drivers[name], [one for pool in after.locks[name] for one in pool.devices]
     if not any(device.mixed for device in devices):
@@ -66,9 +70,10 @@ def _without_clean_device(after: Snapshot, today: AffinityDriver) -> Iterator[Ch
 def moves(
     after: Snapshot, controllers: Answers, idle: Sequence[tuple[str, Pod]], name: str
 ) -> Iterator[CheckResult]:
-    """Report how many pods ``rebalance`` would move after the change, and the pods per device of each tier.
+    """Yield findings on how many pods of the driver ``name`` ``rebalance`` would move after the change.
 
-    Disruption budgets and volumes are not known here.
+    They also give the pods per device for each setting, before and after the moves. Disruption budgets and
+    volumes are not known here.
     """
     after.engine.state.workload_objects.note(controllers, after.now)
     plan = planner_of(after.engine, after.now, Scope(name, allow_downtime=True, idle_workloads=idle)).plan()

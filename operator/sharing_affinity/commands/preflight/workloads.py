@@ -21,7 +21,10 @@ DEFAULT: Final = Path(__file__).with_name("default_install.yaml")
 
 @dataclass(frozen=True, slots=True)
 class Workload:
-    """A Deployment or DaemonSet, and what the other objects of the install allow its pods."""
+    """A Deployment or DaemonSet of the product's install manifests, with a sample pod for ``preflight``.
+
+    It also has what the install's ResourceQuotas and NetworkPolicies allow that pod.
+    """
 
     name: str
     namespace: str

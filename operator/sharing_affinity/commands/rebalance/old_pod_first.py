@@ -48,7 +48,12 @@ async def evict(owner: Owner, move: Move) -> set[str]:
 
 
 async def until_recovered(owner: Owner, old: Pod, before: set[str], seconds: float) -> Pod | None:
-    """Wait until all replicas are available. Returns the new pod, unless the workload was scaled down."""
+    """After the eviction of ``old``, wait until its workload has all replicas available and ``old`` is gone.
+
+    Returns the replacement: a pod whose UID is not in ``before``. Returns None if there is none, as after a
+    scale-down. Raises `FailedError` if the replacement gets no node in time, or is not available within
+    ``seconds``.
+    """
     async for _ in polls(old.grace + SCHEDULING):
         if (status := await owner.status()).replicas.is_bound():
             break

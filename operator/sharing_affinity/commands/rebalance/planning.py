@@ -26,7 +26,7 @@ _MAY_BE_IDLE: Final = (CRON_JOBS, *(workloads.KINDS[kind] for kind in ("Job", "D
 
 
 def planner_for(simulation: Simulation, scope: Scope) -> Planner:
-    """Place the pending pods that fit, and then return a planner for the moves of ``rebalance``."""
+    """Simulate the placement of the pending pods that fit, and return a planner for ``rebalance``'s moves."""
     foresight.check_stored(simulation)
     offline.settle(simulation)
     return planner_of(simulation.engine, simulation.now, scope)
@@ -47,7 +47,10 @@ def idle_among(objects: Iterable[Mapping[str, Any]], simulation: Simulation) -> 
 
 
 async def list_idle(client: Client, simulation: Simulation) -> tuple[list[tuple[str, Pod]], list[Kind]]:
-    """List the cluster's workloads without pods, as `idle_among` does, and the kinds that are forbidden."""
+    """List the cluster's Deployments, StatefulSets, Jobs and CronJobs that have no pod now.
+
+    Returns the kind and the next pod of each, and the kinds that the caller may not list.
+    """
     reader, objects, refused = ClusterReader(client), [], []
     for kind in _MAY_BE_IDLE:
         listed, found = await reader.visible(kind)

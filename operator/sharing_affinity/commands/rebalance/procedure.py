@@ -56,10 +56,7 @@ _CHANGES: Final = 3
 
 @dataclass(slots=True)
 class _Open:
-    """The unfinished moves of one ReplicaSet.
-
-    Their old pods are released, and ``new`` has the replacements.
-    """
+    """The open moves of one ReplicaSet, their replacement pods (``new``), and the task that ends them."""
 
     moves: list[Move] = field(default_factory=list)
     new: list[Pod] = field(default_factory=list)
@@ -67,12 +64,10 @@ class _Open:
 
 
 class Run:
-    """One run of ``rebalance`` on a cluster.
+    """One run of ``rebalance`` on a cluster: plans moves of pods to better devices, and carries them out.
 
     ``tell`` is called with a line of progress for each step. ``timeout`` is the time in which a new pod has
-    to be available.
-
-    ``load`` reads the cluster, and ``outage`` says whether an operator leads.
+    to be available. ``load`` reads the cluster. ``outage`` returns why no operator allocates, or None.
     """
 
     def __init__(
@@ -147,7 +142,12 @@ class Run:
                     self._tell(f"driver {name} is not adopted yet, so its pods stay: {condition['message']}")
 
     async def _plan(self, most: float) -> tuple[RebalancePlan, list[Move]]:
-        """Plan at most ``most`` moves, and return the plan and the moves that can begin now."""
+        """Read the cluster again, and plan at most ``most`` moves.
+
+        Return the plan and the moves that can begin now.
+
+        If no operator allocates, this waits for one, and raises `CommandError` if none comes.
+        """
         is_told = False
         async for _ in polls(SCHEDULING):
             if not (simulation := await self._load()).outage or most <= 0:
@@ -206,7 +206,10 @@ class Run:
         return has_tried
 
     async def _release(self, move: Move) -> bool:
-        """Release a pod, and wait until its replacement is placed. Returns whether that has succeeded."""
+        """Begin a move: take its pod out of the ReplicaSet, and wait until the replacement is placed.
+
+        Returns whether that has succeeded. A move that fails is undone.
+        """
         owner, old = Owner.of(self._client, move.pod), None
         batch = self._open.setdefault(owner, _Open())
         try:
@@ -250,7 +253,10 @@ class Run:
                 self._note_done(move, new)
 
     async def _wait(self, seconds: float | None, until: str) -> None:
-        """Wait for the tasks of the unfinished moves, and remove the completed ones from the open moves."""
+        """Wait up to ``seconds`` for the tasks of the open moves, and forget the moves whose task has ended.
+
+        ``until`` is the ``return_when`` of `asyncio.wait`.
+        """
         if tasks := [batch.task for batch in self._open.values() if batch.task]:
             await asyncio.wait(tasks, timeout=seconds, return_when=until)
         for owner, batch in list(self._open.items()):
@@ -259,9 +265,9 @@ class Run:
                 del self._open[owner]
 
     async def _give_up(self, owner: Owner, pod: Pod, error: FailedError, *, only_this: bool = False) -> None:
-        """Undo the unfinished moves of an owner, and note the error for later plans.
+        """Undo the open moves of a workload after ``error``, and note the failure for later plans.
 
-        With ``only_this``, only the move of ``pod`` is undone.
+        With ``only_this``, only the move of ``pod`` is undone. Waits until the removed replacements are gone.
         """
         self._tell(f"giving up on pod {_named(pod)}: {error}")
         removed: list[Pod] = []

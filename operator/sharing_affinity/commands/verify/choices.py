@@ -24,7 +24,10 @@ PER_NODE: Final = 4
 
 
 class Obstacle(IntEnum):
-    """The checks that can rule out a device, in order. The error is about the device that got furthest."""
+    """The reasons why ``verify`` cannot use a device for its test, in the order in which they are checked.
+
+    If no device is usable, the error is about the device that got furthest.
+    """
 
     SETTINGS = auto()
     MATCH = auto()
@@ -34,9 +37,10 @@ class Obstacle(IntEnum):
 
 
 class Choice(NamedTuple):
-    """A candidate for the test: a node, two samples, and their capacity requests.
+    """A place for the test of ``verify``: a node, free devices, and two requests that must not share them.
 
-    ``selector`` is a CEL expression that selects a number of free ``devices`` on the node.
+    ``selector`` is a CEL expression for the devices, and ``devices`` is their number. ``amounts`` has the
+    capacity that each request asks for.
     """
 
     node: str
@@ -78,7 +82,10 @@ class Choices:
         self.refusal = CommandError(f"no node reaches a device of driver {driver}", FINDINGS)
 
     def note(self, obstacle: Obstacle, problem: str, code: int = FINDINGS) -> None:
-        """Record why a device cannot be tested, unless another device has passed at least as many checks."""
+        """Keep ``problem`` as the error to report if no device can be tested.
+
+        It replaces the stored error only if ``obstacle`` comes later in the order of checks.
+        """
         if obstacle > self._furthest:
             self._furthest, self.refusal = obstacle, CommandError(problem, code)
 

@@ -38,11 +38,11 @@ OTHER_NAMESPACE: Final = "-other"
 
 @dataclass(frozen=True, slots=True)
 class VerificationPlan:
-    """The node, claims and pods of a test. There are two sorts of pods, and all run on ``node``.
+    """The node, claims and pods of a test by ``verify``. All pods run on ``node``.
 
-    For each sort, ``configs`` has a sample or only the driver's parameters, ``requests`` has the fields of
-    the request, and ``labels`` has the pod labels. ``allocation`` is the expected allocation of the first
-    pod.
+    There are two sorts of pods, which must not share a device. ``configs``, ``requests`` and ``labels`` have
+    an entry for each sort: its driver parameters or `Sample`, the fields of its device request, and its pod
+    labels. ``allocation`` is the expected allocation of the first pod.
     """
 
     driver: str
@@ -121,7 +121,7 @@ class VerificationPlan:
 
 
 def read(files: Iterable[str], driver: str) -> list[Any]:
-    """Return the driver's opaque parameters from these files, without the requests that they belong to."""
+    """Return the driver's opaque parameters from files with claims, claim templates or bare parameters."""
     return [config for sample in samples.read(files, driver) for config in sample.configs]
 
 
@@ -132,9 +132,10 @@ def plan(
     device_class: str | None,
     version: KubernetesVersion = DEFAULT_VERSION,
 ) -> VerificationPlan:
-    """Choose two of the samples or parameters in ``configs``, and a free device that can serve both.
+    """Plan the test of ``verify``: choose two of the ``configs``, and a free device that can serve each.
 
-    Raises `CommandError` if there is none.
+    ``configs`` has samples or driver parameters. The choice is simulated on the cluster's ``objects``. Raises
+    `CommandError` if no choice works.
     """
     # The operator creates beta DeviceTaintRules only if it counts them.
     options = Options(fence_settle=0.0, rule_fences=True, kubernetes_version=version)
@@ -197,9 +198,9 @@ def _plan_of(driver: str, choice: Choice, count: int) -> VerificationPlan:
 
 @contextmanager
 def _pending(engine: Engine, test: VerificationPlan, config: int) -> Iterator[Decision]:
-    """Add a test pod to the engine, and yield the decision.
+    """Add a test pod and its claim to the engine for a ``with`` block, and yield where the engine places it.
 
-    The pod holds its devices until the block ends.
+    ``config`` is the sort of pod, 0 or 1. A placed pod holds its devices until the block ends.
     """
     name, namespace = str(uuid.uuid4()), test.namespace(names.VERIFY, config)
     objects = (test.claim(name, config), test.pod(name, "", config))

@@ -47,10 +47,11 @@ def _value(device: PoolDevice, name: str) -> Any:
 
 
 def amounts(given: Sequence[Amounts], device: Device, driver: str) -> tuple[Amounts, Amounts] | str:
-    """Complete the capacity requests of two claims, or say why these cannot share the device.
+    """Return capacity requests with which two test claims fit on the device, or a text that says why none do.
 
-    The first claim has to fit twice, and beside the second. Otherwise a pod would wait for room, and not for
-    the lock.
+    ``given`` has the user's requests. A capacity whose default leaves no room for two claims gets its
+    smallest amount. The first claim has to fit twice, and beside the second. Otherwise a pod would wait for
+    room, and not for the lock.
     """
     capacities = device.capacity
     try:

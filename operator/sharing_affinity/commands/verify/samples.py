@@ -33,7 +33,10 @@ _VALUE: Final = re.compile(r"[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?")
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """A request of a claim, or one of its alternatives, with the parameters that apply to it."""
+    """A device request that ``verify`` may use for a test pod. ``configs`` has its opaque driver parameters.
+
+    It comes from a request or an alternative in the user's claims, or from a file with bare parameters.
+    """
 
     configs: tuple[Any, ...]
     device_class: str = ""
@@ -54,7 +57,10 @@ def as_sample(config: Any) -> Sample:
 
 
 def read(files: Iterable[str], driver: str) -> list[Sample]:
-    """Read the requests of claims and templates, and files that have only the driver's parameters."""
+    """Return a `Sample` for each request of the claims and templates in the files, with the driver's configs.
+
+    A file that has only the driver's parameters gives one sample.
+    """
     found = []
     for file in files:
         documents, parameters = read_parameters(file)
@@ -72,9 +78,14 @@ def read(files: Iterable[str], driver: str) -> list[Sample]:
 def with_classes(
     samples: Sequence[Sample], driver: str, known: Collection[str], matching: Collection[str], wanted: str
 ) -> list[Sample]:
-    """Give each sample one of the ``matching`` DeviceClasses, and drop the requests for other drivers.
+    """Return the samples that are for this driver, each with a DeviceClass for the test.
 
-    If no request is left, the parameters alone count. Without any, there is one request without a config.
+    ``matching`` are the classes with devices of the driver, among the ``known`` ones. A sample gets
+    ``wanted`` if that is set, else its own class, else the only matching class. Raises `CommandError`
+    otherwise.
+
+    If no sample is for the driver, their parameters alone count. Without any, there is one sample without a
+    config.
     """
     ours = [s for s in samples if s.device_class in matching or (s.configs and s.device_class not in known)]
     found = []
@@ -132,7 +143,11 @@ def pairs(samples: Sequence[Sample], classes: Mapping[str, DeviceClass], pool: P
 
 
 def choose_labels(pool: Pool) -> tuple[Labels, Labels]:
-    """Return pod labels that the pool accepts, and a second accepted value for one label, if there is any."""
+    """Choose the labels of the test pods, for the pool's keys that read pod labels.
+
+    Returns an accepted value for each such label, and a different accepted value for one of them. The second
+    result is empty if no label can differ.
+    """
     accepted = pool.accepted_values.by_key if pool.accepted_values else {}
     usual: dict[str, str] = {}
     other: dict[str, str] = {}

@@ -99,7 +99,7 @@ async def _operator_image(client: Client) -> str:
 
 @dataclass(slots=True)
 class Trial:
-    """One run of the test, which creates its claims and pods in separate namespaces."""
+    """One run of ``verify``: starts real pods in temporary namespaces, and checks how they share a device."""
 
     client: Client
     plan: planning.VerificationPlan
@@ -116,7 +116,13 @@ class Trial:
         return self.plan.namespace(self.namespace, int(name == "other"))
 
     async def run(self, force: bool) -> list[CheckResult]:
-        """Run the steps of the test until one is not ok, and return their findings."""
+        """Run the steps start, share, separate, take over and refuse until one is not ok.
+
+        Return their findings.
+
+        The last step runs only with ``force``. It bypasses the operator to see whether the driver refuses
+        other settings.
+        """
         steps: dict[str, Callable[[], Awaitable[Verdict]]] = {
             "start": self._start,
             "share": self._share,
@@ -210,7 +216,7 @@ class Trial:
             print(f"{time.strftime('%H:%M:%S')} {text}", file=sys.stderr, flush=True)
 
     async def start(self, name: str, config: int) -> None:
-        """Create a claim and its pod."""
+        """Create a test claim and its pod, both called ``name``. ``config`` is the sort of pod, 0 or 1."""
         await self._create(CLAIMS, self.plan.claim(name, config))
         await self._create(PODS, self.plan.pod(name, self.image, config))
 
@@ -226,7 +232,10 @@ class Trial:
             await asyncio.sleep(0.5)
 
     async def delete(self, kind: Kind, name: str) -> bool:
-        """Delete an object, also if the API server is away for a moment. Returns whether it is gone."""
+        """Delete an object of the test, and wait until it is gone. Returns False if it outlasts the timeout.
+
+        Requests that get no answer are repeated.
+        """
         path, deadline = kind.item(self._namespace_of(name), name), time.monotonic() + PATIENCE
         method = "DELETE"
         while time.monotonic() < deadline:
@@ -252,7 +261,12 @@ class Trial:
             raise _InconclusiveError(f"pod {pod} does not end", "read the logs of kubelet and driver")
 
     async def _decided(self, pod: str) -> Outcome:
-        """Wait until the driver has prepared a pod's claim, or refuses it again after `RECOVERY`."""
+        """Wait until the driver has prepared a test pod's claim or has refused it for good.
+
+        Return the pod's state.
+
+        A refusal is final if the driver repeats it after `RECOVERY` seconds.
+        """
         seen = await self._until(pod, lambda seen: seen.prepared or seen.refusals > 0, rivals=True)
         if seen.prepared:
             return seen
@@ -264,7 +278,8 @@ class Trial:
     async def _until(self, pod: str, done: Callable[[Outcome], bool], rivals: bool = False) -> Outcome:
         """Wait until ``done`` accepts the state of a test pod, and return that state.
 
-        With ``rivals``, give up if a pod from outside the test holds the devices.
+        Raises `_InconclusiveError` if the pod ends or the time runs out. With ``rivals``, also if it waits
+        for devices that a pod from outside the test holds.
         """
         begun = looked = time.monotonic()
         while True:
@@ -301,10 +316,11 @@ class Trial:
             raise _InconclusiveError(f"pod {pod}: it got other devices")
 
     async def force(self, name: str, config: int) -> bool:
-        """Allocate the devices of the pod ``other`` to a new pod with other settings, without the operator.
+        """Create the claim and pod ``name``, and allocate them devices that are in use with other settings.
 
-        Returns False if a pod from outside the test uses the devices. Once the allocation is written, the
-        operator gives the devices to no other pod. So that check is repeated before the new pod is created.
+        This bypasses the operator, to see whether the driver refuses. The devices are those of the test pod
+        ``other``. Returns False, and creates no pod, if a pod from outside the test uses them. That is
+        checked again after the allocation, from when the operator gives the devices to no other pod.
         """
         other = await self._until("other", lambda seen: seen.prepared)
         # The settings of the first pod may come from its DeviceClass.

@@ -89,9 +89,11 @@ class _Outcome(Enum):
 class Fences:
     """Creates and repairs the DeviceTaintRule (the fence) of each SharingAffinityDriver.
 
-    ``ask``, ``now``, ``blind`` and ``revisions`` come from the `Controller`. ``leading`` is called before
-    each write. ``rules`` is the kind DeviceTaintRule, in the API version that the server has. ``held_back``
-    receives the reason for each held-back adoption, by the UID of its SharingAffinityDriver.
+    A first fence is held back while running workloads could not replace a pod. ``held_back`` receives the
+    reason, by the UID of the SharingAffinityDriver.
+
+    ``ask`` calls a function with the engine, and ``blind`` lists the outdated watches. ``leading`` is called
+    before each write. ``rules`` is the kind DeviceTaintRule, in the API version that the server has.
     """
 
     def __init__(

@@ -151,7 +151,7 @@ class Handlers(ABC):
 
     @abstractmethod
     async def _handle(self, login: Login) -> None:
-        """Build the kopf registry for this kind, and run it with `_operate`."""
+        """Run kopf with the event handlers for this kind, until they are no longer needed or kopf exits."""
 
     async def _run(self) -> None:
         while not self._stopping.is_set():
@@ -165,7 +165,10 @@ class Handlers(ABC):
             await asyncio.sleep(LOOK)
 
     async def _operate(self, registry: kopf.OperatorRegistry, login: Login) -> None:
-        """Run kopf until the handlers are not wanted any more, or kopf exits."""
+        """Run kopf with the handlers in ``registry``, until kopf exits or they are no longer needed.
+
+        That is when this replica stops or no longer leads, or when no object of the kind is left.
+        """
         stop = asyncio.Event()
 
         async def look() -> None:
@@ -194,7 +197,10 @@ class Handlers(ABC):
 
 
 class DriverHandlers(Handlers):
-    """Runs the handlers of SharingAffinityDrivers, if the operator can fence with DeviceTaintRules."""
+    """Runs the kopf handlers that create and repair the DeviceTaintRule of each SharingAffinityDriver.
+
+    They run only on the leader, and only if the cluster can fence devices with DeviceTaintRules.
+    """
 
     def __init__(self, replica: Replica) -> None:
         super().__init__(replica, DRIVERS)

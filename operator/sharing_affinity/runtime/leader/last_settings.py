@@ -42,9 +42,9 @@ class LastSettings:
         self._problem = ""
 
     async def restore(self, views: Sequence[Mapping[str, Any]]) -> frozenset[PoolId]:
-        """Pass stored SharingAffinityPools to the engine.
+        """Give the engine the last settings of devices that the SharingAffinityPools ``views`` have stored.
 
-        Returns the changed pools, which are written again.
+        Returns the pools that this has changed, and queues their status for a new write.
         """
         pools: frozenset[PoolId] = frozenset()
         for start in range(0, len(views), STEP):

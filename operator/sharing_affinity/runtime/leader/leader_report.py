@@ -33,7 +33,11 @@ _JUST_RENEWED: Final = 0.2
 
 @dataclass(frozen=True, slots=True)
 class Leader:
-    """The present leader, or the last one. Older versions report neither ``version`` nor ``options``."""
+    """The report in the operator's Lease: who holds or last held it, and with which version and settings.
+
+    ``leads`` says that the holder was seen to be alive. ``obstacles`` are the reasons why it does not
+    allocate. Older versions report neither ``version`` nor ``options``.
+    """
 
     identity: str = ""
     leads: bool = False

@@ -60,7 +60,10 @@ class Timing:
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """The Lease as last read, and when this resourceVersion was first seen by the own clock."""
+    """The state of the Lease as last read.
+
+    ``since`` is the local time at which this version was first seen.
+    """
 
     resource_version: str
     holder: str
@@ -70,7 +73,7 @@ class Seen:
 
 
 class Act(Enum):
-    """The next action of a candidate on the Lease."""
+    """What a replica does next with the Lease in leader election: create, take or renew it, or wait."""
 
     CREATE = "create"
     TAKE = "take"
@@ -105,10 +108,10 @@ def observe(before: Seen | None, lease: dict[str, Any], now: float) -> Seen:
 
 
 def missing(identity: str, before: Seen | None, now: float) -> Seen | None:
-    """Return the state to assume for a Lease that does not exist, or None if it may be created at once.
+    """Return the state to assume for a Lease that was not found, or None if it may be created at once.
 
-    The Lease may have been deleted while its holder does not know it yet. So the lease of another holder has
-    to expire first. Otherwise a new Lease can be created at once.
+    If another replica held it ``before``, that replica may not know of the deletion yet. So it still counts
+    as the holder, and its lease runs from the time at which the Lease was first found missing.
     """
     if before is None or before.holder in ("", identity):
         return None
@@ -187,7 +190,7 @@ class Elector:
 
     @property
     def renewed(self) -> float:
-        """When the last renewal was sent, by ``clock``, or -inf if this process does not hold the lease."""
+        """When the last successful renewal was sent, or -inf if this process does not hold the Lease."""
         renewed = self._renewed
         return float("-inf") if renewed is None else renewed
 

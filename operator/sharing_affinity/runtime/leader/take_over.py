@@ -31,7 +31,7 @@ log = structlog.get_logger("take-over")
 
 
 class Lead(Protocol):
-    """The part of leader election that the control loop uses."""
+    """What the control loop reads of leader election: whether this replica leads, its term, since when."""
 
     @property
     def leading(self) -> bool: ...
@@ -44,7 +44,10 @@ class Lead(Protocol):
 
 
 class TakeOver:
-    """Runs the first steps of a new leader. `done` is true once this replica may allocate in its term."""
+    """Prepares a new leader to allocate: cancels its old writes, and reads all claims and last settings.
+
+    `done` is true once this has finished for the current term.
+    """
 
     def __init__(
         self,
@@ -66,7 +69,10 @@ class TakeOver:
         return self._term == self._lead.term
 
     def follow(self) -> None:
-        """Start the take-over for the current term, unless it is finished, running or stopped."""
+        """Start the task that prepares this replica to allocate as the new leader.
+
+        Does nothing if that task is running, has finished for the current term, or was stopped.
+        """
         if not self.done and not self._stopped and (self._task is None or self._task.done()):
             self._task = asyncio.ensure_future(self._take_over(self._lead.term))
 
@@ -94,7 +100,10 @@ class TakeOver:
             log.info("allocating", term=term, unsettled=unsettled)
 
     async def _read_views(self, term: int) -> None:
-        """Start reading the SharingAffinityPools. Wait for them only if devices keep their setting."""
+        """Start listing the stored SharingAffinityPools, from which a new leader gets the last settings.
+
+        Waits for the list, briefly, only if some pool has devices that keep their setting.
+        """
         pools, keeps_setting = await self._ask(_pools)
         if self._leads(term):
             last_settings = LastSettings(self._ask, self._reporting)

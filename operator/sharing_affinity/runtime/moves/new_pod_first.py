@@ -64,7 +64,10 @@ async def release(owner: Owner, pod: Pod, destination: Destination, seconds: flo
 
 
 async def until_placed(owner: Owner, old: Pod) -> Pod:
-    """Wait until the replacement of a released pod has the planned node and devices, and return it."""
+    """Wait until the replacement of the released pod ``old`` is bound with the planned devices. Return it.
+
+    Raises `FailedError` if it gets other devices, exceeds a quota, or gets no node in time.
+    """
     move, problem = _move_of(old), ""
     assert move.destination is not None
     async for _ in polls(SCHEDULING):
@@ -89,7 +92,11 @@ async def until_placed(owner: Owner, old: Pod) -> Pod:
 
 
 async def finish(owner: Owner, olds: Sequence[Pod], seconds: float) -> None:
-    """Wait until all replicas are available, evict the released pods, and wait until they are gone."""
+    """End the moves of ``olds``: wait until all replicas are available, then evict these released pods.
+
+    Returns when the pods are gone. Raises `FailedError` if the moves have to be undone, as when the replicas
+    are not available within ``seconds``.
+    """
     open_moves = list(map(_move_of, olds))
     deadline = steps.earliest_deadline(open_moves, owner.now + seconds + 1)
     async for _ in polls(inf):
@@ -112,11 +119,10 @@ async def finish(owner: Owner, olds: Sequence[Pod], seconds: float) -> None:
 
 
 async def undo(owner: Owner, only: Pod | None = None) -> list[Pod]:
-    """Give the released pods, or ``only`` one, back to their ReplicaSet.
+    """Undo open moves: give the released pods, or ``only`` that one, back to their ReplicaSet.
 
-    Returns the new pods that the ReplicaSet then deletes.
-
-    Raises `ApiError`.
+    Their replacements get the lowest deletion cost, so that the ReplicaSet deletes them. Returns the new pods
+    that it has deleted. Raises `ApiError`.
     """
     marked: dict[str, Pod] = {}
     async for _ in polls(_SCALE_DOWN):
@@ -159,9 +165,9 @@ def _unwanted(olds: Sequence[Pod], status: Status) -> list[Pod]:
 
 
 async def _reset_costs(owner: Owner, pods: Collection[Pod]) -> None:
-    """Restore the deletion cost of the new pods that remain after an undo.
+    """Give the new pods that survive an undo the deletion cost that they had before the undo lowered it.
 
-    The lowest cost is removed instead, because another run may have set it.
+    If a pod already had the lowest cost, its annotation is removed, because another run may have set it.
     """
     for pod in pods:
         try:

@@ -77,7 +77,7 @@ async def _list_pods(client: Client, namespace: str, selector: str) -> list[Pod]
 
 
 class Status(NamedTuple):
-    """The current state of a controller and its pods.
+    """The current state of a controller whose pods move: its replicas, and its released pods.
 
     ``controller`` is None if it was deleted. ``failure`` is the reason why it cannot create pods.
     """
@@ -90,7 +90,10 @@ class Status(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Owner:
-    """The direct ``controller`` of pods that move, and its top-level ``workload``, such as a Deployment."""
+    """Sends the API requests that move the pods of one controller: reads, patches, evictions and Events.
+
+    ``controller`` is the direct owner of the pods. ``workload`` is the top-level one, such as a Deployment.
+    """
 
     client: Client
     controller: Ref
@@ -197,7 +200,7 @@ class Owner:
         await self.client.request("POST", path, body=body, params=DRY_RUN)
 
     async def record_event(self, reason: NoticeReason, note: str) -> None:
-        """Write an Event on the workload."""
+        """Write an Event about a move on the workload, or on the controller if the workload is not found."""
         workload = await self.read_workload()
         about = events.About(*self.controller, self.uid)
         if workload is not None:

@@ -47,9 +47,9 @@ _Loads = tuple[tuple[str, int, int], ...]
 
 
 class _Locks:
-    """Sums the devices and capacity of one driver by lock.
+    """Sums the shared devices and their capacity for each lock of one driver.
 
-    ``surplus`` counts devices that packing would free.
+    ``surplus`` is the number of devices that would be clean if the claims of each lock were packed.
     """
 
     def __init__(self) -> None:
@@ -80,7 +80,11 @@ def _surplus(sums: Counter[tuple[str, Use | None]]) -> int:
 
 
 class _Share(NamedTuple):
-    """One pool's contribution to the gauges, keyed by gauge name and the labels after the driver."""
+    """What one pool adds to the metrics of its driver's devices and capacity.
+
+    ``amounts`` has each value under its gauge's name and the labels after the driver. ``nodes`` are the nodes
+    of the pool's devices.
+    """
 
     nodes: tuple[str, ...]
     amounts: tuple[tuple[Labels, int], ...]
@@ -132,7 +136,10 @@ class CapacityMetrics:
         self._changed = False
 
     def note_pool(self, pool: PoolId, devices: Sequence[DeviceUse] | None) -> None:
-        """Replace a pool's contribution to the driver's sums. ``devices`` is None if the pool was deleted."""
+        """Update the driver's sums of devices and capacity with the current ``devices`` of one pool.
+
+        ``devices`` is None if the pool was deleted. The gauges change only in `show`.
+        """
         self._awaited.discard(pool[0])
         self._namespaces.note_pool(pool, devices or ())
         sums = self._sums.setdefault(pool[0], Counter())
@@ -172,7 +179,10 @@ class CapacityMetrics:
         self.show()
 
     def show(self) -> None:
-        """Update the gauges from the values that the ``note_*`` methods have stored."""
+        """Set the gauges of devices, capacity, waiting pods and missing nodes, by driver and namespace.
+
+        The values are those that the ``note_*`` methods have stored. Does nothing if none has changed.
+        """
         if not self._changed:
             return
         self._changed = False

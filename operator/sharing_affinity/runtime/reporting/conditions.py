@@ -88,9 +88,9 @@ class PodConditions:
         self._forbidden = False
 
     def observed(self, pod: PodKey, raw: Mapping[str, Any]) -> None:
-        """Record the condition that the watch shows on a pod.
+        """Note the ClaimsAllocated condition that the watch shows on a pod, so that only changes are written.
 
-        A bound pod's condition is queued for removal.
+        The condition is queued for removal if the pod is bound, or if conditions are turned off.
         """
         condition = find(raw)
         known = self._pods.get(pod)
@@ -118,9 +118,9 @@ class PodConditions:
         self._open.pop(pod, None)
 
     def failed(self, pod: PodKey, uid: str, reason: str, message: str, verdict: str = "") -> None:
-        """Queue the condition for a pod whose claims cannot be allocated now.
+        """Queue a write of ClaimsAllocated=False, with this reason and message, for a refused pod.
 
-        ``verdict`` is the part of the message about a stalled rollout.
+        ``verdict`` is the part of the message about a stalled rollout. A new verdict is written sooner.
         """
         if not self._enabled:
             return
@@ -140,7 +140,7 @@ class PodConditions:
         known.verdict = verdict
 
     def clear(self, pod: PodKey) -> None:
-        """Queue the removal of a pod's condition, because its claims are allocated."""
+        """Queue the removal of a pod's ClaimsAllocated condition, as when its claims are allocated."""
         known = self._pods.get(pod)
         if known is None:
             return

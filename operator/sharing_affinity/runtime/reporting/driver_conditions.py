@@ -159,9 +159,9 @@ def _withheld(status: DriverStatus, pool: str, reason: str, message: str) -> tup
 class DriverConditions:
     """Keeps the status of each SharingAffinityDriver up to date while this replica leads.
 
-    ``ask``, ``blind``, ``now`` and ``revisions`` come from the `Controller`. ``failing`` receives the number
-    of drivers with failing extractors, and ``mixed`` the number of mixed devices by driver. `Fences` fills
-    ``held_back``.
+    ``ask`` calls a function with the engine, and ``blind`` lists the outdated watches. ``failing`` receives
+    the number of drivers with failing extractors, and ``mixed`` the number of mixed devices by driver.
+    ``held_back`` has the reason for each adoption that is held back, by UID.
     """
 
     def __init__(

@@ -164,7 +164,10 @@ class Recorder:
                 log.debug("event not written", about=about, problem=str(error))
 
     def _keep(self, event: _Event) -> None:
-        """Queue a throttled Event behind the others, because the limit may apply only to its namespace."""
+        """Put an Event whose write was throttled back at the end of the queue, unless withdrawn or replaced.
+
+        The others go first, because the limit may apply only to this Event's namespace.
+        """
         key = (event.about, event.reason)
         if self._writing == event.about.uid:
             self._queue.setdefault(key, event)

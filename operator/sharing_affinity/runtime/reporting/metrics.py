@@ -31,7 +31,7 @@ PREFIX = "sharing_affinity_"
 
 
 class Planner(StrEnum):
-    """The optional parts whose exceptions do not stop allocation."""
+    """The values of the label ``planner`` in the error metric: parts whose exceptions stop no allocation."""
 
     PREEMPTION = "preemption"
     SCALE_UP = "scale-up"
@@ -221,7 +221,10 @@ class Metrics:
         return Histogram(PREFIX + name, text, labels, buckets=buckets, registry=self.registry)
 
     def show_locks(self, pool: PoolId, table: Iterable[PoolLocks]) -> None:
-        """Update the device gauges of a pool. An empty table means that the pool was deleted."""
+        """Update the gauges of locked and Unreconstructable devices with the current locks of one pool.
+
+        An empty ``table`` means that the pool was deleted.
+        """
         states = [device.state for locks in table for device in locks.devices]
         before = self._locks.pop(pool, (0, 0))
         now = (states.count(DeviceState.LOCKED), states.count(DeviceState.UNRECONSTRUCTABLE))
@@ -261,7 +264,7 @@ class Metrics:
         self._planner_errors.labels(planner.value).inc(errors)
 
     def show_scale_up(self, plan: ScaleUp) -> None:
-        """Set the missing nodes, and the pods that they would serve, by driver."""
+        """Set the gauges, by driver, of the new nodes that waiting pods need, and of the pods they serve."""
         self.capacity.note_scale_up(plan)
         self.capacity.show()
 

@@ -25,7 +25,7 @@ _Key = tuple[str, str, str | None]
 
 
 class NamespaceMetrics:
-    """Keeps the sums of all pools, and updates them when one pool changes."""
+    """The gauges of the devices and capacity that each namespace uses, by driver, summed over all pools."""
 
     def __init__(self, gauge: Callable[..., Gauge]) -> None:
         labels = "driver", "claim_namespace"
@@ -42,7 +42,7 @@ class NamespaceMetrics:
         self._sums: Counter[_Key] = Counter()
 
     def note_pool(self, pool: PoolId, devices: Iterable[DeviceUse]) -> None:
-        """Replace a pool's contribution to the sums."""
+        """Update each namespace's sums of used devices and capacity with a pool's current ``devices``."""
         before, after = self._pools.pop(pool, Counter()), _use_of(devices)
         if after:
             self._pools[pool] = after
@@ -56,7 +56,10 @@ class NamespaceMetrics:
         self._pools, self._sums = {}, Counter()
 
     def show(self, capacities: Mapping[str, Collection[str]]) -> None:
-        """Update the gauges. ``capacities`` has the drivers with series, and their capacities with series."""
+        """Set the gauges of the devices and capacity that each namespace uses.
+
+        Only the drivers in ``capacities`` get series, and only for the capacity names that are listed there.
+        """
         shown = [(key, amount) for key, amount in self._sums.items() if key[0] in capacities]
         self._label.keep({f"{driver}/{namespace}" for (driver, namespace, _), _ in shown})
         devices: Counter[tuple[str, ...]] = Counter()

@@ -4,8 +4,6 @@ OthersAffected lists the workloads whose pods wait because the driver is adopted
 :mod:`check_conditions`. All are first written before the devices are fenced. They come from a *replay*, which
 checks the existing workloads against the adopted driver, and which may hold the fence back.
 
-They are first written before the devices are fenced, which the same replay may hold back.
-
 A replay walks all pods and claims, so it runs in a thread, has a time limit, and is repeated only as often as
 its duration allows. It waits for the lists, and is left out if nothing that it reads has changed. Unless a
 fence waits for it, it runs in spare time.
@@ -102,10 +100,11 @@ def _versions(raws: Iterable[Mapping[str, Any]]) -> int:
 
 
 class OthersAffected:
-    """Scans the workloads for each SharingAffinityDriver, and writes the resulting conditions.
+    """Finds the workloads that wait because a driver is adopted, and reports them in the driver's status.
 
-    ``ask``, ``now``, ``blind``, ``revisions`` and ``spare_time`` come from the `Controller`. ``leading`` is
-    called before each write and during a scan.
+    It writes the conditions OthersAffected, KeysEffective and ChecksPassed of each SharingAffinityDriver.
+    ``ask`` calls a function with the engine, and ``blind`` lists the outdated watches. ``leading`` is called
+    before each write and during a scan.
     """
 
     def __init__(
@@ -130,7 +129,7 @@ class OthersAffected:
         self._gaps: dict[str, int] = {}
 
     async def run(self) -> None:
-        """Keep the conditions of fenced drivers up to date until cancelled."""
+        """Regularly scan the workloads for each fenced driver, and write its conditions, until cancelled."""
         try:
             await self._run()
         finally:
@@ -178,9 +177,11 @@ class OthersAffected:
         spare_time: SpareTime | None,
         is_first: bool,
     ) -> tuple[Outlook, Checked | None, float]:
-        """Scan the workloads for one driver. Returns the effects, the check results, and the cost in seconds.
+        """Find the workloads that wait if driver ``name`` is adopted, and run its configuration checks.
 
-        Raises `ApiError`, `NoAnswerError`.
+        Returns the affected workloads, the check results (None if unfinished), and the seconds of work. The
+        last result is reused if nothing has changed. The scan stops at ``until``. With ``is_first``, it also
+        finds the workloads that could not replace a pod. Raises `ApiError`, `NoAnswerError`.
         """
         started, cpu, seen = self._now(), time.process_time(), self._latest()
         templates = await snapshot.read(self._client, [TEMPLATES])
@@ -256,7 +257,12 @@ class OthersAffected:
         return self._with_recent(outlook, (uid, generation)) if is_first else outlook
 
     def _with_recent(self, outlook: Outlook, key: tuple[str, int]) -> Outlook:
-        """Return ``outlook`` with the stranded workloads last found within `RESTART_GAP` seconds."""
+        """Remember the stranded workloads of a scan. If it found none, fill in those of a recent scan.
+
+        A workload is stranded if it could not replace a pod after the fence. It counts for `RESTART_GAP`
+        seconds more, because its controller may be between two pods. ``key`` is the driver's UID and
+        generation.
+        """
         last = self._stranded.get(key, _Stranded())
         if outlook.stranded:
             last = _Stranded(outlook.stranded, self._now())

@@ -80,7 +80,10 @@ class Views(Protocol):
 
 @dataclass(slots=True)
 class Shown:
-    """The state of pools and slices that have changed."""
+    """What one turn has read from the engine for status and metrics.
+
+    That is the locks of changed pools, the status of changed slices, and the numbers of waiting pods.
+    """
 
     pools: dict[PoolId, tuple[PoolLocks, ...]] = field(default_factory=dict)
     slices: dict[str, SliceStatus | None] = field(default_factory=dict)
@@ -100,9 +103,9 @@ class Wanted:
     clock: Callable[[], float]
 
     def look_up(self, engine: Engine, until: float) -> Shown:
-        """Return the state of as many pools and slices as can be read by ``until``.
+        """Read from the engine the locks of the pools, the status of the slices, and the waiting pods.
 
-        The next turn continues.
+        Pools and slices that are not reached by the time ``until`` are left for the next turn.
         """
         shown = Shown(waiting=engine.state.pending.reasons(), pending=count_pending(engine.state))
         for pool in self.pools:
@@ -151,7 +154,10 @@ class Reporting:
     # --- what has changed -----------------------------------------------------------------------------------
 
     def observed(self, kind: Kind, changes: Iterable[Change]) -> None:
-        """Note the stored conditions of pods and slices, and the cordons of nodes."""
+        """Note from watch events what is stored: the conditions of pods and slices, and the cordons of nodes.
+
+        Changed slices, and the pools of nodes whose cordon has changed, are queued for an update.
+        """
         if kind not in (PODS, METADATA, NODES):
             return
         for change in changes:
@@ -178,7 +184,7 @@ class Reporting:
                 self._note_failing(change.name, {})
 
     def _note_cordon(self, change: Upsert | Removal) -> None:
-        """Count the devices of a node again if it was cordoned or uncordoned."""
+        """Queue a node's pools for an update of their metrics, if it was cordoned or uncordoned."""
         name = change.raw["metadata"]["name"] if isinstance(change, Upsert) else change.name
         cordoned = isinstance(change, Upsert) and bool((change.raw.get("spec") or {}).get("unschedulable"))
         if cordoned != (name in self._cordoned):
@@ -221,7 +227,10 @@ class Reporting:
         return self._new_id()
 
     def refused(self, decided: Decided) -> None:
-        """Report why pods are pending. Pods that the operator does not serve lose the condition."""
+        """Count a decision that placed no pod, and give its pods a condition and Events with the reason.
+
+        Pods that the operator does not serve lose the condition instead.
+        """
         decision = decided.decision
         assert not isinstance(decision, Placed)
         self._metrics.decisions.labels(decision.reason.value).inc()
@@ -314,7 +323,10 @@ class Reporting:
         self._mark_all(pools)
 
     def show_all(self, pools: Iterable[PoolId]) -> None:
-        """Queue all pools and slices for a status update. Only deleted or changed objects are written."""
+        """Queue all pools and slices for a status update, and have the SharingAffinityPools listed again.
+
+        So objects that somebody has deleted or edited are restored. The others are not written.
+        """
         pools = tuple(pools)
         self._views.lead(pools)
         self._mark_all(pools)
@@ -335,7 +347,11 @@ class Reporting:
     # --- views and figures ----------------------------------------------------------------------------------
 
     def due(self, *, busy: bool) -> Wanted | None:
-        """Return the pools and slices to read from the engine now, or None if no update is due."""
+        """Return the pools and slices whose status is to be read from the engine now.
+
+        The result has none if only the metrics are due, and is None if nothing is due. With ``busy``,
+        allocations are being written, and status updates are rarer.
+        """
         now = self._clock()
         views = now >= self._views_at(busy=busy)
         if not views and now - self._counted_at < FIGURES:

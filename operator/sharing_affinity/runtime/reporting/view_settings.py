@@ -1,4 +1,7 @@
-"""How the last settings of devices affect the writes of a SharingAffinityPool. All functions are pure."""
+"""Keeps the last settings of devices in a SharingAffinityPool's status without causing needless writes.
+
+All functions are pure.
+"""
 
 from __future__ import annotations
 

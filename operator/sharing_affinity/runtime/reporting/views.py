@@ -123,9 +123,10 @@ class Views:
         self._conditions.pop(uid, None)
 
     def lead(self, present: Iterable[PoolId], restorer: Restorer | None = None) -> None:
-        """Empty the write queue, and read the stored SharingAffinityPools before the next write.
+        """Empty the write queue, and have the stored SharingAffinityPools listed before the next write.
 
-        A new leader calls this, and then queues all states again. ``present`` are the pools that exist.
+        A new leader calls this, and then queues all states again. ``present`` are the pools that exist; the
+        objects of other pools are deleted. ``restorer`` receives the objects that have last settings.
         """
         # A write of the last term may still be in progress. If it fails, its state goes to the old queue.
         self._pools, self._slices = {}, {}
@@ -177,9 +178,10 @@ class Views:
     async def _read(self, present: frozenset[PoolId]) -> bool:
         """List the stored SharingAffinityPools, so that only changes are written.
 
-        Returns whether it succeeded.
+        Returns whether that worked.
 
-        Objects whose pool is not ``present`` are queued for deletion.
+        Those with last settings are passed to the restorer. Those whose pool is not ``present`` are queued
+        for deletion.
         """
         stored: dict[PoolId, Any] = {}
         restorer = self._restorer

@@ -116,6 +116,9 @@ class Waits:
         self._placed[pod] = self._unbound.get(pod, "")
 
     def allocated(self, pod: PodKey, now: float) -> float | None:
-        """Return the seconds since the pod was created. None for a pod that had a node already."""
+        """Return the seconds from a placed pod's creation until ``now``, when its allocations are written.
+
+        Returns None if the pod was not seen unbound before its placement. The placement is then forgotten.
+        """
         created = parse_time(self._placed.pop(pod, ""))
         return None if created is None else max(0.0, now - created)

@@ -101,9 +101,9 @@ class PlaceholderWrites:
         return None
 
     async def carry_out(self, fleet: Fleet, orders: Orders) -> int:
-        """Create and delete placeholder pods as ``orders`` says.
+        """Create and delete a node group's placeholder pods as ``orders`` says.
 
-        Returns the number of newly requested nodes.
+        Returns the number of ask pods that were created, each of which requests a new node.
         """
         await _all(self._delete(pod.meta.name, pod.meta.uid) for pod in orders.delete)
         self._resting = {node: until for node, until in self._resting.items() if until > self._now()}
@@ -172,9 +172,9 @@ class PlaceholderWrites:
         return await self._write("DELETE", self._item(name), {"preconditions": {"uid": uid}})
 
     async def _write(self, method: str, path: str, body: Mapping[str, Any]) -> bool:
-        """Send one write for a placeholder pod.
+        """Send one request that creates or deletes a placeholder pod. Returns whether it took effect.
 
-        Returns false if it was not needed, or this replica does not lead.
+        It has no effect if the pod exists already, is gone or was replaced, or if this replica does not lead.
         """
         async with self._slots:
             if not self._leading():

@@ -51,7 +51,7 @@ def queue_revision(engine: Engine) -> int:
 
 
 class Planning:
-    """Keeps ``latest``, the current scale-up plan, up to date.
+    """Repeatedly computes which new nodes the waiting pods need, and keeps that scale-up plan in ``latest``.
 
     ``latest`` is None until this leader's first plan, and while the engine's state is not reliable.
     """
@@ -129,9 +129,9 @@ class Planning:
             await self._controller.revisions.wait(seen, (NODE_GROUPS.kind, Topic.DECISIONS))
 
     async def _plan(self) -> tuple[ScaleUp | None, float]:
-        """Compute a scale-up plan.
+        """Compute in time slices which new nodes the waiting pods need. Returns the plan and its CPU seconds.
 
-        Returns the plan (None unless this replica may allocate) and its CPU seconds.
+        The plan is None unless this replica could allocate all the while, as the leader with current watches.
         """
         leads = not self._controller.obstacles()
         resting = frozenset[str]().union(*self.resting.values()) if leads else frozenset[str]()

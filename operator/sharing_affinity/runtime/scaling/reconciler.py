@@ -158,7 +158,10 @@ class NodeGroups:
 
 
 class _Group:
-    """Reconciles one SharingAffinityNodeGroup during one leadership term."""
+    """Keeps the placeholder pods and the status of one SharingAffinityNodeGroup up to date.
+
+    Each leadership term has a new object.
+    """
 
     def __init__(self, around: Surroundings, term: int) -> None:
         self._around, self.term = around, term
@@ -168,7 +171,11 @@ class _Group:
         self._status = LiveStatus(around.client, NODE_GROUPS, around.controller.now, time.time)
 
     async def reconcile(self, fleet: Fleet) -> bool:
-        """Update the group's placeholder pods and status. Returns whether it needs no work until a change."""
+        """Create and delete the group's placeholder pods as the scale-up plan needs, and write its status.
+
+        Returns True if nothing is left to do until the cluster changes. If a check of permissions and
+        admission is due, only that is done.
+        """
         around, group, now = self._around, fleet.group, self._around.controller.now()
         if now >= self.check_at:
             self._note(group, await around.writes.problem(group))

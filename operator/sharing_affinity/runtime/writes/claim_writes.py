@@ -37,9 +37,9 @@ log = structlog.get_logger("writes")
 
 
 class ClaimWrites:
-    """Runs each write in a task, and reports its outcome to the engine.
+    """Runs the writes of allocations, deallocations, follow-ups and plans as background tasks.
 
-    Start writes with `place` and `deallocate`. `drain` waits for their end.
+    The outcome of each allocation is reported to the engine. `drain` waits for all writes to end.
     """
 
     def __init__(
@@ -56,7 +56,12 @@ class ClaimWrites:
         leads: Callable[[], bool],
         confirm: Ask,
     ) -> None:
-        """``confirm`` is used instead of ``ask`` to report a successful write, because that is not urgent."""
+        """Take the writer, and the callbacks into the control loop.
+
+        ``ask`` calls a function with the engine. ``confirm`` does the same without urgency, and reports
+        successful writes. ``pause`` stops allocation for some seconds. ``leads`` says whether this replica
+        may still write.
+        """
         self._confirm = confirm
         self._writer, self._ask, self._pause, self._lost = writer, ask, pause, lost
         self._reporting, self._metrics = reporting, metrics
@@ -97,7 +102,10 @@ class ClaimWrites:
         self.by_pod.update(dict.fromkeys(members, together))
 
     def withdraw(self, uids: Iterable[str]) -> None:
-        """Write nothing more to these claims: their devices go to kube-scheduler, or to another pod."""
+        """Stop the unfinished allocation writes of the claims with these UIDs, before their next request.
+
+        Their devices go to kube-scheduler, or to another pod.
+        """
         for uid in filter(self._written.__contains__, uids):
             self._withdrawn.add(self._written[uid])
             self._writer.hurry(uid)
@@ -146,7 +154,7 @@ class ClaimWrites:
         return task
 
     def _start_once(self, key: str, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        """Start work, unless work with this key is in progress."""
+        """Run ``work()`` as a background task, unless a task with the same ``key`` still runs."""
         if key not in self._following:
             self._following.add(key)
             self._start(work()).add_done_callback(lambda _: self._following.discard(key))

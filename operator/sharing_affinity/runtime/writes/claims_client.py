@@ -29,7 +29,7 @@ from sharing_affinity.process.clock import elapsed
 
 
 class Lease(Protocol):
-    """The part of leader election that this client uses."""
+    """What `ClaimsClient` reads of leader election to tell whether this replica still holds the Lease."""
 
     @property
     def leading(self) -> bool: ...
@@ -60,7 +60,11 @@ class ClaimsClient(Client):
         self._lease, self._feeds, self._failed, self._clock = lease, feeds, failed, clock
 
     async def request(self, method: str, path: str, **options: Any) -> Any:
-        """Send a request as `Client.request` does. Set ``failed`` if the response shows an etcd restore."""
+        """Send an API request, and return the decoded response.
+
+        If a written claim comes back with a resourceVersion that the watch has already passed, etcd was
+        restored from a backup. Then ``failed`` gets a `RestoredError`, which ends the process.
+        """
         delivered = next((feed.delivered for feed in self._feeds if feed.kind is CLAIMS), 0)
         answer = await super().request(method, path, **options)
         if method != "GET" and "/resourceclaims/" in path:
@@ -72,7 +76,11 @@ class ClaimsClient(Client):
         return answer
 
     async def exchange(self, method: str, path: str, data: bytes | None = None, **options: Any) -> bytes:
-        """Send a request as `Client.exchange` does. Raises `NoAnswerError` if writing is not safe now."""
+        """Send an API request and return the response body, unless it is a write that is not safe now.
+
+        A write raises `NoAnswerError`, and is not sent, if the Lease has run out, a watch is interrupted, or
+        the process is about to end.
+        """
         if method != "GET":
             await self._leading()
             if self._failed.done():

@@ -53,7 +53,10 @@ async def _unmark(order: FollowUp, writer: Writer, pod: Any) -> None:
 
 
 async def _is_unbound(order: FollowUp, writer: Writer) -> bool:
-    """Return whether the API server shows the pod with neither a node nor a nominated node."""
+    """Return whether the API server still has the pod of ``order``, with no node and no nominated node.
+
+    Also false if the resourceVersions show that pods and claims are not stored in one etcd.
+    """
     pods = (await _list(writer, PODS, order.namespace, order.name))["items"]
     if not pods or pods[0]["metadata"]["uid"] != order.uid or may_be_bound(pods[0]):
         return False

@@ -36,15 +36,16 @@ log = structlog.get_logger("writes")
 
 
 class Ask(Protocol):
-    """Calls a function with the engine, see `Controller.ask`."""
+    """A callable that runs a function with the engine, in the engine's thread, and returns its result."""
 
     def __call__(self, question: Callable[[Engine], Any]) -> Awaitable[Any]: ...
 
 
 class LostWrites:
-    """Resolves allocation writes whose outcome is unknown.
+    """Settles the allocation writes that got no answer, by removing the record from each such claim.
 
-    `run` starts a task for each claim with such a write. The task repeats its request until it succeeds.
+    After that the write can no longer succeed, and the engine frees its devices. A claim that turns out to be
+    allocated is left alone. Outdated records of deallocated claims are removed too.
     """
 
     def __init__(
@@ -57,11 +58,14 @@ class LostWrites:
         self._lost = asyncio.Event()
 
     def add(self) -> None:
-        """Wake `run` now, because the outcome of another write is unknown."""
+        """Signal that another allocation write got no answer, so that `run` settles it without delay."""
         self._lost.set()
 
     async def run(self) -> None:
-        """Resolve the writes whose outcome is unknown, until cancelled."""
+        """Remove the records of lost writes and of deallocated claims, until cancelled.
+
+        Each claim gets a task, which repeats its request until it succeeds.
+        """
         try:
             await self._run()
         finally:

@@ -49,9 +49,10 @@ class _Wanted(NamedTuple):
 
 
 class PolicyParameter:
-    """Keeps the DeviceClass up to date that is the parameter of the admission policies.
+    """Writes the DeviceClass that tells the admission policies which classes and drivers are fenced.
 
-    ``ask``, ``blind``, ``now`` and ``revisions`` come from the `Controller`.
+    Only the leader writes. ``ask`` calls a function with the engine, and ``blind`` lists the outdated
+    watches. ``self_tainting`` names the drivers that taint their own devices.
     """
 
     def __init__(
@@ -71,7 +72,7 @@ class PolicyParameter:
         self._revisions = revisions
 
     async def run(self) -> None:
-        """Keep the parameter of the admission policies up to date until cancelled."""
+        """Keep the fenced classes and drivers up to date in the policies' parameter, until cancelled."""
         stored: _Wanted | None = None
         read_at, problem = 0.0, ""
         revisions, seen = self._revisions or Revisions(), UNSEEN

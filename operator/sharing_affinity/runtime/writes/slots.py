@@ -32,7 +32,11 @@ class Slots:
         """Held by the one allocation of the namespace that waits for the rate limit."""
 
     def hurry(self, name: str) -> None:
-        """Move the waiting allocation of claim ``name`` to the front of the queue of other requests."""
+        """Let the waiting allocation of a claim get a slot soon, whatever its priority.
+
+        It goes first among the requests that are not allocations. ``name`` identifies the claim, as in
+        `take`.
+        """
         if (turn := self._named.get(name)) is not None:
             heapq.heappush(self._others, (-1, next(self._serial), turn))
 

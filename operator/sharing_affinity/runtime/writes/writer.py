@@ -55,8 +55,11 @@ log = structlog.get_logger("writer")
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """The result of a write. ``resource_version`` is the claim's new one, if known. ``attempt`` is the id in
-    the record."""
+    """How an attempt to allocate or deallocate the claim ``uid`` ended.
+
+    ``resource_version`` is the claim's new one, if known. ``attempt`` is the id of the attempt in the claim's
+    record.
+    """
 
     uid: str
     outcome: Outcome
@@ -96,16 +99,20 @@ class Writer:
         return slots.take(priority, uid)
 
     def hurry(self, uid: str) -> None:
-        """Move a withdrawn write to the front of its queue. Its devices count as held until it ends."""
+        """Let the queued allocation write of the claim ``uid`` start next, because it was withdrawn.
+
+        It then ends without a request. Until then, its devices count as held.
+        """
         for slots in self._slots.values():
             slots.hurry(uid)
 
     async def write(
         self, order: ClaimWrite, wanted: Callable[[], bool] = lambda: True, priority: int = 0
     ) -> Result:
-        """Write an allocation while ``wanted()`` is true, and return the outcome.
+        """Allocate a claim: write its record and finalizer, then its allocation. Returns how that ended.
 
-        ``priority`` is the pod's.
+        No further request is sent once ``wanted()`` is false. ``priority`` is the pod's, and orders the
+        waiting writes of a namespace.
         """
         attempt = self._new_id()
         async with self._slot(order.namespace, priority, order.uid):
@@ -148,10 +155,10 @@ class Writer:
         return await self._judge(order, written)
 
     async def refute(self, namespace: str, name: str, uid: str) -> bool:
-        """Change a claim so that no earlier write with an unknown outcome can still succeed.
+        """Remove the record and finalizer from an unallocated claim, so that no lost write can still succeed.
 
-        Returns true if the claim has no allocation, or was deleted. Returns false if the claim has an
-        allocation. Raises `ApiError` or `NoAnswerError` if the outcome is still unknown.
+        Returns true if the claim has no allocation, or was deleted. Returns false, and changes nothing, if it
+        has an allocation. Raises `ApiError` or `NoAnswerError` if the outcome is still unknown.
         """
         async with self._slot(namespace):
             for _ in range(10):
@@ -184,9 +191,9 @@ class Writer:
 
         Returns the claim, or None if it had no guard.
 
-        Raises as `send` does, with 409 if the claim is no longer at a given ``version``.
-
-        With ``for_pod``, the pod that the guard stands for takes its place.
+        With ``for_pod``, the pod that the guard stands for takes its place. Raises `ApiError` or
+        `NoAnswerError`. The status is 409 if ``version`` is given, and the claim no longer has that
+        resourceVersion.
         """
         send, path = partial(self.send, namespace, urgent=urgent), CLAIMS.item(namespace, name)
         claim = await send("GET", path, accept=wire.MEDIA_TYPE, decoder=bytes)
@@ -204,9 +211,10 @@ class Writer:
     async def send(
         self, namespace: str, method: str, path: str, *, urgent: bool = False, **options: Any
     ) -> Any:
-        """Send a request once, within the lease and the limits. Raises `ApiError` or `NoAnswerError`.
+        """Send one API request within the lease and the rate limits, and return the response.
 
-        An ``urgent`` request waits only for other urgent ones.
+        It takes one of the request slots of ``namespace``, and is not repeated. An ``urgent`` request waits
+        only for other urgent ones. Raises `ApiError` or `NoAnswerError`.
         """
         async with self._slot(f"{namespace}/urgent" if urgent else namespace):
             if urgent:
@@ -446,7 +454,12 @@ class Writer:
         )
 
     async def _pace(self, namespace: str, requests: int) -> None:
-        """Wait for the rate limit. The caller has a slot of the namespace."""
+        """Wait until the rate limit allows ``requests`` requests.
+
+        Only one write of a namespace waits at a time.
+
+        The caller must hold a slot of the namespace.
+        """
         async with self._slots[namespace].at_rate_limit:
             for _ in range(requests):
                 await self._pacer.wait()
@@ -457,7 +470,11 @@ class Writer:
         wanted: Callable[[], bool] = lambda: True,
         pace: Callable[[], Awaitable[None]] | None = None,
     ) -> Any:
-        """Send a request within the lease. Repeat it while the server answers that it is overloaded."""
+        """Call ``send`` with a timeout that the lease covers, and return its response.
+
+        Waits for the rate limit first, and repeats the request up to three times after a 429. Raises `_Ended`
+        with the outcome if the server refuses, the lease has no time left, or ``wanted()`` is false.
+        """
         for attempt in range(4):
             await (pace or self._pacer.wait)()
             within = min(self._timeout, self._budget())

@@ -35,9 +35,10 @@ _SMALL: Final[JSON] = {
 
 
 class Sample(NamedTuple):
-    """A pod for dry runs, without its requests for devices of the class.
+    """A pod for dry runs that test the conversion of an extended resource into a claim.
 
-    ``user`` is the name of the container that gets the request in a dry run.
+    The pod is stored without its requests for ``device_class``. ``user`` is the name of the container that
+    gets such a request in a dry run.
     """
 
     namespace: str
@@ -65,9 +66,10 @@ def containers(spec: JSON) -> list[JSON]:
 
 
 def samples(device_class: DeviceClass, namespaces: Iterable[str], pods: Iterable[JSON]) -> list[Sample]:
-    """Return one sample pod for each controller that uses the class, or a small pod for other namespaces.
+    """Return the pods for dry runs that test the conversion of a DeviceClass's extended resource.
 
-    The list alternates between namespaces. Namespaces with copies of real pods come first.
+    For each controller whose pods use the class, one pod is copied. A namespace without such pods gets a
+    small made-up pod. The list alternates between namespaces, and those with copies come first.
     """
     copies: dict[str, dict[str, Sample]] = {name: {} for name in namespaces}
     for raw in pods:

@@ -93,7 +93,11 @@ async def check(
 
 
 class _Trial:
-    """The dry runs of one sample. ``late`` are the webhooks that can run after the conversion."""
+    """Creates one sample pod in dry runs, with and without the conversion, and compares the results.
+
+    ``is_active`` says that the API server already converts the pod's extended resource. ``late`` names the
+    webhooks that can run after the conversion.
+    """
 
     def __init__(self, client: Client, sample: Sample, is_active: bool, late: Sequence[str]) -> None:
         self._client, self._sample, self._is_active, self._late = client, sample, is_active, late
@@ -133,9 +137,10 @@ class _Trial:
         return None
 
     async def _send(self, pod: JSON) -> tuple[JSON | None, str]:
-        """Create a pod as a dry run, and return the admitted pod and the reason for a refusal.
+        """Create a pod as a dry run. Return the admitted pod or None, and the reason for a refusal or "".
 
         A full quota does not count as a refusal: quotas come last in admission, and count the claim too.
+        Raises `_NotTriedError` if the call of a webhook fails.
         """
         answer, refusal = await dry_run(self._client, self._sample.namespace, pod)
         if WEBHOOK_FAILED in refusal:
@@ -153,9 +158,10 @@ class _Trial:
         return {**pod, "spec": converted(_spec(pod), self._sample.device_class)}
 
     def _essence(self, pod: JSON) -> JSON:
-        """Return the parts of a pod that decide its node and devices.
+        """Return the fields of an admitted pod in which two dry runs must agree.
 
-        Other fields can have generated names.
+        These are its requests for devices and, if the API server already converts pods, the fields that
+        decide its node. Other fields can have generated names.
         """
         spec, entries = pod["spec"], entries_of(_spec(pod), self._sample.device_class)
         templates = {e["name"]: e.get("resourceClaimTemplateName") for e in spec.get("resourceClaims", ())}

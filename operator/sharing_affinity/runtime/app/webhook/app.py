@@ -66,7 +66,7 @@ class Settings:
 
     @property
     def all_hosts(self) -> tuple[str, ...]:
-        """The names by which the API server may call the Service, and ``hosts``."""
+        """The host names for the webhook's certificate: the DNS names of its Service, and ``hosts``."""
         inside = f"{self.service}.{self.namespace}.svc"
         return (inside, f"{inside}.cluster.local", *self.hosts)
 
@@ -142,7 +142,7 @@ class Admission:
         return True
 
     async def stop(self) -> None:
-        """Stop everything that `start` started."""
+        """Cancel the watch and the certificate rotation, stop the probes, and close the API client."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)

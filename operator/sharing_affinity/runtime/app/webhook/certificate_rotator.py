@@ -36,7 +36,8 @@ log = structlog.get_logger("certificates")
 class CertificateRotator:
     """Renews the webhook's certificate in its Secret, and the caBundle in the webhook configuration.
 
-    `once` does this one time, and `run` repeats it. ``show`` is called with each new certificate.
+    `once` does this one time, and `run` repeats it. ``show`` is called with each new certificate, so that the
+    server can use it.
     """
 
     def __init__(
@@ -61,7 +62,7 @@ class CertificateRotator:
         self._warn_if_missing = True
 
     async def run(self, period: float) -> None:
-        """Check the certificate and the caBundle every ``period`` seconds, until cancelled."""
+        """Renew the certificate if due and repair the caBundle, every ``period`` seconds until cancelled."""
         while True:
             await asyncio.sleep(period)
             try:
@@ -70,9 +71,9 @@ class CertificateRotator:
                 log.warning("not looked after", problem=str(error))
 
     async def once(self) -> None:
-        """Renew the certificate if necessary, pass it to ``show``, and update the caBundle.
+        """Renew the certificate in the Secret if it is due, and update the webhook configuration's caBundle.
 
-        Raises `ApiError`, `NoAnswerError`.
+        A certificate that has changed is passed to the callback ``show``. Raises `ApiError`, `NoAnswerError`.
         """
         material = await self._current()
         if material != self._shown:

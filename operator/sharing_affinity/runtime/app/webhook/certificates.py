@@ -41,8 +41,10 @@ class Material:
 def make(
     hosts: Sequence[str], now: datetime.datetime, lifetime: datetime.timedelta, before: Material | None = None
 ) -> Material:
-    """Create an authority and a certificate for ``hosts`` (names or addresses). Authorities of ``before``
-    that have not expired stay trusted."""
+    """Create a new certificate authority, and a certificate for ``hosts`` (names or addresses) that it signs.
+
+    The newest authority of ``before`` that has not expired stays in the trusted bundle.
+    """
     signer = ec.generate_private_key(ec.SECP256R1())
     issuer = x509.Name(
         [x509.NameAttribute(NameOID.COMMON_NAME, f"sharing-affinity-webhook-ca {now:%Y-%m-%dT%H:%M:%SZ}")]

@@ -32,7 +32,7 @@ class Peers:
         return tuple(self._pools.get((driver, pool), {}).values())
 
     async def deliver(self, kind: Kind, changes: list[Change]) -> None:
-        """Apply changes of the watch, in order."""
+        """Update the index with the SharingAffinitySlices that were added, changed or deleted."""
         for change in changes:
             match change:
                 case Upsert(raw):

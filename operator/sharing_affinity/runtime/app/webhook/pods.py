@@ -67,7 +67,10 @@ class _Review(msgspec.Struct):
 
 
 class PodWebhook:
-    """The leader's HTTPS server for the pod webhook. Create it inside the replica's event loop."""
+    """The leader's HTTPS admission server that delays a new pod until the operator has decided on its claims.
+
+    It never refuses a pod. Create it inside the replica's event loop.
+    """
 
     def __init__(self, replica: Replica) -> None:
         self._replica, self._client, self._namespace = replica, replica.client, replica.settings.namespace
@@ -75,7 +78,10 @@ class PodWebhook:
         self._material = certificates.make([host], datetime.datetime.now(datetime.UTC), LIFETIME)
 
     async def serve(self, is_wanted: Callable[[], bool]) -> None:
-        """Serve admission requests while ``is_wanted()``. A failed set-up is logged and retried."""
+        """Serve the pod webhook while ``is_wanted()``, and keep its caBundle and this pod's leader label set.
+
+        A failed set-up is logged and retried.
+        """
         app = web.Application(client_max_size=LARGEST)
         app.router.add_post("/pods", self._delay)
         app.router.add_post("/doctor", _refuse_probe)
