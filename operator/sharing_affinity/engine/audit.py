@@ -85,7 +85,11 @@ def _compare(
 
 
 def _changed_since(state: ClusterState, known: Claim | None, listed: Claim | None, version: str) -> bool:
-    """Check whether the claim was changed, created or deleted after the list was made."""
+    """Check whether a claim was changed, created or deleted after the API server listed all claims.
+
+    ``known`` is the claim in memory, and ``listed`` the one in the list. ``version`` is the resourceVersion
+    of the list.
+    """
     if known is None:
         return listed is not None and state.versions.is_dead("ResourceClaim", listed.meta.uid)
     return older(listed.meta.resource_version if listed is not None else version, known.meta.resource_version)
@@ -124,7 +128,10 @@ def newly_misplaced(state: ClusterState, now: float) -> Iterator[Notice]:
 def misplaced_steps(
     all_nodes: Iterable[Node], all_claims: Sequence[Claim], all_pods: Sequence[Pod]
 ) -> Iterator[list[Notice]]:
-    """Find the bound pods with a claim that is allocated for another node, in short steps."""
+    """Find the bound pods with a claim that is allocated for another node.
+
+    Works in short steps. Each step yields the warning Events for the pods that it has found, often none.
+    """
     nodes = {node.name: node for node in all_nodes}
     claims: dict[tuple[str, str], Claim] = {}
     for start in range(0, len(all_claims), _GLANCES):

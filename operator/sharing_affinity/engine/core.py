@@ -117,12 +117,13 @@ class Engine:
         """Do at most ``budget`` steps of the queued CEL evaluations and pool updates.
 
         A step evaluates one extractor or one selector, or looks at one pool. The CEL cost limit bounds its
-        time. Call this before deciding, until it returns 0. Returns the minimum number of remaining steps.
+        time. Returns a lower bound for the number of remaining steps. Call this before deciding, until it
+        returns 0.
         """
         return self._evaluations.run(budget)
 
     def settle(self) -> Changes:
-        """Return all changes since the last call."""
+        """Return and forget the changed pools and slices, and the invalid objects, since the last call."""
         (pools, slices, problems), self.state.unreported = self.state.unreported, (set(), set(), [])
         slices |= lock_table.slices_of(self.state, self.state.extractor_health.changed())
         return Changes(pools=frozenset(pools), slices=frozenset(slices), problems=tuple(problems))
@@ -189,8 +190,11 @@ class Engine:
         return self._cycle.decide(pod, now, new_uuid)
 
     def explain(self, pod: PodKey, now: float) -> Decision:
-        """Return the decision for a pod as :meth:`decide` does, with details for every node and with
-        advice."""
+        """Decide on a pod without allocating anything, and give the reasons of every node.
+
+        If no node fits, the refusal also says what is being done for the pod, which setting of the operator
+        would help, or that its rollout is stuck.
+        """
         decision = self._cycle.decide(pod, now, any_share, detail=1 << 30)
         if found_no_node(decision):
             stalls, admission = self.rollouts.stalls, self.preemption.admission
@@ -208,9 +212,9 @@ class Engine:
         return decision
 
     def plan(self, now: float, more: Callable[[], bool] = lambda: True) -> None:
-        """Plan preemptions for refused pods, and check whether their rollouts are stuck.
+        """Let each feature do its background work, until ``more()`` is false.
 
-        Stops when ``more()`` is false.
+        Features plan preemptions and moves for refused pods, and check whether rollouts are stuck.
         """
         for feature in self.state.features:
             feature.spare_time(now, more)
@@ -236,7 +240,10 @@ class Engine:
         return self.preemption in self.state.features
 
     def deallocations(self, now: float) -> tuple[Deallocation, ...]:
-        """Return the next steps to deallocate unused claims. Call this after changes, and regularly."""
+        """Return the due steps to deallocate claims that no running pod uses.
+
+        Those that a pod of higher priority waits for come first. Call this after changes, and regularly.
+        """
         others = self._deallocations.due(now, lambda pod: self.decide(pod, now, any_share))
         return (*self.urgent_deallocations(now), *others)
 
@@ -293,6 +300,7 @@ class Engine:
     def refuted(self, uid: str, lost: Record | None) -> Changes:
         """Drop the assumed allocation of a claim, because its unanswered write can no longer succeed.
 
-        ``lost`` is the result of `ClusterState.lost`. A later write of the claim is not affected.
+        ``lost`` is the record of that write, from `ClusterState.lost`. Nothing happens if the claim no longer
+        waits for the same write.
         """
         return self.forget(uid) if lost is not None and self.state.lost(uid) is lost else Changes()

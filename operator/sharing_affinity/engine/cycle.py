@@ -42,9 +42,10 @@ class SchedulingCycle:
         self._state, self._placer, self._gangs = state, placer, Gangs(state, placer)
 
     def take(self, turn: Turn, now: float, new_uuid: Callable[[], str], decide: Decide) -> list[Decided]:
-        """Run the cycle for a pod that has left the queue. Returns the results to write or report.
+        """Run the scheduling cycle for the pod that has its ``turn``, or for its whole gang.
 
-        ``decide`` filters and scores the nodes. A subclass of `Engine` may replace it.
+        A placement is assumed, and a refused pod is parked. A cached refusal of equal pods is reused.
+        ``decide`` chooses the node and devices of a single pod. Returns the results to write or report.
         """
         state, key = self._state, turn.pod
         if state.groups.needed(state.pods[key]):
@@ -133,7 +134,10 @@ class SchedulingCycle:
         return Decided(turn.pod, decision, uids, turn.unhinted, claim_uid, priority)
 
     def decide(self, pod: PodKey, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> Decision:
-        """Choose a node and devices for a pod, or say why it is unschedulable. The cache is not changed."""
+        """Choose a node and devices for a pod, or say why it is unschedulable.
+
+        The placement is not assumed, and the queue of pods is not changed.
+        """
         decision = self._placer.decide(pod, now, new_uuid, detail)
         if depends_on_gang(decision) and self._state.groups.needed(self._state.pods[pod]):
             plan = self._gangs.plan(self._state.pods[pod], now, new_uuid, detail)
@@ -147,7 +151,10 @@ class SchedulingCycle:
         return decision
 
     def assume(self, placed: Placed) -> Changes:
-        """Count an allocation in the cache before the API server has stored it."""
+        """Count the claims of a placement as allocated in memory, before the API server has stored them.
+
+        Requeues the pods that wait for the new locks. Returns the pools that have changed.
+        """
         state = self._state
         state.pending.happened(state.assume_placed(placed))
         # Often an equal pod follows. Its decision then finds the index up to date.

@@ -103,8 +103,8 @@ class Deallocations:
     def _may_be_binding(self, pod: Pod) -> bool:
         """Check whether kube-scheduler may be binding a pod right now.
 
-        A refusal rules that out only while its cause lasts, because kube-scheduler retries a pod without a
-        trace.
+        That is also possible after a refusal, if its cause can pass and the pod now fits the node of its
+        claims. kube-scheduler retries a pod without a trace.
         """
         state = self._state
         if state.may_be_binding(pod):
@@ -121,9 +121,10 @@ class _Examined(NamedTuple):
 
 
 def _may_keep_until(state: ClusterState, claim: Claim) -> float:
-    """Return the time until which an allocation needs no new examination: the end of its grace time.
+    """Return the time until which an unused allocation may stay without a new check.
 
-    Returns minus infinity if more than the objects of `_basis` can change the result.
+    That is the end of its grace time. Returns minus infinity, for a check on every call, unless the claim is
+    reserved and only has simple waiting pods: each with one claim, outside a PodGroup, and not refused yet.
     """
     pods = state.waiting_pods(claim)
     if claim.allocation is None or not claim.reserved_for or any(p.group or p.claims[1:] for p in pods):
@@ -215,12 +216,12 @@ def _was_tried(state: ClusterState, pod: Pod) -> bool:
 
 
 def _was_refused(state: ClusterState, pod: Pod, since: float) -> bool:
-    """Check whether kube-scheduler could not place the pod with this allocation.
+    """Check whether kube-scheduler could not place a pod with the allocation that it got at ``since``.
 
-    If kube-scheduler refused the pod for its claims before, it tries again now, and a new refusal shows.
-    Until then, the pod may be waiting to be bound, for minutes if kube-scheduler has much to do. A pod that
-    was refused for another reason is not tried again. For such a pod it is enough that kube-scheduler placed
-    or refused any pod after the grace time.
+    A refusal after the allocation proves that. An earlier refusal for the pod's claims does not, because
+    kube-scheduler tries the pod again, which can take minutes. After an earlier refusal for another reason
+    there is no retry. Then it is enough that kube-scheduler has placed or refused any pod after the grace
+    time.
     """
     if pod.key in state.tried:
         return True
@@ -254,7 +255,10 @@ def _why_unusable(state: ClusterState, claim: Claim, allocation: Allocation, pod
 
 
 def _can_follow(state: ClusterState, pod: Pod) -> bool:
-    """Check whether a pod's unallocated claims may still be allocated on the node of its allocated claim."""
+    """Check whether a pod's unallocated claims may still be allocated on the node of its allocated claim.
+
+    False only if the operator has found no node for them, and set no time for a retry.
+    """
     if not state.open_claims(pod):
         return True
     answer = state.pending.answer(pod.key)
@@ -264,7 +268,10 @@ def _can_follow(state: ClusterState, pod: Pod) -> bool:
 
 
 class _RefusedPods:
-    """The refused pods that could be placed if an allocation was freed."""
+    """Simulates whether a refused pod could be placed if an unused allocation were freed.
+
+    Only a few pods are tried in all.
+    """
 
     def __init__(self, state: ClusterState, decide: Decide, now: float) -> None:
         self._state, self._decide, self._now = state, decide, now
@@ -273,11 +280,11 @@ class _RefusedPods:
         self._gangs: dict[GroupKey, bool] = {}
 
     def could_have(self, claim: Claim, above: float = -inf) -> bool:
-        """Check whether a refused pod could use the devices of this claim, or the room on its node.
+        """Check whether a refused pod could be placed if this unused claim were deallocated.
 
-        Only pods with a priority higher than ``above`` count. Each pod counts for one claim.
-
-        Each pod counts for one claim.
+        The pod has to get the claim's devices, or room on its node. Only pods with a priority higher than
+        ``above`` count, and each counts for one claim. The claims of a gang are freed together, whatever the
+        priorities.
         """
         state = self._state
         pod = next((p for p in state.waiting_pods(claim) if (g := state.groups.of(p)) and g.min_count), None)
@@ -317,7 +324,7 @@ class _RefusedPods:
 
 
 def _uses(decision: Decision, nodes: set[str | None], devices: set[DeviceId]) -> bool:
-    """Check whether the pod was placed on one of the nodes or devices."""
+    """Check whether a decision places its pod on one of ``nodes``, or gives it one of ``devices``."""
     if not isinstance(decision, Placed):
         return False
     chosen = ((r.driver, r.pool, r.device) for write in decision.writes for r in write.record.results)

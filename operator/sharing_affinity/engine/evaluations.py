@@ -52,7 +52,7 @@ class Evaluations:
         return len(state.pool_cache.stale) + selectors + state.extractions.waiting
 
     def least_debt(self) -> float:
-        """Return the excess work (:mod:`debts`) of the namespace whose evaluation is next.
+        """Return the debt (excess work) of the namespace whose CEL evaluation is next.
 
         Returns infinity if no evaluation is queued.
         """
@@ -64,7 +64,8 @@ class Evaluations:
     def pods_go_first(self, now: float) -> bool:
         """Check whether the next pending pod should go before the next CEL evaluation.
 
-        That is so if the pod's namespace has used less work (:mod:`debts`) than that of the evaluation.
+        That is so if the pod's namespace has clearly less debt (excess work) than the namespace that has
+        asked for the evaluation.
         """
         debt, state = self.least_debt() - SHORT, self._state
         return 0 < debt < inf and state.pending.least_debt(now, state.debts.of_pods) < debt
@@ -126,9 +127,10 @@ def final_answer(ask: Callable[[], T], evaluate: Callable[[int], int]) -> T:
 
 
 def catch_up(state: ClusterState, signatures: Sequence[Signature], asker: str) -> None:
-    """Update the device index at once, after simulated changes.
+    """Update the device index at once for these sets of selectors, after simulated changes.
 
-    Waiting for the usual update would not help, because each simulation makes its changes again.
+    ``asker`` is the namespace that is charged for the work. Waiting for the usual update would not help,
+    because each simulation makes its changes again.
     """
     index = state.device_index
     at_once(until_ready(lambda: index.require(signatures, asker), lambda: state.note(Changes(index.work()))))

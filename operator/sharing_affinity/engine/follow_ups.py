@@ -66,7 +66,7 @@ class FollowUps:
 
     @property
     def expected(self) -> bool:
-        """Whether a step may become due without a further event."""
+        """Whether a request to get a pod bound may become due without a further event."""
         state = self._state
         return bool(self._tries or state.asleep or state.marked or state.guarded or state.node_backoff.told)
 
@@ -95,7 +95,8 @@ class FollowUps:
     def checked(self, check: FollowUp) -> None:
         """End the cool-down of a deallocated claim, so that the claim may be allocated on another node.
 
-        Call this when the API server shows the pod of a `Step.CHECK` without a node and without a nomination.
+        Call this when the API server shows that the pod of ``check`` has no node and no nomination. Nothing
+        happens if the claim was deallocated again since.
         """
         state = self._state
         claim = state.claims.get((check.namespace, check.claim))
@@ -181,10 +182,11 @@ class FollowUps:
                 yield wake, durations.SCHEDULER_REFUSAL_DELAY
 
     def _may_move(self, pod: Pod, claim: Claim) -> bool:
-        """Check whether a refusal for an unallocated claim proves that no bind to the old node can follow.
+        """Check whether the cool-down of a pod's deallocated claim may end at kube-scheduler's next refusal.
 
-        The caller knows that kube-scheduler cleared the claim itself. So its cache is not from the time
-        before the allocation. The refusal names no claim, so the pod must not have a second one.
+        The claim must be the pod's only one, and the pod its only user, because a refusal names no claim. The
+        pod must have no nomination, no PodGroup, and no extended resource that a DeviceClass maps. The caller
+        knows that kube-scheduler has cleared the claim itself, so its cache is not older than the allocation.
         """
         state = self._state
         return (
@@ -198,9 +200,10 @@ class FollowUps:
 def needs_guard(state: ClusterState, pod: Pod, placed: Placed, now: float) -> bool:
     """Check whether a pod's new allocation has to be reserved for a guard instead of the pod.
 
-    A guard is needed if kube-scheduler has to refuse the pod once without clearing the allocation, or has to
-    write the claim before it binds the pod. After a deallocation, that refusal makes sure that the next
-    refusals differ from those in kube-scheduler's cache.
+    A guard keeps kube-scheduler from clearing the allocation, and makes it write the claim before the bind.
+    It is needed if the pod preempts, is nominated, shares a claim, or may have to give way. It is also needed
+    after kube-scheduler has deallocated a claim of the pod, so that the next refusals differ from those in
+    its cache. A claim that gave way and now changes its node gets no guard.
     """
     if state.node_backoff.cleared:
         for write in placed.writes:
@@ -216,9 +219,10 @@ def needs_guard(state: ClusterState, pod: Pod, placed: Placed, now: float) -> bo
 
 
 def _keeps_guard(state: ClusterState, pod: Pod, claim: Claim) -> bool:
-    """Check whether the guard may stay in `reservedFor` of a pod's claim.
+    """Check whether the guard may stay in `reservedFor` of a pod's claim, so that the pod can give way.
 
-    The guard must block neither a deallocation by kube-scheduler, nor a bind whose write of the claim fails.
+    It may not if the pod is in a PodGroup, or the guard stands for another pod. Nor may it stay if
+    kube-scheduler wants to deallocate the claim, or has failed to bind the pod.
     """
     refusal = pod.refusal
     would_clear = refusal is not None and refusal.unavailable and not refusal.deallocated

@@ -39,9 +39,10 @@ class GangPlacement:
 
 
 def depends_on_gang(alone: Decision) -> bool:
-    """Check whether a pod's own decision still depends on the other members of its gang.
+    """Check whether the decision for a pod ``alone`` has to be made again with its whole gang.
 
-    It does not if the decision names a problem of the pod itself.
+    That is so if the pod was placed, or only found no node. It is not so if the decision names a problem of
+    the pod itself.
     """
     return isinstance(alone, Placed) or (alone.reason is Reason.NO_NODE and alone.finding is None)
 
@@ -83,7 +84,11 @@ class Gangs:
         self._state, self._placer = state, placer
 
     def plan(self, pod: Pod, now: float, new_uuid: Callable[[], str], detail: int = DETAIL) -> GangPlacement:
-        """Decide on all members of a pod's gang. Changes nothing except the queues of evaluations."""
+        """Simulate placing the waiting members of a pod's gang, and return the decision for each.
+
+        The whole gang is refused if fewer than minCount members are schedulable or fit. Changes nothing
+        except the queues of evaluations.
+        """
         state = self._state
         needed, members = state.groups.needed(pod), state.groups.members(pod)
         awaited = frozenset({hints.pod_group(*group_key(pod)), hints.members(*group_key(pod))})

@@ -60,16 +60,20 @@ class IdleReason(NamedTuple):
 def why_idle(
     state: ClusterState, placer: Placer, evaluate: Callable[[int], int], now: float
 ) -> dict[DeviceId, IdleReason]:
-    """Say why `allocationPolicy: Spread` leaves devices idle while pods share.
+    """Return the reason for each device that `allocationPolicy: Spread` leaves idle while pods share others.
 
-    ``evaluate`` is `Engine.extract`.
+    Waits for the CEL evaluations that this needs. ``evaluate`` runs them, as `Engine.extract` does.
     """
     placer.read_pending_pods(evaluate)
     return final_answer(partial(idle_reasons, state, placer, now), evaluate)
 
 
 def idle_reasons(state: ClusterState, placer: Placer, now: float) -> dict[DeviceId, IdleReason]:
-    """Return the reason for each idle device that no sharing pod would take. Raises `NotReady`."""
+    """Return the reason why each idle device of a driver with `allocationPolicy: Spread` stays idle.
+
+    One pod of each workload that shares a device is placed again in a simulation. If such a pod would take an
+    idle device, the driver's devices get no reason. Raises `NotReady`.
+    """
     found: dict[DeviceId, IdleReason] = {}
     if not state.options.scoring:
         return found
@@ -149,7 +153,10 @@ def _reasons_of(
 
 
 def _usable_on(attempt: Attempt, node: Node) -> set[DeviceId]:
-    """Find the matching devices of a node that the pod fits on, or that only its lock limit rules out."""
+    """Return the devices of a node that match the pod's requests, if the pod fits on that node.
+
+    For a pod with a lock limit, only the node's filters are checked, and no devices are searched.
+    """
     if attempt.fits(node) and (attempt.headroom or attempt.search(node)):
         return set(attempt.matching_devices(node))
     return set()

@@ -44,9 +44,10 @@ class NewPlace(NamedTuple):
 
 
 class Lock(NamedTuple):
-    """The shared devices that are locked to the same values.
+    """The shared devices of a driver that are locked to the same values.
 
-    A device is in ``emptiable`` if the other devices have enough free capacity for its holders.
+    A device is in ``emptiable`` if the other devices have enough free capacity for its holders. ``surplus``
+    is how many devices tight packing would free.
     """
 
     devices: list[DeviceUse]
@@ -55,7 +56,10 @@ class Lock(NamedTuple):
 
 
 def find_loose_locks(state: ClusterState) -> Steps[list[Lock]]:
-    """Find the locks whose holders may fit on fewer devices. The state may change between two steps."""
+    """Find the groups of devices with the same lock whose holders may fit on fewer of these devices.
+
+    Works in short steps, and the state may change between two of them.
+    """
     held = {device: (device[0], state.ledger.occupancy(device).keys) for device in state.ledger.devices()}
     counts, uses, found = Counter(held.values()), list[DeviceUse](), list[Lock]()
     for pool in sorted({device[:2] for device, lock in held.items() if counts[lock] > 1}):
@@ -117,10 +121,10 @@ def evictable_pods(state: ClusterState, device: DeviceId) -> list[Pod]:
 
 
 def mover_of(state: ClusterState, pod: Pod) -> Mover:
-    """Return a pod together with the claims that would be deleted with it.
+    """Return a pod together with the claims that would be deleted with it, to simulate its move.
 
-    If kube-scheduler has made a claim for extended resources, that claim stands for the claims of the
-    conversion.
+    If kube-scheduler has made a claim for the pod's extended resources, the returned pod no longer requests
+    them. That claim stands for them.
     """
     if any(entry.by_scheduler for entry in pod.claims) and (node := state.nodes.get(pod.node_name)):
         claimed = {claim.meta.name for claim in for_resources(state, pod, node)}
@@ -155,10 +159,10 @@ class Relocation:
         return {device for mover in movers for device in self._world.leave(*mover)}
 
     def attempt(self, mover: Mover, is_excluded: IsExcluded, priority: int | None = None) -> Attempt | None:
-        """Begin a scheduling attempt for the replacement of a pod that has left.
+        """Begin a scheduling attempt for the replacement of a pod that has left its node in the simulation.
 
-        Returns None if the operator would not place the pod. Raises `NotReady`. Against reservations,
-        ``priority`` counts instead of the pod's own.
+        It may get no ``is_excluded`` device. Against reservations, ``priority`` counts instead of the pod's
+        own. Returns None if the operator would not place the pod. Raises `NotReady`.
         """
         pod, reader = as_pending(mover.pod), self._placer.reader
         catch_up(self.state, list(reader.signatures(mover.claims)), pod.meta.namespace)

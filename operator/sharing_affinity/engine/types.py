@@ -156,10 +156,10 @@ Event = Applied | Gone
 
 @dataclass(frozen=True, slots=True)
 class Changes:
-    """The effect of an event.
+    """What an event has changed in the engine's state.
 
-    ``hints`` may help refused pods. ``pools`` have another lock state. ``slices`` are SharingAffinitySlices
-    whose status may have changed. ``problems`` are the refused objects.
+    ``hints`` requeue the refused pods that it may help. ``pools`` have another lock state. ``slices`` are
+    SharingAffinitySlices whose status may have changed. ``problems`` are the objects that were invalid.
     """
 
     hints: Hints = frozenset()
@@ -169,7 +169,7 @@ class Changes:
 
     @property
     def problem(self) -> BadObject | None:
-        """The first of the problems."""
+        """The first invalid object that the event has brought, or None."""
         return self.problems[0] if self.problems else None
 
     def __or__(self, other: Changes) -> Changes:
@@ -421,10 +421,10 @@ Decision = Placed | Unplaced | NotServed
 
 @dataclass(frozen=True, slots=True)
 class Decided:
-    """A decision about a pending pod. A placement is already assumed.
+    """The result of a pod's turn in the queue. A placement is already assumed.
 
-    ``pods`` are all pods with this answer, with their UIDs. ``unhinted`` is true if the pod was retried
-    periodically, without a queueing hint.
+    ``pods`` are the pods to report the decision to, with their UIDs. ``unhinted`` is true if the pod was
+    retried periodically, without a queueing hint.
     """
 
     pod: PodKey
@@ -439,11 +439,11 @@ class Decided:
 
 @dataclass(frozen=True, slots=True)
 class Deallocation:
-    """The next step to free an unused allocation, valid for this ``resource_version``.
+    """The next step to free the unused allocation of a claim, valid for this ``resource_version``.
 
-    The first step removes the reservation, the second the allocation. Neither is taken if one of ``pods``
-    (UID to name) has been bound meanwhile. With ``node``, the node of the allocation, there is one step: a
-    guard is the only consumer, and the devices go to a pod of higher priority.
+    The first step empties `reservedFor`, and the second removes the allocation. Neither is taken if one of
+    ``pods`` (UID to name) has been bound meanwhile. With ``node``, the node of the allocation, there is one
+    step: a guard is the only consumer, and the devices go to a pod of higher priority.
     """
 
     namespace: str
@@ -483,7 +483,10 @@ class FollowUp:
 
 @dataclass(frozen=True, slots=True)
 class StorePlan:
-    """Write a pod's plan into its condition, if the pod has this resourceVersion. None removes it."""
+    """A request to write a pod's preemption plan into its condition, if the pod has this resourceVersion.
+
+    A ``plan`` of None removes the stored one.
+    """
 
     pod: PodKey
     resource_version: str
@@ -498,7 +501,7 @@ class Victim(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Evict:
-    """Evict the victims of a pod, in this order."""
+    """A request to evict the ``victims`` of a waiting pod, in this order."""
 
     pod: PodKey
     victims: tuple[Victim, ...]

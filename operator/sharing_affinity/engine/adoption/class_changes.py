@@ -30,7 +30,11 @@ from sharing_affinity.engine.workloads.objects import Answers
 
 
 def changed(stored: Iterable[DeviceClass], proposed: Iterable[DeviceClass]) -> dict[str, DeviceClass]:
-    """Return the stored DeviceClasses, by name, whose proposed version would affect new claims."""
+    """Return the DeviceClasses whose ``proposed`` version would affect new claims.
+
+    The result has their ``stored`` versions, by name. Selectors, configs, the extended resource and unknown
+    fields are compared.
+    """
     new = {one.meta.name: _asks(one) for one in proposed}
     return {one.meta.name: one for one in stored if new.get(one.meta.name, _asks(one)) != _asks(one)}
 
@@ -63,9 +67,10 @@ def replay(
 
 
 def _undone(inventory: Inventory, before: Mapping[str, DeviceClass]) -> Inventory:
-    """Return the inventory with the DeviceClasses as they were before the change.
+    """Return the inventory with the DeviceClasses as they were ``before`` the change.
 
-    The classes keep their new label, so that the extended resources of the same pods are converted.
+    Each class keeps its new choice of whether to convert its extended resource to claims. So both simulations
+    convert the same pods.
     """
 
     def stored(view: object) -> object:

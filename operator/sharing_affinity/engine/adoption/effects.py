@@ -94,8 +94,8 @@ def of_finding(finding: Finding) -> Obstacle:
 def mixed_holders(odd: Collection[str], without_default: Collection[str]) -> Obstacle:
     """Return the problem and remedy for a device whose claims have different or unknown key values.
 
-    ``odd`` names the pods or claims that do not keep the device. ``without_default`` names the keys from pod
-    labels for which a pod has no value.
+    ``odd`` names the pods or claims whose values are unknown, or differ from those of the oldest running
+    holder. ``without_default`` names the keys from pod labels for which such a pod has no value.
     """
     remedy = f"correct or delete {some(sorted(odd))}, or let the holders end"
     if without_default:

@@ -35,7 +35,10 @@ _NO_SURGE: Final = Obstacle(
 
 
 class Apart(NamedTuple):
-    """The number of devices needed if pods with different values share none, and the pods left pending."""
+    """The result of simulating that pods with different key values share no device.
+
+    ``devices`` is the number of devices in use afterwards. ``waiting`` names the pods that found no place.
+    """
 
     devices: int
     waiting: list[str]
@@ -47,10 +50,11 @@ def unreplaceable(
     today: Collection[AffinityDriver],
     more: Callable[[], bool] = lambda: True,
 ) -> tuple[list[Effect], list[Effect]]:
-    """Find the pods whose replacement would be pending only because of the changed SharingAffinityDrivers.
+    """Find the running pods whose replacement would be pending with the drivers of ``inventory``.
 
-    Returns two lists. The second has lesser effects: a lock refuses the replacement already with the drivers
-    of ``today``, or only a surge pod would wait. Raises `OutOfTime` when ``more()`` is false.
+    ``today`` has the SharingAffinityDrivers before the change. Returns two lists. The first has the pods that
+    only the change blocks. The second has the pods that a lock blocks already today, and the Deployments
+    whose surge pod would newly wait. Raises `OutOfTime` when ``more()`` is false.
     """
     drivers = {driver.meta.name for driver in today}
     after = _Replacements(inventory, known, drivers, more)
@@ -91,9 +95,9 @@ def _with(inventory: Inventory, drivers: Iterable[AffinityDriver]) -> Inventory:
 
 
 class _Replacements(Replay):
-    """Simulates replacing running pods.
+    """Simulates replacing the running pods that use devices of some drivers, in the full cluster.
 
-    ``running`` has a replacement for each pod on the drivers' devices.
+    ``running`` has the pod that would be created in place of each such pod.
     """
 
     def __init__(
@@ -139,7 +143,10 @@ class _Replacements(Replay):
         return decision if isinstance(decision, Unplaced) else None
 
     def _devices_to_return_to(self, pod: Pod) -> list[DeviceId]:
-        """List the mixed devices of a running pod that its replacement may get."""
+        """List the mixed devices of a running pod that its replacement ``pod`` may join.
+
+        The replacement needs the same values as the running pod for the keys from pod labels.
+        """
         state, old = self._state, self._state.pods[pod.key]
         mixed = (one for one in state.devices_of(old) if state.ledger.occupancy(one).several)
         pools = {one: state.pools[one[:2]] for one in mixed}
@@ -160,9 +167,10 @@ class _Replacements(Replay):
         return Obstacle(f"{problem}: {reason}", reason.lasts(True).advice)
 
     def packed(self) -> Apart:
-        """Remove all pods from their devices, place their replacements, and return the devices used.
+        """Simulate that all running pods leave their devices, and that their replacements are placed.
 
-        The pods that are hardest to place come first. The simulation is not undone.
+        The pods that are hardest to place come first. Returns the number of devices then in use, and the pods
+        that found no place. The simulation is not undone.
         """
         state, waiting = self._state, []
         order, world = sorted(self.running, key=self._ease), WhatIf(state)
@@ -177,13 +185,19 @@ class _Replacements(Replay):
         return Apart(sum(device[0] in self._drivers for device in state.ledger.devices()), waiting)
 
     def _as_converted(self, pod: Pod) -> Pod:
-        """Return a replacement pod that has kube-scheduler's claim in place of its extended resources."""
+        """Return a replacement pod that asks for its devices by claims instead of extended resources.
+
+        The claims are those that kube-scheduler has made for the running pod.
+        """
         claims = (PodClaim(one.meta.name, one.meta.name, True) for one in self._old(pod))
         requests = {name: amount for name, amount in pod.requests.items() if name not in self._state.extended}
         return replace(pod, claims=tuple(claims), requests=requests)
 
     def _renamed(self, pod: Pod) -> Iterator[Entry]:
-        """Yield new claims for a pod. Pods that name one claim share its copy if their labels are equal."""
+        """Yield the claims of a replacement pod, with the pod's values of the key labels added to each name.
+
+        So pods that name one claim share it in the simulation only if these values are equal.
+        """
         values = [pod.labels.get(label) for label in self._state.pool_cache.key_labels]
         for entry, claim in self._entries(pod):
             yield entry, replace(claim, meta=replace(claim.meta, name=f"{claim.meta.name}/{values}"))

@@ -61,9 +61,10 @@ class Outlook:
 
 
 def controllers_to_read(pods: Iterable[Pod]) -> set[Ref]:
-    """Return the controllers whose next pod may have other claims than these pods.
+    """Return the controllers of those ``pods`` that have claims, except for Jobs and Deployments.
 
-    Jobs and the ReplicaSets of Deployments are left out, because their pods never differ.
+    They have to be read, because their next pod may have other claims. The pods of one Job, or of one
+    ReplicaSet of a Deployment, never differ.
     """
     lineages = filter(None, (lineage_of(pod) for pod in pods if pod.claims))
     return {one.controller for one in lineages if one.workload.kind not in ("Deployment", "Job")}
@@ -103,9 +104,9 @@ def known_objects(templates: Iterable[Claim], controllers: Answers | None) -> Wo
 
 
 class Replay:
-    """Simulates each workload once to find its problems.
+    """Simulates the pods, claims and templates of a cluster to find the problems that an adoption causes.
 
-    :mod:`class_changes` subclasses this for other checks.
+    Subclasses use it for other checks, such as a change of a DeviceClass.
     """
 
     def __init__(
@@ -202,9 +203,10 @@ class Replay:
                 yield Effect(kind, _named(pod), obstacle, source)
 
     def _entries(self, pod: Pod) -> list[Entry]:
-        """List the claims that a replacement of the pod would have.
+        """List the entries of a pod's `resourceClaims`, each with the claim that a replacement would get.
 
-        The list is empty if the claims exceed a size limit, which another check reports.
+        That is the claim from the entry's template, or else the existing claim. The list is empty if the
+        claims exceed a size limit, which another check reports.
         """
         entries = []
         for entry in pod.claims:
@@ -243,9 +245,10 @@ class Replay:
         return any(self._trial.reach(spec).adopted for spec in specs)
 
     def _alone(self, pod: Pod, entry: PodClaim, claim: Claim) -> tuple[Obstacle, ...]:
-        """Return the problems that a claim would have even if all devices were empty.
+        """Return the problems that one claim of a pod would have even if all devices were empty.
 
-        A problem names its claim. So claims with different names share a cached result only if that is empty.
+        Results are cached for equal claims and node constraints. A problem names its claim, so only claims
+        with the same name share a result with problems.
         """
         group = pod.group and (pod.meta.namespace, pod.group, entry.name)
         nodes = (repr(pod.node_selector), pod.node_affinity, pod.tolerations, pod.unsupported, group)
@@ -271,9 +274,10 @@ class Replay:
         return replace(request, first_available=adopted) if adopted else request
 
     def _of_requests(self, claim: Claim) -> Iterator[Obstacle]:
-        """Yield the problems of a claim's requests that the operator's allocation would not show.
+        """Yield the problems of a claim's requests for devices of the adopted drivers.
 
-        In these cases kube-scheduler or an admission policy acts before the operator.
+        A request may tolerate every taint, which an admission policy refuses. Or it may match devices of
+        other drivers too, which kube-scheduler would allocate first. A simulated allocation shows neither.
         """
         for request in claim.requests:
             specs = [spec for _, spec in request.alternatives()]
@@ -324,9 +328,10 @@ class Replay:
 
 
 def of_decision(decision: Decision, causes: Iterable[Cause]) -> Iterator[Obstacle]:
-    """Yield the problem and remedy if the decision leaves a pod pending.
+    """Yield the problem and its remedy, at most one, if a simulated decision leaves a pod pending.
 
-    Among the reasons of the nodes, the first that is listed in ``causes`` counts.
+    A problem of the claims or extractors that comes with the fence always counts. Otherwise the first of
+    ``causes`` counts for which a node was refused.
     """
     if isinstance(decision, Placed):
         return

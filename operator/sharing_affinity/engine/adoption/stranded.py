@@ -33,9 +33,11 @@ def stranded_workloads(
     earlier: Sequence[Effect],
     more: Callable[[], bool],
 ) -> list[Effect]:
-    """Return the obstacles of these workloads. ``outlook`` is the replay of the driver ``name``.
+    """Find the running workloads that would lose a replica if the driver ``name`` were adopted.
 
-    When ``more()`` is false, the search ends with the obstacles so far.
+    Returns one problem for each. ``outlook`` is the replay of that adoption, and ``earlier`` the result of
+    the previous check. The list is empty if the problems vanish when all drivers that wait for their fences
+    are adopted together. When ``more()`` is false, the search ends with the problems so far.
     """
 
     def stranded_by(drivers: Collection[str], replayed: Outlook) -> list[Effect]:
@@ -81,7 +83,10 @@ def _without_room(
 
 
 def _by_workload(inventory: Inventory, found: Iterable[Effect], earlier: Sequence[Effect]) -> list[Effect]:
-    """Name the workload in each effect on a running pod, and add the earlier ones that are restarting."""
+    """Turn the effects ``found`` on running pods into one effect for each of their workloads.
+
+    An effect of an ``earlier`` check is kept while its workload has unfinished pods, but no running one.
+    """
     running = (pod for pod in inventory.pods if pod.phase == "Running" and not pod.meta.deleting)
     workloads = {"/".join(pod.key): workload_of(pod) for pod in running}
     restarting = {workload_of(pod) for pod in inventory.pods if not pod.finished} - {*workloads.values()}

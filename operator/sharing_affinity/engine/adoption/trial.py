@@ -110,13 +110,12 @@ class Trial:
     def decide_copy(
         self, pod: Pod, entries: Sequence[Entry], *, keep: bool = False, whole: bool = False
     ) -> Decision:
-        """Simulate scheduling a copy of ``pod``, and return the decision.
+        """Simulate scheduling a copy of ``pod`` with the claims ``entries``, and return the decision.
 
-        Claims that the simulated cluster does not know are created.
-
-        The copy has the node constraints of the pod, and the labels that keys read. Only a ``whole``
-        copy also needs its resources and heeds other pods; none needs volumes. With ``keep``, a placement
-        takes its devices. With either, nodes that are down do not count.
+        The copy has the pod's node selector, node affinity and tolerations, the labels that keys read, and no
+        volumes. With ``whole``, it also has the pod's resource requests and its rules about other pods. With
+        ``keep``, a placed copy keeps its devices afterwards. Either flag removes the nodes that are down from
+        the simulated cluster.
         """
         if keep or whole:
             for node in sorted(self.state.down_nodes):

@@ -173,9 +173,10 @@ class Placer:
             self._state.debts.add(key[0], pod_claims.cost + debts.DEVICE * steps)
 
     def _keep_paused(self, key: PodKey, progress: Progress) -> None:
-        """Store a pod's paused searches, unless its namespace has `_PAUSED` of them already.
+        """Store the progress of a pod's paused device searches, so that its next turn can resume them.
 
-        The earlier pods keep their progress, so that they finish.
+        Nothing is stored if its namespace has too many paused pods already. The earlier pods keep their
+        progress, so that they finish.
         """
         self._paused = {one: kept for one, kept in self._paused.items() if one in self._state.pending}
         if sum(one[0] == key[0] for one in self._paused) < _PAUSED:
@@ -214,9 +215,10 @@ class Placer:
         return view
 
     def supposed(self, pod: Pod, claims: Sequence[Claim]) -> PodClaims | None:
-        """Read a pod's claims as if they were not allocated, to simulate placing the pod again.
+        """Split a pod's ``claims`` into the operator's and kube-scheduler's, as if they were unallocated.
 
-        Returns None if the operator would not place the pod. Raises `NotReady`.
+        The result is used to simulate placing the pod again. Returns None if the operator would not place the
+        pod. Raises `NotReady`.
         """
         state, own = self._state, {claim.key for claim in claims}
         bare = [replace(c, allocation=None, reserved_for=(), record=None, annotated=False) for c in claims]
@@ -288,7 +290,10 @@ class Placer:
         return replace(_author_error(pool, pod_claims.ours[alternative.claim], outcome), hints=may_help)
 
     def _works_elsewhere(self, pod_claims: PodClaims, failing: Alternative) -> bool:
-        """Check whether another pool that the pod can use has working extractors for the request."""
+        """Check whether a request whose extractors fail in one pool can use another pool where they do not.
+
+        The pool must be on a node that the pod can use. Other alternatives of the request count too.
+        """
         ways = next(ways for ways in pod_claims.alternatives if failing in ways)
         return any(
             isinstance(self.reader.outcome(pod_claims, pool, way.claim, way.name), Extracted | Unsatisfied)
@@ -426,9 +431,9 @@ class Placer:
         return Unplaced(Reason.NO_NODE, finding, hints=refusal.awaited(attempt))
 
     def _excluded(self, pod_claims: PodClaims, *, is_placed: bool = False) -> Excluded:
-        """Count the devices that a pod cannot use because of another lock or a missing affinity key.
+        """Count the matching devices that a pod cannot use because of another lock or a missing key value.
 
-        With `allocationPolicy: Spread`, other locks count only for a refused pod.
+        If the pod ``is_placed``, other locks do not count for drivers with `allocationPolicy: Spread`.
         """
         conflicts = no_keys = 0
         for way in pod_claims.holding():

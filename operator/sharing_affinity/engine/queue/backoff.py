@@ -11,18 +11,24 @@ Key = TypeVar("Key", bound=Hashable)
 
 
 def longer(before: Pause, first: float, doublings: int, now: float) -> Pause:
-    """Return the back-off after a further failure."""
+    """Return the back-off that follows ``before`` after a further failure at ``now``.
+
+    It lasts ``first`` seconds, doubled for each earlier failure, but at most ``doublings`` times.
+    """
     return Pause(before.failures + 1, float(now + first * 2 ** min(before.failures, doublings)))
 
 
 class Backoff(dict[Key, Pause]):
-    """The last back-off of each key."""
+    """Maps each key to its number of failures and the end of its back-off. An unknown key has none."""
 
     def __missing__(self, key: Key) -> Pause:
         return Pause(0, float("-inf"))
 
     def begin(self, key: Key, first: float, doublings: int, now: float) -> float:
-        """Note a failure, and return the end of its back-off."""
+        """Note a failure of ``key``, and return the end of its new back-off.
+
+        That lasts ``first`` seconds, doubled for each earlier failure, but at most ``doublings`` times.
+        """
         self[key] = longer(self[key], first, doublings, now)
         return self[key].until
 

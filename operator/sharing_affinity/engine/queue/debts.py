@@ -41,9 +41,9 @@ class Debts:
         return max(self._spent.get(namespace, 0) - ALLOWANCE, 0)
 
     def of_pods(self, namespace: str) -> int:
-        """Return the excess work of a namespace that counts for the order of pending pods.
+        """Return the debt (excess work) of a namespace that moves its pending pods back in the queue.
 
-        Short steps leave no such excess, however many they were.
+        The cost of one short decision is deducted. So short steps cause no such debt, however many they were.
         """
         return max(self._spent.get(namespace, 0) - ALLOWANCE - SHORT, 0)
 
@@ -64,7 +64,8 @@ class Debts:
     def charge(self, namespace: str, cost: int, *, is_free: bool = False) -> None:
         """Charge a namespace for one step of work, and reduce the charges of all other namespaces by as much.
 
-        The excess of a namespace is never more than its last step, because the others have waited no longer.
+        A step that ``is_free`` only reduces the others. The debt of a namespace is never more than its last
+        step, because the others have waited no longer.
         """
         own = min(self._spent.pop(namespace, 0), ALLOWANCE) + (0 if is_free else cost)
         if self._spent:

@@ -40,7 +40,7 @@ class Awaited(NamedTuple):
 
 
 class _OnlyKnown:
-    """Returns cached results only, and collects the missing evaluations."""
+    """A stand-in for the CEL evaluator that returns only cached results, and collects the missing ones."""
 
     def __init__(self, evaluator: CelEvaluator) -> None:
         self._evaluator = evaluator
@@ -86,7 +86,11 @@ class ExtractionQueue:
         labels: Labels = NO_LABELS,
         asker: str = "",
     ) -> Preferred | Awaited:
-        """Return the preferred keys of these configs, or a queued evaluation, as :meth:`outcome` does."""
+        """Return the preferred keys of these configs and pod labels.
+
+        If CEL results are missing, queue their evaluations and return one of them. ``asker`` is the namespace
+        of a pending pod.
+        """
         known = _OnlyKnown(self.evaluator)
         outcome = extract_preferred(extractors, configs, known, labels)
         return self._await(known, asker) if known.unknown else outcome

@@ -33,7 +33,7 @@ class Cleared:
 
 @dataclass(frozen=True, slots=True)
 class Exclusion:
-    """A node that a pod avoids until some time."""
+    """A node that a pod avoids ``until`` a time. ``times`` counts how often it was excluded for the pod."""
 
     node: str
     until: float
@@ -41,7 +41,7 @@ class Exclusion:
 
 
 class NodeBackoff:
-    """Deallocated claims by UID, and the excluded nodes of each pod."""
+    """Tracks the cool-downs of deallocated claims, and the nodes that each pod has to avoid for a while."""
 
     def __init__(self, options: Options) -> None:
         self._options = options
@@ -62,7 +62,10 @@ class NodeBackoff:
         self.cleared[claim_uid] = Cleared(node, now + self._options.cool_down, pods, version, gave_way_at=now)
 
     def pod_ended(self, claim_uid: str, pod_uid: str) -> None:
-        """End the cool-down of a claim if no other pod can be on the way to its node."""
+        """Remove an ended pod from the cool-down of a claim, and end the cool-down with its last pod.
+
+        No pod can then be bound to the claim's previous node.
+        """
         cleared = self.cleared.get(claim_uid)
         if cleared is None or pod_uid not in cleared.pods:
             return
@@ -73,7 +76,10 @@ class NodeBackoff:
             del self.cleared[claim_uid]
 
     def exclude(self, pod: Pod, node: str, now: float, *, briefly: bool = False) -> None:
-        """Exclude a node for a pod, longer each time."""
+        """Keep a pod off a node for a while. The time doubles with each repetition, up to a limit.
+
+        With ``briefly``, it starts from a much shorter time.
+        """
         mine = self._exclusions.setdefault((pod.key, pod.meta.uid), {})
         times = mine[node].times + 1 if node in mine else 1
         usual = self._options.exclusion

@@ -67,10 +67,10 @@ class Turn(NamedTuple):
 
 
 class Parking(NamedTuple):
-    """How long a refused pod waits: until an event gives one of ``hints``, or until ``retry_at``.
+    """A pod's refusal, and how long the pod waits: until an event gives one of ``hints``, or ``retry_at``.
 
-    Pods with equal ``likeness`` share the answer. Pods that are not ``patient`` wait for a certain event, and
-    are tried without a back-off.
+    Pods with equal ``likeness`` share the ``answer``. Pods that are not ``patient`` wait for an event that is
+    sure to come, and are then tried without a back-off.
     """
 
     likeness: Hashable
@@ -128,7 +128,10 @@ class _Group:
         return self.parking.answer is not None and self.parking.patient and not (self.advanced or self.yields)
 
     def has_news(self, now: float) -> bool:
-        """Check whether the group's changed refusal has to be reported to all its pods now (rule 7)."""
+        """Check whether the group's refusal has changed, and is due to be reported to all its pods.
+
+        If so, the refusal counts as reported. The pause until the next report doubles each time.
+        """
         answer = self.parking.answer
         text = (answer.reason, answer.message) if answer is not None else ("", "")
         if text == self.told or now < self.told_until:
@@ -194,7 +197,7 @@ class PendingPods:
         self.put(pod)
 
     def drop(self, key: PodKey) -> None:
-        """Remove a pod."""
+        """Remove a pod from the queue, with its last refusal."""
         self._backdated.pop(key, None)
         self._places.pop(key, None)
         self._new.pop(key, None)
@@ -319,8 +322,7 @@ class PendingPods:
         return max(self.held_until, until) if _awaits_evaluation(self.answer(key)) else self.held_until
 
     def standing(self, likeness: Hashable) -> Parking | None:
-        """Return the cached refusal of the pods with this ``likeness``, unless an event may have changed
-        it."""
+        """Return the cached refusal of the pods with this ``likeness``, or None if they are not parked."""
         group = self._groups.get(likeness)
         return group.parking if group is not None and group.stage is _Stage.PARKED else None
 
@@ -342,9 +344,10 @@ class PendingPods:
         return group.refused_at if group is not None and group.stage is not _Stage.PARKED else inf
 
     def steady(self, likeness: Hashable, answer: Unplaced | NotServed, now: float) -> Unplaced | NotServed:
-        """Return a new refusal with the free amounts of the previous refusal, if only these amounts differ.
+        """Return the refusal ``answer``, but with the free amounts of the previous one if only these differ.
 
-        This keeps the message of a pod from changing all the time (rule 7).
+        The previous refusal is that of the pods with this ``likeness``. This keeps their message from
+        changing all the time. The amounts are renewed every five minutes.
         """
         group = self._groups.get(likeness)
         last = group.parking.answer if group is not None and now < group.amounts_until else None
@@ -359,7 +362,7 @@ class PendingPods:
         return answer
 
     def park(self, key: PodKey, parking: Parking, now: float) -> tuple[PodKey, ...]:
-        """Let a pod that was tried wait for its queueing hints.
+        """Let a pod that was tried wait with its equal pods, until a queueing hint or its retry time.
 
         Returns the pods to report the result to: this pod, or all equal pods if the result has changed.
         """
@@ -398,7 +401,7 @@ class PendingPods:
         return group.parking.answer
 
     def placed(self, key: PodKey) -> None:
-        """Reset the back-off of a pod that has got its devices."""
+        """Reset the back-off of a pod, and of its equal pods, because it has got its devices."""
         if (group := self._group_of.get(key)) is not None:
             group.attempts = 0
 
@@ -409,9 +412,9 @@ class PendingPods:
             group.not_before += durations.MAX_POD_BACKOFF
 
     def advance(self, keys: Iterable[PodKey]) -> None:
-        """Requeue the youngest refused pod of ``keys``, ahead of the other requeued pods of its priority.
+        """Requeue the refused pod of ``keys`` that is last in queue order, without a back-off.
 
-        The pod keeps this advantage until its next decision (rule 11).
+        It goes ahead of the other requeued pods of its priority, until its next decision.
         """
         groups = ((key, self._group_of[key]) for key in keys if key in self._group_of)
         refused = [key for key, group in groups if group.may_advance]
@@ -429,8 +432,7 @@ class PendingPods:
         return found
 
     def refused(self) -> Iterator[tuple[Unplaced | NotServed, Collection[PodKey], bool]]:
-        """Yield for each group of equal pods its last refusal, its pods, and whether the refusal still
-        holds."""
+        """Yield for each group of equal pods its last refusal, its pods, and whether it is still parked."""
         for group in self._groups.values():
             if group.parking.answer is not None:
                 yield group.parking.answer, group.members.keys(), group.stage is _Stage.PARKED
@@ -449,7 +451,7 @@ class PendingPods:
         return chain(self._new, *evaluating)
 
     def undecided_since(self) -> str | None:
-        """Return the creationTimestamp of the oldest pod that is `unanswered`."""
+        """Return the creationTimestamp of the oldest pod that was not tried yet or waits for CEL, or None."""
         return min((self._places[key][1] for key in self.unanswered()), default=None)
 
     def happened(self, hints: Iterable[Hint]) -> None:

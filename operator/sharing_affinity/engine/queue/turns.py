@@ -21,7 +21,10 @@ class _Lane(Generic[Item]):
 
 
 class Turns(Generic[Name, Item]):
-    """A round-robin queue with one lane for each name. Each item has a weight in bytes."""
+    """A round-robin queue with one lane for each name.
+
+    Each item has a weight in bytes, and ``room`` limits their sum.
+    """
 
     def __init__(self, room: int) -> None:
         self._room = room

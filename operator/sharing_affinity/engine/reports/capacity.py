@@ -44,7 +44,7 @@ class Obstacle(StrEnum):
 
 
 class Use(StrEnum):
-    """The states into which a device's capacity is divided. Their amounts add up to the total."""
+    """The parts into which a device's capacity is divided. Their amounts add up to the total."""
 
     USED = "used"
     STRANDED = "stranded"
@@ -113,9 +113,10 @@ def tally(devices: Iterable[DeviceUse]) -> Tally:
 
 
 def reported_as(use: Use, *, is_consumed: bool) -> list[Use]:
-    """List the capacity states that reports add up under the name ``use``.
+    """List the capacity states that reports add up in the column ``use``.
 
-    Stranded capacity is reported as free unless it ``is_consumed``; see `DeviceUse.consumed`.
+    That is usually ``use`` alone. But stranded capacity is reported as free, unless some share of a device
+    consumes this capacity (``is_consumed``).
     """
     return [part for part in Use if (Use.FREE if part is Use.STRANDED and not is_consumed else part) is use]
 
@@ -140,9 +141,10 @@ def surplus(devices: int, capacities: Iterable[tuple[int, int]]) -> int:
 def device_uses(
     state: ClusterState, pools: Iterable[PoolId], *, ordinary: bool = False
 ) -> Iterator[DeviceUse]:
-    """Yield the devices of these affinity pools, including held devices that are no longer published.
+    """Yield the state and the used capacity of each device in these pools.
 
-    With ``ordinary``, other pools count too.
+    Held devices that are no longer published count too. Pools that kube-scheduler allocates from are skipped,
+    unless ``ordinary`` is true.
     """
     for pool_id in pools:
         pool = state.pools.get(pool_id)

@@ -59,10 +59,10 @@ def find(declared: Declarations, pools: Collection[Pool], named: Collection[str]
 
 
 def in_force(found: Iterable[FencedDriver], before: Collection[str]) -> list[FencedDriver]:
-    """Select the drivers that the admission policy has to enforce now.
+    """Select those of the drivers ``found`` that the admission policy has to enforce now.
 
-    A SharingAffinityDriver without its DeviceTaintRule fences nothing yet. But a driver that was enforced
-    ``before`` stays enforced if its rule is lost.
+    A SharingAffinityDriver without its DeviceTaintRule fences nothing yet, and is left out. But a driver that
+    was enforced ``before`` stays enforced if its rule is lost.
     """
     return [one for one in found if one.name in before or not isinstance(one.owners[0], AffinityDriver)]
 

@@ -135,7 +135,10 @@ def _as_held(state: ClusterState, pool: Pool, keys: Collection[str], hold: Hold)
 
 
 def _keeps_old_value(state: ClusterState, pool: Pool, hold: Hold) -> bool:
-    """Check whether a claim that no pod owns has another key value than one of its current pods."""
+    """Check whether a claim that no pod owns was allocated with another key value than one of its pods has.
+
+    Such a claim outlasts its pods, and so keeps that value.
+    """
     claim, held = state.claims.get((hold.namespace, hold.claim)), _held(state, pool, hold)
     if claim is None or claim.owner_pod:
         return False

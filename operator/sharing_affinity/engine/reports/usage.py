@@ -42,9 +42,10 @@ class Field(NamedTuple):
 
 @dataclass(slots=True)
 class Group:
-    """The use of one group. ``amounts`` are in billionths, by capacity name.
+    """The pods, devices and capacity that one group uses, such as a namespace in a usage report.
 
-    The totals are those of all devices with the group's attribute values, also the idle ones.
+    ``amounts`` are in billionths, by capacity name. The totals are those of all devices with the group's
+    attribute values, also the idle ones.
     """
 
     total_devices: int

@@ -145,7 +145,10 @@ def _decisive(answer: Unplaced | NotServed) -> Finding | None:
 
 
 def _of_node(verdict: NodeVerdict) -> Finding:
-    """Return the reason why a node refused a pod, and ignore drivers that have a suitable device there."""
+    """Return the reason why a node refused a pod.
+
+    If one driver has a suitable device there and another has none, the reason is about the other driver.
+    """
     served = {device.driver for device in verdict.devices if device.reason.cause is Cause.TOGETHER}
     if not served:
         return verdict.reason

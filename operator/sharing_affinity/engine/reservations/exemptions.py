@@ -107,7 +107,10 @@ class Exemptions:
                 yield device, Exemption(since, workloads, any(one.awaits_eviction for one in found))
 
     def awaits_replacement(self, exemption: Exemption) -> bool:
-        """Check whether a pod on an exempt device still lacks a replacement that is bound to a node."""
+        """Check whether the workloads on an exempt device still have pods to replace.
+
+        That is so while one of their pods there is not being deleted yet, or any of their pods has no node.
+        """
         pods = (pod for workload in exemption.workloads for pod in self._objects.pods_of(workload))
         return exemption.awaits_eviction or any(map(_is_unbound, pods))
 
@@ -120,7 +123,10 @@ class Exemptions:
     # --- events ---
 
     def follow_drivers(self, drivers: Collection[str]) -> None:
-        """Derive the exemptions of these drivers from now on, and of no others."""
+        """Track exemptions from the lock limit for these drivers from now on, and for no others.
+
+        All exemptions are computed again if the set of drivers has changed.
+        """
         if self.drivers != frozenset(drivers):
             self.drivers = frozenset(drivers)
             self._cordoned = {key: names for key in self._pools if (names := self._cordoned_in(key))}
@@ -196,7 +202,10 @@ class Exemptions:
     # --- the rules ---
 
     def _derive(self, claim: Claim, nodes: list[str]) -> dict[DeviceId, Exemption]:
-        """Find the exemptions of a claim, and add the nodes that they depend on to ``nodes``."""
+        """Return the devices on which a claim is exempt from the lock limit, each with its exemption.
+
+        Adds the names of the nodes that the result depends on to ``nodes``.
+        """
         if (allocation := claim.allocation) is None:
             return {}
         results = (one for one in allocation.results if one.driver in self.drivers and not one.admin)
@@ -242,9 +251,11 @@ def _is_unbound(pod: Pod) -> bool:
 
 
 def _counts_until(pod: Pod | None, node: Node | None, allocation: Allocation) -> float:
-    """Return the time until which a pod's claim counts for the lock limit.
+    """Return the time until which a pod's claim counts for the lock limit, given the state of its node.
 
-    ``pod`` is None for an unused claim.
+    That is infinity on a working node, and minus infinity on a cordoned one that the pod has to leave. On a
+    node that is down or deleted (None), a bound pod counts until the end of its grace period. ``pod`` is None
+    for an unused claim.
     """
     if node is not None and node.unschedulable:
         stays = pod is not None and any(one.tolerates(UNSCHEDULABLE_TAINT) for one in pod.tolerations)
@@ -259,7 +270,10 @@ def _counts_until(pod: Pod | None, node: Node | None, allocation: Allocation) ->
 
 
 def _came_after(allocation: Allocation, node: Node, keys: Collection[str]) -> bool:
-    """Check whether a node is known to have had one of these taints before an allocation was made."""
+    """Check whether an allocation was made after its node had got a taint with one of these ``keys``.
+
+    False if a time is unknown.
+    """
     allocated = parse_time(allocation.timestamp)
     added = (parse_time(taint.added) for taint in node.taints if taint.key in keys)
     return allocated is not None and any(time is not None and time < allocated for time in added)

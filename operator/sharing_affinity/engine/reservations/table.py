@@ -87,11 +87,17 @@ class Reservation:
         raise NotImplementedError
 
     def closes(self, view: PodView, device: DeviceId, keys: Collection[KeyMap]) -> bool:
-        """Check whether the pod of a view, which asks for ``keys``, may not use a device at all."""
+        """Check whether the reservation keeps the pod of ``view`` off a device entirely.
+
+        ``keys`` are the settings that the pod asks for.
+        """
         return False
 
     def shares(self, view: PodView, device: DeviceId) -> Sequence[Hold]:
-        """Return the reserved shares of a device. There are none if the view's pod outranks the owner."""
+        """Return the shares of a device that the reservation sets aside against the pod of ``view``.
+
+        There are none if that pod outranks the owner.
+        """
         return ()
 
     def awaits_job_of(self, pod: Pod, now: float) -> bool:
@@ -148,9 +154,10 @@ class Table:
         return self._nominate(reservation.pod, reservation.node) if reservation.node else frozenset()
 
     def dismiss_preemptor(self, reservation: Reservation) -> Hints:
-        """Detach the preemptor from a reservation.
+        """Detach the waiting pod from a reservation, which itself stays in the table.
 
-        Returns requeue hints for the room that it leaves on its node.
+        The pod no longer counts on the reservation's node. Returns the queueing hints for the room that it
+        leaves.
         """
         if (preemptor := reservation.pod) is None:
             return frozenset()

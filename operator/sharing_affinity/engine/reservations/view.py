@@ -92,7 +92,10 @@ class View:
     # --- devices ---
 
     def restrict(self, problem: Problem) -> Restriction:
-        """Return the devices and shares of one node that reservations keep from the pod."""
+        """Return the devices and shares that reservations keep from the pod, with the reasons.
+
+        ``problem`` is the input of the device search on one node.
+        """
         requests = [ways for claim in problem.requests for ways in claim]
         leaves = [leaf for ways in requests for leaf in ways if not leaf.spec.admin]
         keys = {found.keys for found in problem.keys.values() if isinstance(found, Extracted)}
@@ -121,7 +124,11 @@ class View:
         )
 
     def _needing_counters(self, one: Candidate, keys: Collection[KeyMap], wanted: int) -> Reservation | None:
-        """Find a reservation that would lack shared counters if the pod got ``wanted`` such devices."""
+        """Find a reservation whose unused device would lack shared counters if the pod got device ``one``.
+
+        The pod is assumed to take ``wanted`` such devices, with the settings ``keys``. Only devices that are
+        closed to the pod count.
+        """
         table, pool = self.table, one.pool
         rivals = table.on_counters_of(one.id) if one.entry.device.counters else []
         if table.awaits_victims(self.pod):  # its plan has overridden those of lower priority
@@ -181,7 +188,12 @@ class View:
         return self.table.by_namespace.get(self.pod.meta.namespace, ())
 
     def promised(self, driver: str) -> list[DeviceId]:
-        """List the reserved devices that count against the pod's lock limit."""
+        """List the reserved and exempt devices of a driver that count against this pod's lock limit.
+
+        These are the devices reserved for other pods of its namespace, and the exempt devices whose pods are
+        not replaced yet. For a workload that has to leave a device, those that are exempt or out of service
+        do not count.
+        """
         reserved = [device for device in self._promised if device[0] == driver]
         is_out = self.table.exemptions.is_out_of_service
         if reserved and self._is_displaced(driver):
@@ -190,7 +202,11 @@ class View:
         return reserved + self._to_be_left(driver)
 
     def _to_be_left(self, driver: str) -> list[DeviceId]:
-        """List the exempt devices that count against the pod, because other pods have yet to leave them."""
+        """List the devices that are exempt from the lock limit, but still count against this pod.
+
+        They count until their pods are replaced, so that the replacements get the freed part of the limit.
+        The list is empty if the pod's own workload has to leave a device.
+        """
         if self.pod.meta.namespace not in self.table.exemptions or self.pod.node_name:
             return []
         is_awaited = self.table.exemptions.awaits_replacement
@@ -202,7 +218,10 @@ class View:
         return {device: one for device, one in found if one.since <= self.now}
 
     def _is_displaced(self, driver: str) -> bool:
-        """Check whether the pod's workload has to leave a device, or cannot return to one."""
+        """Check whether a cordon or a lost node has put a device of the pod's workload out of service.
+
+        The device belongs to ``driver``. The workload is still on it, or has a reservation there.
+        """
         workload, is_out = workload_of(self.pod), self.table.exemptions.is_out_of_service
         return any(workload in one.workloads for one in self._exempt(driver).values()) or any(
             device[0] == driver and is_out(device) for device in self.own_devices()
@@ -237,6 +256,10 @@ class View:
         return self.table.headroom(driver, self.pod.meta.namespace, self._to_be_left(driver), now=self.now)
 
     def headroom(self, driver: str, planned: Iterable[Hashable] = ()) -> float:
-        """Count the clean devices that the pod may lock, beside ``planned`` ones. It can be negative."""
+        """Count the clean devices of a driver that the pod may still lock within its namespace's limit.
+
+        Devices that are reserved for other pods of the namespace count as used, and so do the ``planned``
+        ones. The result can be negative.
+        """
         promised = (*self.promised(driver), *planned)
         return self.table.headroom(driver, self.pod.meta.namespace, promised, now=self.now)

@@ -12,7 +12,10 @@ from sharing_affinity.engine.state.cluster_state import ClusterState
 
 
 class Acceptance(NamedTuple):
-    """The condition Accepted, the estimated cost, and the key that does not compile."""
+    """Whether a pool's extractors can be used, as the condition Accepted with its reason and message.
+
+    ``cost`` is their estimated CEL cost. ``broken`` is a key whose expression does not compile.
+    """
 
     accepted: bool
     reason: SliceReason

@@ -27,7 +27,7 @@ class Assumption:
     """Whether the write got no answer: the allocation may have been stored, and may still be."""
 
     def is_stored_in(self, claim: Claim) -> bool:
-        """Check whether the claim has this allocation with these keys."""
+        """Check whether an observed claim has this assumed allocation, with the same recorded keys."""
         stored = claim.record
         return stored is not None and (claim.allocation, stored.timestamp, stored.results) == (
             self.allocation,
@@ -63,7 +63,7 @@ class Assumptions:
         return assumption.record if assumption is not None and assumption.doubtful else None
 
     def awaits(self, write: ClaimWrite) -> bool:
-        """Check whether the claim is assumed because of this write, and not of a later one."""
+        """Check whether the claim of ``write`` is still assumed because of that write, and no later one."""
         assumption = self.assumed.get(write.uid)
         return assumption is not None and assumption.record is write.record
 

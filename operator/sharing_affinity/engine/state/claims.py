@@ -110,7 +110,7 @@ class ClaimTracker:
         return changes | Changes(given, self._pools.affinity_pools(d[:2] for d in touched))
 
     def _renew_pods_of(self, claim: Claim) -> None:
-        """Decide on the waiting pods of a claim again. A hint would reach only the first of equal pods."""
+        """Requeue each pending pod of a claim as untried. A hint would reach only the first of equal pods."""
         for key in self._pods.pods_of_claim.get(claim.key, ()):
             if key in self._pods.pending:
                 self._pods.pending.put(self._pods.pods[key])
@@ -190,9 +190,10 @@ class ClaimTracker:
         return Changes(self._pools.freed(touched), self._pools.affinity_pools(d[:2] for d in touched))
 
     def rederive_steps(self, step: int = 200) -> Iterator[Changes]:
-        """Derive all holders again from claims and assumptions, ``step`` claims at a time.
+        """Rebuild the holders of all devices from the claims and assumptions, ``step`` claims at a time.
 
-        Events may be observed between two steps. Decide only after the last step.
+        Yields the changes of each step. At the end, all refused pods are requeued. Events may be observed
+        between two steps. Decide only after the last step.
         """
         keys = {claim.meta.uid: key for key, claim in self._claims.items()}
         uids = iter(tuple(dict.fromkeys((*self._holders.ledger.claims(), *keys))))
@@ -240,7 +241,10 @@ class ClaimTracker:
         return Changes()
 
     def doubt(self, uid: str) -> Changes:
-        """Mark the assumed allocation of a claim as written without an answer. See :meth:`Engine.doubt`."""
+        """Mark the assumed allocation of a claim as written without an answer.
+
+        The claim keeps its devices until the outcome is known. Returns the queueing hint for its pods.
+        """
         assumption = self._assumptions.assumed.get(uid)
         if assumption is None:
             return Changes()
@@ -248,7 +252,10 @@ class ClaimTracker:
         return Changes(frozenset({hints.claim(*assumption.key)}))
 
     def release_assumption(self, uid: str, attempt: str = "") -> Changes:
-        """Drop an assumed allocation that was not stored. The write of ``attempt`` can no longer succeed."""
+        """Drop the assumed allocation of a claim, and return the changes for the devices that this frees.
+
+        ``attempt``, if given, is the id of a write that can no longer succeed.
+        """
         assumption = self._assumptions.assumed.pop(uid, None)
         if assumption is None:
             return Changes()

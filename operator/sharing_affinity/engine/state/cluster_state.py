@@ -249,7 +249,8 @@ class ClusterState:
     def guards_all(self, now: float) -> bool:
         """Check whether all new allocations need a guard, so that a pod of higher priority can take them.
 
-        Each guard costs kube-scheduler a write.
+        That is so if the cluster has PriorityClasses of its own, or while kube-scheduler is behind. Each
+        guard costs kube-scheduler a write.
         """
         return bool(self.surroundings.priority_classes) or self._pods.is_scheduler_behind(now)
 
@@ -333,12 +334,19 @@ class ClusterState:
             self.features.append(weakref.proxy(feature))
 
     def await_classes(self, classes: dict[str, Finding]) -> Changes:
-        """Let the pods of these DeviceClasses wait for the operator, although no device is published yet."""
+        """Set the DeviceClasses whose pods wait for the operator, although no device is published yet.
+
+        Each comes with the finding to report. Returns the queueing hints for the classes whose entry has
+        changed.
+        """
         changed, self.awaited_classes = self.awaited_classes.items() ^ classes.items(), classes
         return Changes(frozenset(hints.device_class(name) for name, _ in changed))
 
     def without_nodes(self) -> ClusterState:
-        """Make a separate state with the same DeviceClasses, drivers and driver-wide DeviceTaintRules."""
+        """Create a separate cluster state without nodes, slices, pods and claims, for simulations.
+
+        It has the same DeviceClasses, SharingAffinityDrivers and driver-wide DeviceTaintRules.
+        """
         other = ClusterState(replace(self.options, fence_settle=0.0), self.extractions, self.selectors)
         other.classes.update(self.classes)
         other.pool_cache.drivers.update(self.pool_cache.drivers)
@@ -361,7 +369,10 @@ class ClusterState:
         return self.take(str(kind), view, now)
 
     def take(self, kind: str, view: Any, now: float) -> Changes:
-        """Apply an object that is parsed already."""
+        """Apply an added or changed object that is parsed already.
+
+        The object is ignored if a newer version of it, or its deletion, is known.
+        """
         if self.versions.is_late(kind, view.meta):
             return Changes()
         return self.routes[kind].apply(view, now)
@@ -434,7 +445,7 @@ class ClusterState:
         return changes | self._follow_owners(now) if self._owners.outdated else changes
 
     def _owners_read(self, asked_at: float) -> None:
-        """Update pods after their controllers were read, and requeue the refused pods.
+        """Update the topmost controllers of pods after controllers were read, and requeue the refused pods.
 
         No preemption was planned for a pod while its workload was unknown.
         """
@@ -544,9 +555,9 @@ class ClusterState:
         return self._follow_labels(self._pools.remove_driver(name, now))
 
     def _follow_labels(self, changes: Changes) -> Changes:
-        """Requeue all pods if other pod labels have become affinity keys.
+        """Requeue all pods if the set of pod labels that affinity keys read has changed.
 
-        Pods that shared a refusal may differ in such a label.
+        Pods that shared a refusal may differ in such a label. Returns ``changes`` as it is.
         """
         if self.wishes.follow_labels(self.pool_cache.key_labels):
             self.pending.renew()

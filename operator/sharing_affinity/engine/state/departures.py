@@ -27,7 +27,10 @@ _WORKLOADS: Final = 1024
 
 
 def values_of(pod: Pod, pool: Pool) -> dict[str, str]:
-    """Return the values of a pod for the required keys that the driver does not see."""
+    """Return a pod's values for the required keys of a pool that do not come from claims.
+
+    These are the keys from pod labels, and the namespace with `shareWithin`.
+    """
     values = {one.name: one.value(pod.labels) for one in pool.extractors if isinstance(one, LabelExtractor)}
     if pool.by_namespace:
         values[NAMESPACE_KEY] = pod.meta.namespace
@@ -35,14 +38,17 @@ def values_of(pod: Pod, pool: Pool) -> dict[str, str]:
 
 
 class Departure(NamedTuple):
-    """A pod that has left a device, and one pod for each other value that it has shared the device with."""
+    """A pod that has left a mixed device.
+
+    ``neighbours`` has one pod for each other set of key values that was on the device with it.
+    """
 
     pod: Pod
     device: DeviceId
     neighbours: tuple[Pod, ...]
 
     def has_shared_with(self, other: Pod, pool: Pool) -> bool:
-        """Check whether the values of another pod were on the device when the pod left."""
+        """Check whether a pod with the same key values as ``other`` was on the device when this pod left."""
         values = values_of(other, pool)
         return any(values_of(one, pool) == values for one in self.neighbours)
 
@@ -57,7 +63,10 @@ class _Record:
 
 
 class Departures:
-    """The departures of all workloads. ``pods_of`` lists the unfinished pods of a workload."""
+    """Remembers the pods that have left a mixed device, so that their replacements may return to it.
+
+    ``pods_of`` lists the unfinished pods of a workload.
+    """
 
     def __init__(self, pods_of: Callable[[Ref], list[Pod]]) -> None:
         self._pods_of = pods_of
@@ -67,14 +76,17 @@ class Departures:
         return len(self._records)
 
     def of(self, workload: Ref | None) -> list[Departure]:
-        """List the departures of a workload that no new pod has followed yet."""
+        """List the pods of a workload that have left a mixed device, and have no bound replacement yet."""
         record = self._records.get(workload) if workload else None
         if record is None:
             return []
         return [one for one in record.departures.values() if one.pod.meta.uid not in record.replaced]
 
     def add(self, pod: Pod, device: DeviceId, pool: Pool, holders: Iterable[Pod], now: float) -> None:
-        """Note that a pod leaves a device, if other values are on it or have just left it."""
+        """Remember that a pod leaves a device, if it has shared the device with pods of other key values.
+
+        Such pods are among the current ``holders``, or have just left too.
+        """
         workload = workload_of(pod)
         if workload is None or pod.owner.startswith("Deployment/"):  # a moved pod is replaced already
             return
@@ -99,7 +111,11 @@ class Departures:
         return [one for workload in self._records for one in self.of(workload) if one.device == device]
 
     def follow(self, before: Pod | None, pod: Pod | None, devices: Iterable[DeviceId], now: float) -> None:
-        """Update the departures of a workload after one of its pods came, went, or got these devices."""
+        """Update a workload's record of pods that have left mixed devices, after one of its pods has changed.
+
+        A newly bound pod, which has ``devices``, counts as the replacement of one such pod. A bind or a
+        deletion extends the record. A new pod drops a record that has expired.
+        """
         either = pod or before
         workload = workload_of(either) if either else None
         if either is None or workload is None or (record := self._records.get(workload)) is None:
@@ -114,7 +130,11 @@ class Departures:
             self._note_replaced(workload, pod, set(devices))
 
     def _note_replaced(self, workload: Ref, pod: Pod, devices: set[DeviceId]) -> None:
-        """End the departure that a new pod follows. A StatefulSet keeps the name, a DaemonSet the node."""
+        """Mark one pod that has left a mixed device as replaced by the newly bound ``pod``.
+
+        The best match has left one of ``devices``, or else has the same name, or else the same node. A
+        StatefulSet keeps the name, and a DaemonSet the node.
+        """
 
         def unlikeness(one: Departure) -> tuple[bool, bool, bool]:
             return one.device not in devices, one.pod.key != pod.key, one.pod.node_name != pod.node_name

@@ -56,8 +56,10 @@ class Failures:
             del self._records[next(iter(self._records))]
 
     def may_have_ended(self, pod: Pod, devices: Sequence[DeviceId]) -> None:
-        """Queue a pod for a read of its final phase, if it vanished or lost its devices without being
-        deleted.
+        """Queue a pod for a read of its final phase, because it may have failed on these devices.
+
+        Call this when the pod has vanished or lost its devices. Only a bound pod that runs to completion
+        counts, and not if it is known to be finished or deleted.
         """
         if devices and pod.ends_by_itself and pod.node_name and not (pod.meta.deleting or pod.finished):
             self._unread[pod.meta.uid] = EndedPod(pod.key, pod.meta.uid, devices)

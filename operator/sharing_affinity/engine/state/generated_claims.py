@@ -18,7 +18,10 @@ from sharing_affinity.engine.types import PodKey
 
 
 class GeneratedClaims:
-    """Matches pods and claims in whatever order their watches show them."""
+    """Finds the claims that were generated from templates for a pod, before the pod's status names them.
+
+    Pods and claims may be observed in any order.
+    """
 
     def __init__(self, pods: Mapping[PodKey, Pod]) -> None:
         self._pods = pods
@@ -46,7 +49,10 @@ class GeneratedClaims:
         self._incomplete.pop(key, None)
 
     def follow(self, before: Claim | None, claim: Claim | None) -> list[Pod]:
-        """Note the change of a claim. Returns the pods that have to be `completed` again."""
+        """Note that a claim was added, changed or deleted, in case it was generated for a pod.
+
+        Returns its owner pods whose status still lacks the name of a claim. Pass them to `completed` again.
+        """
         if _origin(before) == _origin(claim):
             return []
         if before is not None and (owner := (before.meta.namespace, before.owner_pod)) in self._unnamed:

@@ -51,7 +51,10 @@ class LargePods:
             self.unbound.clear()
 
     def cluster_changed(self, *_: object) -> None:
-        """Note that a node or its devices have changed, so a pending pod may fit now, or no longer."""
+        """Mark the unbound pods with several devices for a new check of whether they can run.
+
+        Call this when a node or its devices have changed.
+        """
         self._changed |= self.unbound
 
     def ends(self, pod: PodKey, now: float) -> None:

@@ -43,7 +43,10 @@ class _Ends:
         return self._goes_on[workload]
 
     def _only_waits(self, workload: Ref) -> bool:
-        """Check that some pods of a workload were refused, and that all its other pods are available."""
+        """Check whether a workload's rollout cannot go on, because it only waits for its refused pods.
+
+        All its other pods must be ready and not terminating. False for a workload with minReadySeconds.
+        """
         objects = self._state.workload_objects
         others = [pod for pod in objects.pods_of(workload) if pod.meta.deleting or not pod.ready]
         are_refused = all(pod.told and not (pod.node_name or pod.meta.deleting) for pod in others)

@@ -30,7 +30,10 @@ class Members:
 
 
 class PodGroups:
-    """Applies the events of PodGroups. `PodTracker` reports the members."""
+    """Tracks the PodGroups, and which of their pods are schedulable or placed.
+
+    `PodTracker` reports the pods.
+    """
 
     def __init__(self) -> None:
         self._groups: dict[GroupKey, PodGroup] = {}

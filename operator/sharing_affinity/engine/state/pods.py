@@ -176,9 +176,9 @@ class PodTracker:
         return Changes(given | (_left(pod, freed) if freed else frozenset()))
 
     def _follow_tie(self, pod: Pod, before: _Tie, now: float, *, gone: bool = False) -> Hints:
-        """Update the state after a pod was bound, got another nomination, or ended.
+        """Update a pod's claims and back-offs after it was bound, got another nomination, or ended.
 
-        Returns the queueing hints for the pods that share its claims.
+        ``before`` has the pod's previous node. Returns the queueing hints for the pods that share its claims.
         """
         ended = gone or _tie(pod).ended
         if ended or pod.node_name:
@@ -213,9 +213,10 @@ class PodTracker:
             self.node_backoff.told[pod.key] = pod.meta.resource_version
 
     def inherit_refusals(self) -> None:
-        """Accept the stored refusals of pods whose claims were allocated before this process began.
+        """Mark waiting pods as refused by kube-scheduler, if their allocation is older than this process.
 
-        kube-scheduler does not write an equal refusal again, so a new process would wait for it in vain.
+        Only pods whose condition PodScheduled has such a refusal count. kube-scheduler does not write an
+        equal refusal again, so a new process would wait for it in vain.
         """
         for claim in (self._claims[key] for key in self.idle):
             since = parse_time(claim.allocation.timestamp) if claim.allocation else None
@@ -227,11 +228,10 @@ class PodTracker:
                     self.tried.setdefault(pod.key, True)  # its node may have been lost since
 
     def may_be_binding(self, pod: Pod) -> bool:
-        """Check whether kube-scheduler may have chosen the node of a waiting pod's allocation
-        (:mod:`revocable`).
+        """Check whether kube-scheduler may be binding a waiting pod to the node of its allocation.
 
-        Only a refusal rules that out. It has to be about the allocation, and about the node as it is now: the
-        pod may have been tried again before its node was lost.
+        A scheduling gate or a refusal rules that out. The refusal has to be about the allocation, and about
+        the node as it is now: the pod may have been tried again before its node was lost.
         """
         if pod.refusal is None or pod.refusal.unallocated or pod.nominated_node:
             return not pod.gates
@@ -241,7 +241,11 @@ class PodTracker:
         return (node := self._nodes.get(name)) is not None and static_reason(pod, node) is None
 
     def _waits(self, pod: Pod) -> bool:
-        """Check whether the operator may have to allocate a claim for the pod, or to say why it does not."""
+        """Check whether a pod belongs in the operator's queue.
+
+        That is an unbound pod with claims, or with an extended resource that a DeviceClass maps, or a bound
+        pod with an unallocated claim. Pods that have ended or have scheduling gates do not count.
+        """
         if pod.finished or pod.meta.deleting or pod.gates:
             return False
         if pod.node_name:
@@ -277,7 +281,10 @@ class PodTracker:
                 self._note_missing(self.pods[key], now)
 
     def _note_missing(self, pod: Pod, now: float) -> None:
-        """Note whether a pod with a node has an unallocated claim, or one that may be for another node."""
+        """Record whether a bound pod has an unallocated claim, or one that may be allocated for another node.
+
+        A pod with an unallocated claim is queued, so that it gets devices again.
+        """
         claims = filter(None, map(self._claims.get, self._claim_keys(pod)))
         allocations = list(map(self._assumptions.allocation_of, claims))
         if None in allocations:
@@ -403,9 +410,10 @@ class PodTracker:
         return frozenset().union(*left, *(self._note_member(pod) for pod in pods if pod.group))
 
     def pin(self, pod: Pod) -> str:
-        """Count a pod's resources on its node, or on the only node that it can get.
+        """Count a pod's resources on the node where it runs or is expected.
 
-        Returns the node that has more room as a result, or an empty string.
+        That is its own node, the node of its allocation, its nominated node, or the node of its plan, in this
+        order. Returns the node that has more room as a result, or an empty string.
         """
         self.wishes.pop(pod.key, None)
         placed = not pod.node_name and not pod.finished and self._is_coming(pod)
@@ -498,7 +506,10 @@ def _same_request(before: Pod, after: Pod) -> bool:
 
 
 class _Tie(NamedTuple):
-    """The node that a pod is on or nominated for, which other pods of its claims have to share."""
+    """A pod's node or nominated node, and whether the pod has ended or is bound.
+
+    Other pods that share its claims have to use that node.
+    """
 
     node: str = ""
     ended: bool = False
@@ -517,5 +528,5 @@ def _left(pod: Pod, node: str) -> Hints:
 
 
 def _moved(pod: Pod) -> Hints:
-    """Return the hints that a pod's move gives to pods with inter-pod affinity or topology spread."""
+    """Return the queueing hints for pods with inter-pod affinity or spread, after ``pod`` came or went."""
     return frozenset({hints.neighbours(pod.meta.namespace), hints.neighbours(hints.ANYWHERE)})

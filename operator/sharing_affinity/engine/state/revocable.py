@@ -44,7 +44,10 @@ class RevocableClaims:
         return bool(self._state.guarded or (self._state.assumed and self._state.guards_all(now)))
 
     def candidates(self, below: int) -> Iterable[tuple[Pod, Claim, str | None]]:
-        """Yield pods ``below`` a priority that may be unbound, each with an allocated claim and its node."""
+        """Yield the pods with a priority ``below`` this one whose claim has a guard or is only assumed.
+
+        Such a pod may have to give way. Each comes with the claim, and the node of its allocation.
+        """
         state = self._state
         for key in dict.fromkeys(chain(state.guarded, (one.key for one in state.assumed.values()))):
             users = state.pods_of_claim.get(key)
@@ -66,10 +69,11 @@ class RevocableClaims:
         return [self._cleared[claim.meta.uid] for claim in claims if claim.meta.uid in self._cleared]
 
     def review(self, now: float) -> None:
-        """Allow a deallocated claim on other nodes once kube-scheduler cannot be binding its pod any more.
+        """Update the cool-downs of the claims that were deallocated for a pod of higher priority.
 
-        Until then, extend the restriction to its previous node. Do so in short steps: a pod that expects a
-        long wait would evict running pods.
+        A cool-down ends once it has lasted its time and kube-scheduler has refused all pods of the claim. The
+        claim may then get another node. Otherwise it is extended, up to a limit. The extensions are short,
+        because a pod that expects a long wait would evict running pods.
         """
         state, length = self._state, self._state.options.cool_down
         for uid, cleared in list(self._cleared.items()):

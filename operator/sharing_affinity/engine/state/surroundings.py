@@ -29,16 +29,19 @@ T = TypeVar("T", Service, DisruptionBudget)
 
 
 class Selecting(Generic[T]):
-    """Objects that select pods of their namespace. They only rank nodes, so their changes give no hints."""
+    """An index of the Services or PodDisruptionBudgets by the pods that they select.
+
+    They only rank nodes, so their changes requeue no pod.
+    """
 
     def __init__(self) -> None:
         self._objects: dict[tuple[str, str], tuple[Selection, T]] = {}
         self._index: SelectionIndex[tuple[str, str]] = SelectionIndex()
 
     def of(self, pod: Pod) -> list[T]:
-        """Return the objects that select a pod, by name.
+        """Return the Services or PodDisruptionBudgets that select a pod, sorted by name.
 
-        For kube-scheduler, an empty selector selects none.
+        As in kube-scheduler, an empty selector selects no pod.
         """
         near = (self._objects[key][1] for key in sorted(self._index.near(pod)))
         return [found for found in near if found.selector.matches(pod.labels)]

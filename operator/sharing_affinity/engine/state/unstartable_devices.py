@@ -8,9 +8,9 @@ from sharing_affinity.engine.state.never_started import never_started
 
 
 def starts_no_pod(state: ClusterState, device: DeviceId, now: float) -> bool:
-    """Check that a holder of the device never started, and that no other holder has started.
+    """Check whether a device seems broken: a pod on it should have started but has not, and none there has.
 
-    Holders that are just starting count for neither side. Otherwise each new pod would clear the device.
+    Pods that are just starting count for neither side. Otherwise each new pod would clear the device.
     """
     found, grace = False, state.options.grace
     for hold in state.ledger.occupancy(device).holds:

@@ -13,8 +13,10 @@ from sharing_affinity.engine.types import PodKey
 
 @dataclass(frozen=True, eq=False)
 class Reach:
-    """A device request that is equal for pods which may use the same nodes, with one such pod as an
-    example."""
+    """A device request together with the nodes that its pod may use.
+
+    Pending pods with equal requests and node constraints share one object. ``pod`` is one of them.
+    """
 
     spec: RequestSpec
     pod: Pod
@@ -22,7 +24,7 @@ class Reach:
 
 @dataclass(frozen=True, eq=False)
 class Setting:
-    """Equal configs and pod labels in one namespace, which give equal affinity keys."""
+    """Stands for all claims of one namespace with equal configs and pod labels, and so with equal keys."""
 
     inputs: Hashable
     """The configs and labels."""
@@ -46,7 +48,7 @@ class Wishes(dict[PodKey, Wish]):
     """
 
     def __init__(self, find: Callable[[PodKey], tuple[Pod, Sequence[Claim]]]) -> None:
-        """``find`` gives a pod and its unallocated claims."""
+        """``find`` returns the pod with a given namespace and name, and its unallocated claims."""
         super().__init__()
         self._find = find
         self._key_labels: Sequence[str] = ()

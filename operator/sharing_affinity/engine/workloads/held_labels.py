@@ -15,7 +15,7 @@ from sharing_affinity.api.extractors import LabelExtractor
 
 
 class HeldLabel(NamedTuple):
-    """The value that a claim has for a key from a pod label. Empty: it has none."""
+    """The value that an allocated claim has for a key from a pod label. It is empty if there is none."""
 
     claim: str
     driver: str
@@ -23,12 +23,15 @@ class HeldLabel(NamedTuple):
     value: str
 
     def differs(self, labels: Mapping[str, str]) -> bool:
-        """Check whether a pod with these labels would get another value."""
+        """Check whether a pod with these labels would get another value for the key than the claim has."""
         return self.extractor.value(labels) != self.value
 
 
 def held_labels(claim: Claim, pools: Mapping[PoolId, Pool], of_pod: Mapping[str, str]) -> list[HeldLabel]:
-    """Return the keys from pod labels in the locks of a claim, whose pod has the labels ``of_pod``."""
+    """List the values that an allocated claim has for the required keys that come from pod labels.
+
+    ``of_pod`` are the labels of the claim's pod. They count where the allocation has stored none.
+    """
     if (allocation := claim.allocation) is None:
         return []
     held = (pools.get((one.driver, one.pool)) for one in allocation.results if not one.admin)

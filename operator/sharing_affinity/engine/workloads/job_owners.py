@@ -26,9 +26,9 @@ class JobOwner(NamedTuple):
 
 
 def job_of(pod: Pod) -> Ref | None:
-    """Return the Job that controls a pod, or None.
+    """Return the batch Job that controls a pod, or None.
 
-    A custom kind named Job has set `Pod.top`, and is skipped.
+    A custom resource whose kind is also named Job does not count. Its pods have `Pod.top` set.
     """
     return controller_of(pod) if pod.controller.startswith("Job/") and not pod.top else None
 

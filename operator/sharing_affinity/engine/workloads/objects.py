@@ -63,10 +63,10 @@ def parse(raw: Mapping[str, Any]) -> View:
 
 
 class WorkloadObjects:
-    """Caches the controllers and templates that were read, and indexes pods by workload.
+    """Caches the controllers and ResourceClaimTemplates that were read, and indexes pods by workload.
 
-    ``traced`` is called with the time of each read that may show which pods are of one workload, or can be
-    victims.
+    ``traced`` is a callback that gets the time of a read. It is called if the read may have shown which pods
+    belong to one workload, or which pods can be evicted.
     """
 
     def __init__(self, pods: Mapping[PodKey, Pod], traced: Callable[[float], None] = lambda _: None) -> None:
@@ -141,13 +141,18 @@ class WorkloadObjects:
             del self.rolling[workload.namespace]
 
     def controller(self, ref: Ref, since: float) -> tuple[Controller | None, bool]:
-        """Return a cached controller, and whether to wait for a read because none was made ``since`` a
-        time."""
+        """Return the cached controller ``ref`` or None, and whether the caller should wait for a read of it.
+
+        A read is requested unless the controller was read at or after the time ``since``.
+        """
         view = self.views.get(ref)
         return view if isinstance(view, Controller) else None, self.on_demand and self.ask(ref, since)
 
     def maker_of(self, pod: Pod) -> Controller | None:
-        """Return the controller of a pod, if it was read. In files, either of them may lack the UID."""
+        """Return the cached controller of a pod, or None if it was not read or has another UID.
+
+        Objects from files may lack the UID. Then the name is enough.
+        """
         view = self.views.get(ref) if (ref := controller_of(pod)) else None
         if not isinstance(view, Controller):
             return None
@@ -162,9 +167,10 @@ class WorkloadObjects:
         return is_known
 
     def _job(self, ref: Ref, since: float) -> tuple[Controller | None, bool]:
-        """Return a cached Job as `controller` does, but let a standby replica read the Job too.
+        """Return the cached Job ``ref`` or None, and whether the caller should wait for a read of it.
 
-        After a failover, a deleted Job could no longer be read.
+        A read is requested unless the Job was read at or after the time ``since``. A standby replica makes
+        that read too, because the Job may be deleted before a failover.
         """
         view, is_awaited = self.controller(ref, since)
         if is_awaited:
@@ -189,9 +195,10 @@ class WorkloadObjects:
         return next((self._pods[key] for key in self._owned.get(owner_uid, ())), None)
 
     def ask(self, ref: Ref, since: float) -> bool:
-        """Request a read of an object, unless it was read ``since`` a time.
+        """Request a read of a controller or template, unless it was read at or after the time ``since``.
 
-        Returns whether to wait for the read.
+        Returns whether the caller should wait for the read. A controller that is known only by its UID is
+        read once.
         """
         read = self._reads.get(ref)
         if ref.kind == BY_UID:
@@ -208,7 +215,7 @@ class WorkloadObjects:
         return ref.kind in (*KINDS, BY_UID) and not (self.on_demand or ref in self.views)
 
     def awaits_owners(self, pod: Pod) -> bool:
-        """Check whether a read may still change which pods are of this pod's workload."""
+        """Check whether a pending read of owners may still add other pods to this pod's workload."""
         return self.on_demand and self.owners.is_awaited(pod)
 
     def most_wanted(self, count: int) -> list[Ref]:
@@ -250,9 +257,10 @@ class WorkloadObjects:
 
 
 def needs_template(pod: Pod) -> bool:
-    """Check whether a pod with converted extended resources still needs their ResourceClaimTemplate.
+    """Check whether an unfinished pod still needs a ResourceClaimTemplate for its extended resources.
 
-    It does while it lacks its node or its claim. A copy of a running pod has only the node.
+    Admission has converted these resources to claims from such a template. The pod needs it until it has both
+    a node and the generated claim. A copy of a running pod has only the node.
     """
     for entry in pod.claims:
         if not (pod.node_name and entry.claim) and shape_of(entry.template):

@@ -86,7 +86,7 @@ class OpenMoves:
         return None
 
     def eviction_before(self, pod: Pod) -> Eviction | None:
-        """Find the eviction of the pod that a pending pod replaces."""
+        """Return the eviction for a move whose evicted pod is replaced by this pending ``pod``, or None."""
         eviction = self.evictions.get(pod.owner_uid)
         return eviction if eviction is not None and eviction.replacement == pod.meta.uid else None
 

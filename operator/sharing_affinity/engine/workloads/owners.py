@@ -48,7 +48,10 @@ class Owners:
         """The pods whose `top` has changed. The caller applies `with_top` to them."""
 
     def with_top(self, pod: Pod, now: float) -> Pod:
-        """Give a pod with claims its topmost controller, as far as that is known, before it is stored."""
+        """Return a pod with `Pod.top` set to its topmost controller, as far as that is known.
+
+        Requests reads of the owners that are missing. A pod of a Deployment is returned unchanged.
+        """
         if not pod.owner or TEMPLATE_HASH in pod.labels:
             return pod
         if now >= self._retry_at:
@@ -62,9 +65,10 @@ class Owners:
         return replace(pod, top=chain.top) if chain.top and chain.top != pod.top else pod
 
     def follow(self, before: Pod | None, pod: Pod | None) -> None:
-        """Update the chains of owners after a pod has changed.
+        """Update the chains of ownerReferences after a pod was added, changed or deleted.
 
-        The pod may leave its chain, or own other pods.
+        A new pod may be the owner that a chain waits for. A pod that is deleted or gets another owner leaves
+        its chain, and a chain without pods is dropped.
         """
         if before is None:
             if pod is not None and self._open:
@@ -77,7 +81,10 @@ class Owners:
                     self._close(self._chains.pop(key))
 
     def is_awaited(self, pod: Pod) -> bool:
-        """Check whether a read may still show that a pod and others of its namespace are of one workload."""
+        """Check whether a pending read of a ReplicaSet may still join this pod and others into one workload.
+
+        ReplicationControllers count too. Always false for a pod of a Deployment.
+        """
         if not self.wanted or not pod.owner.startswith("Replica") or TEMPLATE_HASH in pod.labels:
             return False
         return any(

@@ -178,7 +178,11 @@ class Workloads:
         return Stay.ENDING if current and len(replicas.live) == replicas.wanted else Stay.CHANGING
 
     def rollout(self, pod: Pod) -> Replicas | None:
-        """Return the pods of a pod's Deployment during a rollout, and the number that must stay available."""
+        """Return the pods of a pod's Deployment during a rollout, and the number that must stay available.
+
+        Returns None unless the live pods belong to several ReplicaSets. The number is 0 if the Deployment is
+        not known.
+        """
         if (workload := workload_of(pod)) is None or workload.kind not in VERSIONS:
             return None
         pods = self.objects.pods_of(workload)
@@ -200,7 +204,7 @@ class Workloads:
         return converting(self._classes.values())
 
     def _maker(self, pod: Pod) -> Controller | None:
-        """Return the controller that would replace a pod."""
+        """Return the controller that would replace a pod, or None if it is unknown or wants no replicas."""
         controller = self._controller(controller_of(pod))
         return self.objects.maker_of(pod) if controller is not None and controller.replicas else None
 
@@ -211,9 +215,9 @@ class Workloads:
     def relabelled(self, pod: Pod, later: int = 0) -> Pod:
         """Return a pod with the labels for affinity keys that its controller's next pod would have.
 
-        The pod is unchanged if its controller is not known.
-
-        A label that only the pod has may come from a webhook, or from a person. Nothing shows which.
+        With ``later``, they are those of the pod that a rollout creates so many steps later. The pod is
+        unchanged if its controller is not known. A key's label that only the pod has is dropped, because
+        nothing shows whether it comes from a webhook or from a person.
         """
         if (controller := self.objects.maker_of(pod)) is None:
             return pod
@@ -235,7 +239,7 @@ class Workloads:
         return successors.converted(pod, classes, held) if pod.scheduled else pod
 
     def _made_for(self, pod: Pod, controller: Controller) -> set[str]:
-        """Name the injected claims that are reserved for no other pod."""
+        """Name the claims that a webhook has added to a pod, and that are reserved for no other pod."""
         claims = (self._claims.get((pod.meta.namespace, name)) for name in controller.injected_claims(pod))
         return {
             one.meta.name for one in claims if one and {*without_guard(one.reserved_for)} <= {pod.meta.uid}
@@ -249,18 +253,19 @@ class Workloads:
         return next(map(self._claims.get, keys), None)
 
     def templates(self, namespace: str, name: str) -> list[Claim]:
-        """Return the claims that a ResourceClaimTemplate would generate.
+        """Return the claims that the ResourceClaimTemplate with this name would generate, at most two.
 
-        The first comes from the stored template, the second from the template that the operator would write.
+        One comes from the template in the cluster, if that is known. One follows if the name stands for an
+        extended resource, from the template that the operator would write for it.
         """
         stored = self._view(Ref(TEMPLATE, namespace, name))
         written = parse_templates(filter(None, [template_named(namespace, name, self.converting)]))
         return [stored, *written] if isinstance(stored, Claim) else written
 
     def replacement(self, pod: Pod) -> Pod | Stay:
-        """Return the pod that would replace a pod, if it would be alike and get equal claims.
+        """Return a pod in the form in which its move can be simulated, or the reason why it cannot be moved.
 
-        Otherwise, return the reason why the pod cannot be moved.
+        A pod can be moved only if its controller would now create an equal pod, with equal claims.
         """
         if pod.group or _GROUP_LABEL in pod.labels:
             return Stay.GROUP

@@ -125,8 +125,9 @@ def as_admitted(pod: Pod) -> Pod:
 def converted(pod: Pod, classes: Converting, held: Claim | None) -> Pod:
     """Return a pod whose extended resources are replaced with claims, as the admission policy would do.
 
-    ``held`` is the claim that kube-scheduler has made for these resources. The new entries name that claim,
-    because the replacement gives it up.
+    ``classes`` are the DeviceClasses that convert their resource. ``held`` is the claim that kube-scheduler
+    has made for these resources, if any. The new entries name that claim, so that a simulation frees its
+    devices.
     """
     specs = [request.exactly for request in held.requests if request.exactly] if held else []
     for name, device_class in classes.items():

@@ -84,7 +84,10 @@ class Headroom:
         return Headroom(self._state, self._pod_claims, self.limits, self._view, counts_all=True)
 
     def on(self, node: Node) -> Headroom:
-        """Return the headroom on a node. If the node is out of service, no device is exempt."""
+        """Return the headroom that applies if the pod locks devices on this node.
+
+        On a node that is cordoned or down, the devices that are usually exempt from the lock limit count too.
+        """
         has_exemptions = self._pod.meta.namespace in self._state.exemptions
         return self.without_exemptions() if has_exemptions and is_out_of_service(node) else self
 
@@ -113,7 +116,10 @@ class Headroom:
         return any(count > self.left(driver) for driver, count in clean.items())
 
     def keeps_reserve(self, driver: str, taken: int) -> bool:
-        """Check that the share --clean-reserve of the lock limit stays unused after ``taken`` more locks."""
+        """Check that the namespace's lock limit would still have a reserve after ``taken`` more locks.
+
+        The reserve is the fraction --clean-reserve of its limit for this driver.
+        """
         unused = self._state.reservations.headroom(driver, self._pod.meta.namespace, now=self._view.now)
         return unused - taken >= self.limits[driver] * self._state.options.clean_reserve
 
@@ -121,14 +127,17 @@ class Headroom:
 
     @property
     def wanted(self) -> float:
-        """Return the largest number of devices that the pod's requests can get."""
+        """The largest number of devices that the pod's requests can get together. Infinite for `All`."""
         return sum(
             max(inf if way.spec.mode == "All" else way.spec.count for way in ways)
             for ways in self._pod_claims.alternatives
         )
 
     def short(self) -> list[str]:
-        """List the drivers whose lock limit may block the pod, sorted by headroom, least first."""
+        """List the drivers of which the pod may want more devices than its lock limit still allows.
+
+        The driver with the least headroom comes first.
+        """
         return sorted((driver for driver in self.limits if self.left(driver) < self.wanted), key=self.left)
 
     def rules_out(self, problem: Problem) -> bool:
@@ -140,10 +149,11 @@ class Headroom:
         return Cause.LOCK_LIMIT(driver=driver, limit=limit, held=int(limit - self._unused(driver)))
 
     def blamed(self, verdict: NodeVerdict, *, fits_without: bool) -> NodeVerdict:
-        """Return a node's verdict with the lock limit as its reason, if the limit blocks the pod.
+        """Return a refused node's verdict with the lock limit as its reason, if the limit blocks the pod.
 
-        That is so if the pod ``fits_without`` the limit, or if the pod could not lock a device that becomes
-        unused. Otherwise the verdict is unchanged.
+        That is so if the pod ``fits_without`` the limit on a clean device. It is also so if the node was
+        refused for devices in use, and the limit would not let the pod lock them once they are clean.
+        Otherwise the verdict is unchanged.
         """
         for driver in self.short():
             own = [device for device in verdict.devices if device.driver == driver]

@@ -25,7 +25,11 @@ from sharing_affinity.engine.state.what_if import WhatIf
 
 
 def may_return(state: ClusterState, pod: Pod) -> bool:
-    """Check quickly whether there can be a device that a pod may get in spite of its lock."""
+    """Check quickly whether a pod may be able to join a mixed device although the lock differs.
+
+    That needs a key from a pod label, or `shareWithin`. Some device must also have several values, or a pod
+    of the same workload must have left such a device. Only False is certain.
+    """
     if not state.has_keys_from_pods():
         return False
     return state.ledger.has_several_values() or bool(state.departures.of(workload_of(pod)))
@@ -56,7 +60,11 @@ def _are_alike(state: ClusterState, device: DeviceId, pod: Pod, other: Pod) -> b
 
 
 def _was_mixed_alike(state: ClusterState, departure: Departure) -> bool:
-    """Check that a device has other values than a pod that has left it, but only those of its neighbours."""
+    """Check that a device which a pod has left is still mixed in the same way.
+
+    The device must have pods with other key values than the pod that left. All these values must have been
+    there with that pod.
+    """
     pool = state.pools[departure.device[:2]]
     own = values_of(departure.pod, pool)
     others = [pod for pod in state.pods_on(departure.device) if values_of(pod, pool) != own]

@@ -18,7 +18,7 @@ from sharing_affinity.engine.workloads.open_moves import Eviction
 
 
 class Steering(NamedTuple):
-    """The destinations that a pod tries first, in order.
+    """The nodes and devices that the replacement of a moved pod tries first, in order.
 
     ``is_binding``: the pod may go nowhere else. ``retry_at``: when to try again, even without an event.
     """

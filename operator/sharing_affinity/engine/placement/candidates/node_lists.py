@@ -20,7 +20,7 @@ _SHORT: Final = 8
 
 @dataclass(slots=True)
 class Fitting:
-    """The names of an index's nodes that may have enough device capacity for a request, sorted."""
+    """A lazy, sorted view of the names of those ``nodes`` that may have the ``wanted`` device capacity."""
 
     nodes: NodeRooms
     wanted: Wanted
@@ -31,7 +31,10 @@ class Fitting:
         return compress(names, map(self.nodes.has_room, names, repeat(self.wanted)))
 
     def few(self) -> list[str] | None:
-        """Return the nodes that may have enough capacity if they are few in a long list, or None."""
+        """Return the sorted names of the nodes that may have enough device capacity, if they are few.
+
+        Returns None if they are many, or the whole list is short. Reading the whole list is faster then.
+        """
         found = None if self._many or len(self.nodes) <= _SHORT else self.nodes.tightest(self.wanted)
         if found is not None and found[0] <= min(_FEW, len(self.nodes) // 2):
             return sorted(set(found[1]))
@@ -39,7 +42,10 @@ class Fitting:
         return None
 
     def from_position(self, start: int) -> Iterator[str]:
-        """Iterate over the node names from index ``start`` of the whole list, and wrap around once."""
+        """Iterate over the node names from index ``start`` of the whole list, and wrap around once.
+
+        Nodes without enough device capacity may be among them.
+        """
         names, few = self.nodes.names, self.few()
         return (
             rotated(names, start)
@@ -98,7 +104,10 @@ class Tier:
         return self.kept(chain.from_iterable(lists), avoided)
 
     def tightest(self, start: int) -> Iterator[str]:
-        """Iterate over node names, least free device capacity first. Filter the result with `kept`."""
+        """Iterate over the node names of each list, least free device capacity first.
+
+        Some may not be candidates, so filter the result with `kept`.
+        """
         if self.only is not None and len(self.only) <= _FEW:
             return iter(sorted(self.only))
         lists = (n.tightest(start) if isinstance(n, Fitting) else rotated(n, start) for n in self.lists)
@@ -107,7 +116,10 @@ class Tier:
     def among(
         self, members: Sequence[str], start: int, avoided: Iterable[Collection[str]] = ()
     ) -> Iterator[str]:
-        """Iterate like `names`, but only over the nodes that are also in the sorted list ``members``."""
+        """Iterate over the candidate nodes that are also in the sorted list ``members``.
+
+        Begins at index ``start``, wraps around once, and skips ``avoided`` nodes.
+        """
         if len(self) <= min(_FEW, len(members)):
             return (name for name in self.names(start, avoided) if _has(members, name))
         names = rotated(members, start)
@@ -117,7 +129,7 @@ class Tier:
         return self.kept(names, avoided)
 
     def kept(self, names: Iterable[str], avoided: Iterable[Collection[str]] = ()) -> Iterator[str]:
-        """Keep the node names that are in this tier, pass its sieve, and are not ``avoided``."""
+        """Filter ``names`` to the nodes of this set that may have enough devices and are not ``avoided``."""
         for others in filter(None, avoided):
             names = filterfalse(others.__contains__, names)
         if self.sieve is not None:
@@ -129,7 +141,7 @@ Names = Fitting | NodeRooms | Tier | Sequence[str]
 
 
 class Narrowed(Tier):
-    """The nodes of a tier that pass a further test."""
+    """A set of candidate nodes (`Tier`), restricted to the names for which a further test is true."""
 
     __slots__ = ("_passes",)
 

@@ -55,9 +55,9 @@ class Supply(NamedTuple):
     """Whether a lock limit applies to all devices of the request."""
 
     def narrowed(self, passes: Callable[[str], bool]) -> Supply:
-        """Return a copy without the ``packed`` nodes for which ``passes`` is false.
+        """Return a copy that keeps a node with a compatible lock only if ``passes`` is true for its name.
 
-        The sample draws from the packed nodes first, so only these are filtered.
+        The nodes with an unused device are not filtered, because the sample draws from the others first.
         """
         return self._replace(packed=Narrowed(self.packed, passes), liked=Narrowed(self.liked, passes))
 
@@ -84,9 +84,10 @@ class Choice(NamedTuple):
     sieve: Sieve | None = None
 
     def tiers(self, pack: bool) -> Iterator[tuple[str, bool]]:
-        """Yield each candidate node once, with whether it has a compatible lock.
+        """Yield the name of each candidate node once, with whether it has a compatible lock.
 
-        With ``pack``, these nodes come first. Otherwise the order is by name, and the flag is always false.
+        With ``pack``, the nodes with such a lock come first. Otherwise the order is by name, and the flag is
+        always false.
         """
         seen: set[str] = set()
         tiers = ((self.packed, True), (self.open, False)) if pack else ((self.packed + self.open, False),)
@@ -107,7 +108,10 @@ class Choice(NamedTuple):
 
 
 def choose(state: ClusterState, reader: ClaimReader, pod_claims: PodClaims, now: float = inf) -> Choice:
-    """Find the candidate nodes for a pod's claims. Without ``now``, lock limits may exclude fewer nodes."""
+    """Look up the candidate nodes for a pod's claims in the indexes. No node is filtered or ranked yet.
+
+    Without ``now``, lock limits may exclude fewer nodes.
+    """
     only, why = allowed_nodes(state, pod_claims.pod, pod_claims.allocated)
     requests = pod_claims.alternatives
     supplies = [[_supply(reader, pod_claims, way, only, now) for way in ways] for ways in requests]
@@ -196,7 +200,11 @@ def _supply(
 
 
 def _within_limits(state: ClusterState, namespace: str, supply: Supply, now: float) -> Supply:
-    """Leave out the nodes without a compatible lock, if the namespace may not lock enough devices."""
+    """Apply a namespace's lock limit to the candidate nodes of a request.
+
+    If the namespace may not lock as many devices as the request needs, only the nodes with a compatible lock
+    stay. Nothing changes if some matching devices have no limit.
+    """
     left = 0.0
     for matches in supply.way.matches:
         for driver, extractors in matches.sets:

@@ -33,7 +33,11 @@ _FEW: Final = 100
 
 @dataclass(frozen=True)
 class _Exclusion:
-    """Groups the nodes that exclude a pod, and all pods with the same rules."""
+    """A key that groups the nodes which are down, or which a pod's own rules exclude.
+
+    The rules are its node selector, node affinity, tolerations and required node features. Pods with the same
+    rules have equal keys, and share the cached group.
+    """
 
     selector: frozenset[tuple[str, str]]
     affinity: NodeSelector | None
@@ -47,14 +51,17 @@ class _Exclusion:
 
 @dataclass(frozen=True)
 class _Allocatable:
-    """Groups the nodes that have equal resources."""
+    """A key that groups the nodes with equal allocatable resources."""
 
     def group_of(self, node: Node) -> frozenset[tuple[str, int]]:
         return frozenset(node.allocatable.items())
 
 
 def keeps_clean(state: ClusterState, pod: Pod, spec: RequestSpec, where: NodeIndex, taken: int) -> bool:
-    """Check that the share --clean-reserve of a request's devices stays unused after ``taken`` more locks."""
+    """Check that enough of a request's devices would stay clean after ``taken`` more locks.
+
+    Enough is the fraction --clean-reserve of the matching devices that the pod could use.
+    """
     devices, clean = usable_devices(state, NodeFit(pod, state.population, {}), spec, where)
     return devices > 0 and (clean - taken) / devices >= state.options.clean_reserve
 
@@ -71,7 +78,10 @@ def usable_devices(state: ClusterState, fit: NodeFit, spec: RequestSpec, where: 
 
 
 def lent_devices(state: ClusterState, fit: NodeFit, where: NodeIndex) -> int:
-    """Count the devices of a request that are in use, but only by pods that can be moved away."""
+    """Count the matching devices that are in use, but only by pods that the operator can move away.
+
+    Nodes that the pod of ``fit`` could never use do not count.
+    """
     count, barred = 0, set(_excluding(state, fit))
     for feature in state.features:
         for pool, lent in feature.lent_devices().items():

@@ -106,7 +106,11 @@ class ClaimReader:
         self.state = state
 
     def open(self, key: PodKey) -> PodClaims | NotServed | Unplaced:
-        """Return the pod with its claims, or why there is nothing to decide. Raises :class:`NotReady`."""
+        """Look up a pending pod's claims, and split them into the operator's and kube-scheduler's.
+
+        Returns a decision instead if the pod needs nothing from the operator, has to wait, or cannot be
+        served. Raises :class:`NotReady`.
+        """
         state = self.state
         pod = state.pods.get(key)
         if pod is None or pod.finished or pod.meta.deleting:
@@ -172,9 +176,9 @@ class ClaimReader:
         return NotServed(Reason.NOT_OURS, finding or self.unfenced(open_claims) or Cause.ORDINARY_DEVICES())
 
     def sort(self, pod: Pod, claims: Sequence[Claim]) -> PodClaims | None:
-        """Split claims that are not in the cluster state into the operator's and kube-scheduler's.
+        """Split the given unallocated claims of a pod into the operator's and kube-scheduler's.
 
-        The claims must be unallocated. Returns None if they cannot be served. See also :meth:`open`.
+        The pod and the claims need not be in the cluster state. Returns None if the claims cannot be served.
         """
         if excess(pod, claims):
             return None
@@ -228,7 +232,11 @@ class ClaimReader:
         return None
 
     def unfenced(self, claims: Iterable[Claim]) -> Finding | None:
-        """Find a matching pool that kube-scheduler allocates from, although it has extractors."""
+        """Return a finding if these claims match a pool that should be the operator's, but lacks the fence.
+
+        kube-scheduler allocates from such a pool. The finding also says if the pool's SharingAffinityDriver
+        was not accepted.
+        """
         state = self.state
         found = (
             pool_id
@@ -251,7 +259,10 @@ class ClaimReader:
         return Cause.UNFENCED(driver=driver, pool=pool)
 
     def _unmatched(self, claims: Iterable[Claim]) -> Finding | None:
-        """Find a request that no device matches. Its driver may not have published any yet."""
+        """Return a finding for the first request of these claims that matches no device, or None.
+
+        Its DeviceClass may be missing, or its driver may have published no such device yet.
+        """
         for claim in claims:
             for request, ways in zip(claim.requests, self._alternatives(0, claim), strict=True):
                 if any(matches.affinity or matches.stock for way in ways for matches in way.matches):
@@ -264,7 +275,11 @@ class ClaimReader:
         return None
 
     def _absent(self, request: str, classes: Sequence[DeviceClass]) -> Finding | None:
-        """Return a finding if a driver of the operator may serve a request but publishes no device."""
+        """Return a finding if a request lacks devices because a driver with affinity pools publishes none.
+
+        The driver has withdrawn devices that are in use, or its slices are unusable, gone or empty. Only
+        drivers that may match one of ``classes`` count.
+        """
         state = self.state
         withdrawn = state.withdrawals.by_pool()
         drivers = {pool.driver for pool in state.pools.values() if pool.affinity}
@@ -295,7 +310,11 @@ class ClaimReader:
                         yield signature(device_class, spec)
 
     def _extended_problem(self, pod: Pod) -> Finding | None:
-        """Find an extended resource that only devices of affinity pools offer to the pod."""
+        """Return a finding if a pod requests an extended resource that only fenced devices could serve.
+
+        That is so if its DeviceClass matches no ordinary device, and no node that the pod may use has a
+        device plugin for it.
+        """
         state = self.state
         for name in sorted(state.extended.keys() & pod.requests.keys()):
             device_class = state.classes[state.extended[name]]
@@ -314,7 +333,11 @@ class ClaimReader:
         return not pod.node_name and state.groups.of(pod) is None and "PodGroup" not in state.storage.unseen
 
     def _unserved(self, pod_claims: PodClaims) -> Finding | None:
-        """Return the reason why the operator allocates no claims for this pod, or None if it does."""
+        """Return why the operator does not support a pod, or None if it does.
+
+        The pod may bypass the scheduler with `nodeName`, use a claim of its PodGroup, or have an unknown
+        field.
+        """
         pod = pod_claims.pod
         if pod.node_name and not pod.scheduled:
             return Cause.NODE_NAME()
@@ -394,9 +417,10 @@ class ClaimReader:
         return any(labels_to_store(pod, pools).values())
 
     def _native(self, claim: Claim, alternatives: Alternatives, fenced: Sequence[str]) -> list[str]:
-        """List the ``fenced`` requests that match only pools whose fence is simulated by a command.
+        """List those of the ``fenced`` requests whose affinity pools are all fenced only in a simulation.
 
-        In the real cluster, kube-scheduler still allocates from these pools.
+        A command has assumed their fence. In the real cluster, kube-scheduler still allocates from these
+        pools.
         """
         rules = self.state.pool_cache.rules
         return [
@@ -425,14 +449,21 @@ class ClaimReader:
     def keyed(
         self, pod_claims: PodClaims, way: Alternative
     ) -> Iterator[tuple[Matches, Pool, Extraction | Withheld | Finding]]:
-        """Yield a request's affinity keys for each distinct set of extractors, with one pool of that set."""
+        """Yield a request's affinity keys once for each distinct set of extractors among its matching pools.
+
+        Each item has the request's matching devices, one pool with these extractors, and the keys or why
+        there are none.
+        """
         for matches in way.matches:
             for pools in matches.sets.values():
                 pool = self.state.pools[next(iter(pools))]
                 yield matches, pool, self.keys_of(pod_claims, pool, way.claim, way.name)
 
     def outcome(self, pod_claims: PodClaims, pool: Pool, index: int, name: str) -> Extraction | Awaited:
-        """Extract the affinity keys of a request for a pool. Returns :class:`Awaited` while CEL is queued."""
+        """Extract the affinity keys that request ``name`` of claim ``pod_claims.ours[index]`` has in a pool.
+
+        Results are cached in ``pod_claims``. Returns :class:`Awaited` while a CEL evaluation is queued.
+        """
         key = (pool.driver, id(pool.extractors), index, name)
         found = pod_claims.keys.get(key)
         if found is not None:
@@ -498,10 +529,11 @@ class ClaimReader:
     def keys_of(
         self, pod_claims: PodClaims, pool: Pool, index: int, name: str
     ) -> Extraction | Withheld | Finding:
-        """Return the affinity keys of a request for a pool, in the form that the device search needs.
+        """Return the affinity keys that request ``name`` of claim ``pod_claims.ours[index]`` has in a pool.
 
-        Unlike in :meth:`outcome`, keys that are not extracted yet count as missing. A `Finding` means that
-        the pool does not accept a value.
+        The result is input for the device search. Keys that are not extracted yet count as missing. A
+        `Finding` means that the pool does not accept a value. `Withheld` means that the extraction has
+        failed, and that the pool is to be skipped.
         """
         outcome = self.outcome(pod_claims, pool, index, name)
         if self.state.options.withhold_failing and isinstance(outcome, SliceError | ClaimError):
@@ -611,7 +643,10 @@ def _mixed(claim: Claim, alternatives: Alternatives, fenced: list[str], stock: l
 
 
 def _unsupported(typo: Variant, field: str, **named: str) -> Finding:
-    """Return the finding for an unknown field. If it resembles a known field, report a ``typo``."""
+    """Return the finding for an unknown field of a pod, claim or DeviceClass.
+
+    If the field resembles a known one, the finding is the variant ``typo``, which suggests that field.
+    """
     if name := meant(field):
         return typo(**named, field=field, meant=name)
     return typo.cause(**named, field=field)
@@ -623,7 +658,10 @@ def _is_in_stock(alternatives: Alternatives) -> bool:
 
 
 def _is_behind_fence(ways: Sequence[Alternative]) -> bool:
-    """Check that a request matches devices, but the operator's taint hides them all from schedulers."""
+    """Check that only the operator can serve a request with these alternatives.
+
+    The request matches devices of affinity pools, but no ordinary device, and does not tolerate the fence.
+    """
     fenced = [way for way in ways if any(matches.affinity for matches in way.matches)]
     tolerant = any(toleration.tolerates(FENCE) for way in fenced for toleration in way.spec.tolerations)
     return bool(fenced) and not tolerant and not _is_in_stock((tuple(ways),))
@@ -639,7 +677,10 @@ def _newer_class(alternatives: Alternatives) -> DeviceClass | None:
 
 
 def _unknown_class(alternatives: Alternatives) -> str:
-    """Return the name of a missing DeviceClass for which a request has no alternative, or an empty string."""
+    """Return the name of a missing DeviceClass, if all alternatives of some request lack their class.
+
+    Otherwise return an empty string.
+    """
     for ways in alternatives:
         if all(alternative.device_class is None for alternative in ways):
             return ways[0].spec.device_class

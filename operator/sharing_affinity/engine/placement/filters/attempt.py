@@ -79,7 +79,10 @@ class Attempt(NodeFit):
         """By node, the devices that kube-scheduler would allocate for the pod's other claims."""
 
     def again(self, population: Population | None = None) -> Attempt:
-        """Begin a new attempt for the pod, in the state as it is now."""
+        """Begin a new attempt for the same pod, with the same restrictions, in the current cluster state.
+
+        ``population`` replaces the nodes and pods that the filters see.
+        """
         return self._with(self.view, self.is_excluded, population)
 
     def excluding(self, is_excluded: IsExcluded) -> Attempt:
@@ -133,7 +136,10 @@ class Attempt(NodeFit):
         return min((time for time in times if time > self.now), default=None)
 
     def fits(self, node: Node) -> bool:
-        """Run kube-scheduler's filters for the pod on a node, without devices. Record why they fail."""
+        """Check whether a node passes kube-scheduler's filters for the pod, and no back-off excludes it.
+
+        Devices are not searched. The reason of a failure is recorded in ``verdicts``.
+        """
         self.pod_claims.cost += self._comparisons
         reason = self.fixed(node) or (self._backoff_reason(node) if self._has_history else None)
         if reason is None:
@@ -157,7 +163,11 @@ class Attempt(NodeFit):
         return not search or all(self.search_budget.search(problem, Ledger()) for problem in (ours, others))
 
     def _backoff_reason(self, node: Node) -> Finding | None:
-        """Return why the pod temporarily cannot use a node, such as a cool-down, or None."""
+        """Return why earlier events keep the pod off a node, or None.
+
+        A claim may be in its cool-down on another node, or be tied to another node by a pod that shares it.
+        Or kube-scheduler has recently refused the pod on this node. Notes when to try again.
+        """
         state, pod = self.state, self.pod
         for claim in self.pod_claims.ours:
             cleared = state.node_backoff.cleared.get(claim.meta.uid)
@@ -192,8 +202,9 @@ class Attempt(NodeFit):
     ) -> Solution | None:
         """Find devices on a node, for the operator's claims and for kube-scheduler's. Raises `Abort`.
 
-        Returns None, and records the reason, if the node has too few. With ``idle`` and ``further`` (see
-        `Problem`), the search takes the least used devices.
+        Reservations and lock limits are respected. Returns None, and records the reason, if the node has too
+        few devices. With ``idle``, the search takes the least used devices. ``idle`` says how many claims an
+        idle device counts as for each request, and ``further`` adds to the claims of single devices.
         """
         state, before = self.state, self.search_budget.tried
         try:

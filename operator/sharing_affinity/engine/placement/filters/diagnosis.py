@@ -141,7 +141,10 @@ def _reason(
 
 
 def _may_be_set(problem: Problem, candidate: Candidate, extraction: Extracted) -> bool:
-    """Check whether a claim of the pod may lock a device of the candidate's pool to these keys."""
+    """Check whether another claim of the pod could set the lock that a NeverSetLock claim needs.
+
+    Such a claim may set locks, and has the keys ``extraction`` in the pool of ``candidate``.
+    """
     return any(
         keys == extraction and pool == candidate.pool.id and not problem.claims[claim].only_joins
         for (pool, claim, _), keys in problem.keys.items()

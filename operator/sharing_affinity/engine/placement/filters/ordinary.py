@@ -99,7 +99,10 @@ def _coming(state: ClusterState, node: Node | None) -> Iterator[tuple[tuple[Clai
 
 
 def _has_claim(state: ClusterState, pod: Pod, node: Node) -> bool:
-    """Check whether the claim for a pod's extended resources is allocated. Its spec does not name it."""
+    """Check whether kube-scheduler has allocated a claim for a pod's extended resources on a node.
+
+    The pod's spec does not name that claim, so it is found by its owner.
+    """
     uids = (uid for here in state.pool_cache.node_pools(node) for uid in state.ledger.claims_in(here.pool.id))
     keys = {(hold.namespace, hold.claim) for uid in uids for _, hold in state.ledger.holds_of(uid)}
     unnamed = filter(None, map(state.claims.get, keys - state.pods_of_claim.keys()))

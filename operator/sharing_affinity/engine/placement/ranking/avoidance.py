@@ -33,7 +33,10 @@ _TRIES: Final = 3
 
 
 def is_to_avoid(attempt: Attempt, solution: Solution) -> bool:
-    """Check whether a result has a device where no pod starts, or the namespace's pods keep failing."""
+    """Check whether the result of a device search has a device that the pod should avoid.
+
+    That is a device on which no pod starts, or on which the pods of its namespace keep failing.
+    """
     for results in solution.results:
         for chosen in results:
             if not chosen.leaf.spec.admin and _is_faulty(attempt, chosen.candidate.id):
@@ -49,7 +52,10 @@ def _is_faulty(attempt: Attempt, device: DeviceId) -> bool:
 
 
 class Avoidance:
-    """Repeats a placement without the devices on which pods fail, because ``first`` has such a device."""
+    """Helps to repeat a pod's placement without the devices on which pods fail or never start.
+
+    ``first`` is the first placement, which has such a device.
+    """
 
     def __init__(self, attempt: Attempt, first: Winner) -> None:
         self._state, self._first = attempt.state, first
@@ -82,9 +88,10 @@ class Avoidance:
         return False
 
     def accept(self, winner: Winner) -> Winner | None:
-        """Return the result of the second attempt, or None if the pod's setting is probably at fault.
+        """Return ``winner``, the placement that avoids the failing devices, or None if it must not be used.
 
-        A setting that fails on several devices must not lock devices of the reserve (--clean-reserve).
+        It must not if the pod's setting fails on all of its several devices, and a further lock would cut
+        into the reserve of clean devices (--clean-reserve). The setting is then probably at fault.
         """
         state = self._state
         suspected = map(self._is_suspected, packing.newly_locked(state, winner.solution))

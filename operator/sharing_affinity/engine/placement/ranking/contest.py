@@ -240,9 +240,10 @@ class Contest:
         return self._best([entry for entry in entries if not entry.crowds])
 
     def _best(self, entries: Sequence[_Entry], key: Callable[[_Entry], Any] = _RANK) -> _Entry | None:
-        """Run the DRA allocator for the best-ranked node, until a node is still best with its real devices.
+        """Return the best of these nodes by ``key``, after a device search has confirmed its estimated rank.
 
-        ``key`` sorts the nodes. Returns None if a result changes the scores, so that all nodes need new ones.
+        If the real devices rank worse, the next best node is searched. Returns None if a search changes the
+        scores or rules out a node, so that all nodes need new scores.
         """
         while True:
             order = sorted(entries, key=key)
@@ -263,7 +264,11 @@ class Contest:
                 entries = self._promising(entries)
 
     def _promising(self, entries: Sequence[_Entry]) -> list[_Entry]:
-        """Keep the nodes that were searched, and the nodes that may match the pod's preferred keys better."""
+        """Drop the nodes that are not worth a device search, after many estimates were too optimistic.
+
+        A node stays if it was searched already, or may match the pod's preferred keys better than those that
+        were.
+        """
         searched = max(entry.agreement for entry in entries if entry.solution is not None)
         needs_clean = searched < 0 and self._attempt.spare
         return [
@@ -275,9 +280,9 @@ class Contest:
         ]
 
     def _confirm(self, order: Sequence[_Entry]) -> _Entry | None:
-        """Run the DRA allocator for the best node in ``order``, and return it if its scores were right.
+        """Search the devices of the first node in ``order``, and return the node if its scores were right.
 
-        Otherwise return None. The next call then checks twice as many nodes, which limits the rounds of
+        Otherwise return None. The next call then searches twice as many nodes, which limits the rounds of
         scoring.
         """
         if order[0].solution is not None:
@@ -340,9 +345,10 @@ class Contest:
         return entry.choices == estimated
 
     def _with_warm(self, entries: list[_Entry], warmth: Warmth) -> list[_Entry]:
-        """Add nodes to the sampled ones, if an unused device there still has the pod's setting loaded.
+        """Add nodes to the sample of a large cluster, if an unused device there has the pod's setting loaded.
 
-        Also add nodes where the pod would replace a setting that is rarely needed.
+        Also add nodes where the pod would replace a setting that is rarely needed. Nothing is added if the
+        pod would lock no device on any sampled node.
         """
         scorer, state, pod = self._scorer, self._attempt.state, self._attempt.pod
         if len(state.nodes) <= ALL_NODES or state.node_backoff.of(pod) or not any(e.locks for e in entries):

@@ -61,7 +61,10 @@ class Demand:
         return found
 
     def rival(self, node: Node, solution: Solution) -> Pod | None:
-        """Return an example of the pending pods that would lack a device after this allocation, or None."""
+        """Return a pending pod that would lack a clean device if the current pod got ``solution``.
+
+        Returns None if enough clean devices would be left.
+        """
         lacking = self._lacking(node, solution)
         return lacking[0].pod if lacking else None
 
@@ -89,7 +92,10 @@ class Demand:
         return None
 
     def devices(self, like: Candidate) -> int:
-        """Count the devices of a driver that the pending pods need, if all had the size of ``like``."""
+        """Estimate how many clean devices of one driver the other pending pods need.
+
+        The device ``like`` gives the driver, and the size that all devices are assumed to have.
+        """
         index, classes = self._state.device_index, self._state.classes
         return sum(
             max(self._needed(reach, settings, like), len(settings))
@@ -102,7 +108,7 @@ class Demand:
         return shares and sum(-(-pods // shares) for pods in settings.values()) * max(reach.spec.count, 1)
 
     def _matching(self, spec: RequestSpec, device: Candidate, own: Matches) -> Matches | None:
-        """Return all matches of a pending request if ``device`` is among them, and else None.
+        """Return the devices that a pending pod's request ``spec`` matches, or None if ``device`` is not one.
 
         Selectors that are not evaluated yet are assumed to match ``own``, the devices of the pod that is
         being placed.
@@ -137,9 +143,10 @@ class Demand:
 
 
 class IdleDemand(Demand):
-    """Counts the idle devices needed by pending ``pods`` that cannot share with the pod of ``attempt``.
+    """Counts the idle devices that pending ``pods`` need, while a pod that spreads is placed.
 
-    These are pods with other keys than the request of ``chosen``, and pods that request other amounts.
+    ``chosen`` is a device that this pod would get. Only the pods that could not share it count: those with
+    other keys, and those that request other amounts.
     """
 
     def __init__(self, attempt: Attempt, pods: Collection[PodKey], chosen: Chosen) -> None:
@@ -166,9 +173,10 @@ class IdleDemand(Demand):
         return [one for device, one in chosen.items() if not self._state.ledger.occupancy(device).holds]
 
     def needed_devices(self, node: Node, solution: Solution) -> Callable[[DeviceId], bool]:
-        """Return a predicate for the idle devices that a pending pod needs after this allocation.
+        """Return a test for the idle devices that should be left to a pending pod.
 
-        That pod is the result of `rival`.
+        That pod is one that would lack a device if the current pod got ``solution`` on ``node``. The test is
+        true for the idle devices that it could use, and always false if there is no such pod.
         """
         state, lacking = self._state, self._lacking(node, solution)
 

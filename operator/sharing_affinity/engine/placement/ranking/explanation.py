@@ -78,7 +78,11 @@ def _looks_better(rank: Rank, score: NodeScore, winning: Rank, winner: NodeScore
 
 
 def _reason_before_rank(attempt: Attempt, own: str, rival: str, *, is_outranked: bool) -> str:
-    """Name the rule that chose node ``own`` over ``rival`` regardless of their scores, if there is one."""
+    """Say why node ``own`` was chosen over node ``rival``, if their ranks did not decide.
+
+    Examples are a node that is down, a nomination, or a lock limit. ``is_outranked`` says that ``rival`` has
+    the better rank. Returns an empty string if the ranks decided.
+    """
     state = attempt.state
     if rival in state.down_nodes and own not in state.down_nodes:
         return f"node {rival} is down"

@@ -81,15 +81,20 @@ class LeastUsed:
         self._released = {name for one in self._state.features for name in one.released_nodes()}
 
     def in_use(self, supply: Supply) -> list[tuple[Use, Tier]]:
-        """List the nodes where a request may join a device in use, grouped by its use, least first."""
+        """List the nodes where a request may join a device that is in use, the least used devices first.
+
+        Nodes are grouped by the use of that device: the preferred keys that it misses, and its number of
+        claims.
+        """
         if (request := (supply.way.claim, supply.way.name)) not in self._in_use:
             self._in_use[request] = sorted(self._tiers(supply), key=itemgetter(0))
         return self._in_use[request]
 
     def estimate(self, node: Node, ways: Sequence[Supply]) -> tuple[Use, list[Supply]]:
-        """Estimate from the index how little used the pod's devices on a node can be at best.
+        """Estimate from the index the lowest use of the devices that the pod could get on a node.
 
-        Returns that use, and the requests that then take an idle device.
+        The use is the missed preferred keys and the number of claims, with penalties. Returns that use, and
+        those of the requests ``ways`` that then take an idle device.
         """
         name, missed, on_idle = node.meta.name, 0, []
         claims: float = _LEAVING if (node.taints or self._released) and self.is_leaving(node) else 0
@@ -118,14 +123,20 @@ class LeastUsed:
         return (missed, claims), on_idle
 
     def search(self, node: Node) -> Solution | None:
-        """Find the least used devices of a node. Raises `Abort`."""
+        """Find the least used devices for the pod on a node, or return None if the node has too few.
+
+        A node that is about to be removed gets a high penalty. Raises `Abort`.
+        """
         solution = self._attempt.search(node, self._idle, self._further_claims(node))
         if solution is None or not self.is_leaving(node):
             return solution
         return solution._replace(use=(solution.use[0], solution.use[1] + _LEAVING))
 
     def nodes_of_old_pods(self) -> Iterable[str]:
-        """Name the nodes whose devices the index takes for more used than they will be after a rollout."""
+        """Name the nodes that run pods of an earlier revision of the pod's workload.
+
+        A rolling update will soon remove these pods, so their devices are less used than the index says.
+        """
         return self._old_pods
 
     def is_leaving(self, node: Node) -> bool:
@@ -147,9 +158,10 @@ class LeastUsed:
         )
 
     def _reserve(self, supply: Supply) -> float:
-        """Return how many claims an idle device counts as, so that some devices stay idle as a reserve.
+        """Return how many claims an idle device counts as for a request, so that some devices stay idle.
 
-        The number is the same on all nodes. See rule 1 in the module's docstring.
+        The number grows as idle devices get scarce, and is the same on all nodes. It is 0 if the pod can be
+        moved later, or if no other key value or device-filling claim is to be expected.
         """
         if not (supply.way.matches and (share := self._state.options.clean_reserve)):
             return 0
@@ -165,10 +177,11 @@ class LeastUsed:
         return _claims_of_idle(devices, clean, share, for_values=for_values)
 
     def _values_may_differ(self, supply: Supply) -> bool:
-        """Check whether the request or an allocated claim has a key value other than the key's default.
+        """Check whether pods with other key values are to be expected on the devices of a request.
 
-        A recipe has keys for configs that a cluster may never use. A key from a pod label is set up on
-        purpose, so each of its values counts.
+        That is so if the request or an allocated claim has a value other than the key's default. A driver may
+        have keys that a cluster never uses. A key from a pod label is set up on purpose, so each of its
+        values counts.
         """
         claims, way = self._attempt.pod_claims, supply.way
         for matches in way.matches:
@@ -208,7 +221,10 @@ class LeastUsed:
         return bool(kept and stocks and all(kept(one) for one in devices if not occupancy(one).holds))
 
     def _tiers(self, supply: Supply) -> Iterator[tuple[Use, Tier]]:
-        """Yield the nodes where a request may join a device, with the least use of such a device."""
+        """Yield groups of nodes where a request may join a device in use, each after the use of that device.
+
+        The use is the preferred keys that the device misses, and its number of claims.
+        """
         attempt, choice, way = self._attempt, self._choice, supply.way
         claims = attempt.pod_claims
         for matches, pool, found in attempt.reader.keyed(claims, way):
@@ -226,7 +242,12 @@ class LeastUsed:
 
 
 def _claims_of_idle(devices: int, idle: int, share: float, *, for_values: bool) -> float:
-    """Return how many claims an idle device counts as, if ``idle`` of all ``devices`` are idle (rule 1)."""
+    """Return how many claims an idle device counts as, if ``idle`` of all ``devices`` are idle.
+
+    That is 0 while more than a fifth of the devices, or more than the fraction ``share``, is idle. It then
+    grows as they get fewer. With ``for_values``, the last idle device ranks behind all others, so that it
+    stays for a new key value.
+    """
     if idle <= for_values:
         return _LAST
     claims = (devices - idle) / (_IN_USE_PER_IDLE * idle)

@@ -38,9 +38,10 @@ _REQUESTS: Final = 16
 
 
 def leaving_room(attempt: Attempt, first: Winner, best: Best) -> Winner:
-    """Return the placement ``first``, or another result of ``best`` that lets more pending pods fit.
+    """Return the placement ``first`` of a pod that spreads, or another that lets more pending pods fit.
 
-    The simulation changes the indexes, so each earlier `Choice` is out of date afterwards.
+    ``best`` is the function that chooses a placement. The simulation changes the indexes, so each earlier
+    `Choice` is out of date afterwards.
     """
     state, key = attempt.state, attempt.pod.key
     # A copy in the simulation of a rollout is not among the pods, and only asks whether it fits.
@@ -88,7 +89,10 @@ class _Lookahead:
         return winner
 
     def winner_by_count(self) -> Winner:
-        """Return the first placement, unless it takes an idle device that the other pending pods need."""
+        """Return the pod's first placement, or another one if it takes an idle device that pending pods need.
+
+        Their need is only counted, and not simulated.
+        """
         state, first = self._state, self._first
         if all(state.ledger.occupancy(one.candidate.id).holds for one in self._chosen):
             return first
@@ -118,7 +122,11 @@ class _Lookahead:
             trials.undecided = sorted(found, key=lambda one: pending.place(one.pod.key))
 
     def _find_refused(self) -> None:
-        """Find the refused pods that would fit on the first-choice node after running pods have ended."""
+        """Add refused pods to the simulation, if they would fit on the first-choice node later.
+
+        Later means after the pods there that run to completion have ended. Only pods that need several
+        devices count, unless partitions are involved.
+        """
         state, trials = self._state, self._trials
         large = [
             keys
@@ -173,10 +181,10 @@ class _Lookahead:
                 continue
 
     def _is_harmless(self, others: list[PodClaims], count: int) -> bool:
-        """Check cheaply that placing this pod cannot block other pending pods, so no simulation is needed.
+        """Check cheaply that placing this pod cannot block the pending pods ``others``.
 
-        The usual cases are that all pods have equal requests, or that idle devices suffice for ``count``
-        pods.
+        No simulation is needed then. The usual cases are that all pods have equal requests, or that the idle
+        devices suffice for ``count`` pods.
         """
         wishes, pods = self._state.wishes, [self._attempt.pod_claims, *others]
         kinds = {wishes[claims.pod.key]: claims for claims in pods}
@@ -197,7 +205,10 @@ class _Lookahead:
     def _pods_per_node(
         self, claims: PodClaims, way: Alternative, devices: int, requests: Amounts
     ) -> Iterator[int]:
-        """Yield for each node of a request how many of the largest pods fit on its idle devices."""
+        """Yield, for each node with idle devices for the request ``way``, how many pods would fit there.
+
+        Each pod is assumed to need ``devices`` idle devices, and the resources ``requests``.
+        """
         state, attempt = self._state, self._trials.attempt_of(claims)
         for matches in way.matches:
             for name, _ in groupby(merge(*(one.clean for one in matches.where.openings.values()))):

@@ -81,7 +81,11 @@ def _best_scored(attempt: Attempt, choice: Choice) -> Winner | None:
 
 
 def _least_used(attempt: Attempt, choice: Choice, first: Winner) -> Winner:
-    """Keep a nominated or preempted node, but take its least used devices for `allocationPolicy: Spread`."""
+    """Return the placement ``first`` with the least used devices of its node, for a pod that spreads.
+
+    The node is fixed by a nomination or by preemption. The placement is unchanged without `allocationPolicy:
+    Spread`, or if the lock limit cannot spare these devices.
+    """
     least_used, headroom = least_used_of(attempt, choice), attempt.headroom
     if least_used is None or (solution := least_used.search(first.node)) is None:
         return first
@@ -91,7 +95,10 @@ def _least_used(attempt: Attempt, choice: Choice, first: Winner) -> Winner:
 
 
 def _on_its_node(attempt: Attempt, choice: Choice, first: Winner) -> Winner:
-    """Keep the chosen node, but swap devices on which pods fail to start for others, if it has some."""
+    """Return the placement ``first`` with other devices of the same node, if pods fail on its devices.
+
+    The placement is unchanged if the node has no other devices for the same alternatives of the requests.
+    """
     if not attempt.state.options.scoring or not is_to_avoid(attempt, first.solution):
         return first
     avoidance = Avoidance(attempt, first)
@@ -124,10 +131,11 @@ def _best_preempting(attempt: Attempt, choice: Choice) -> Winner | None:
 
 
 def _by_harm(attempt: Attempt) -> Iterator[tuple[Node, Victims]]:
-    """Yield the nodes where preemption helps, with their victims, in kube-scheduler's order.
+    """Yield the nodes where preemption would make room, each with its victims, the least harm first.
 
-    The nominated node need not wait for the comparison, because its victims are already terminating. Like
-    kube-scheduler, this compares a hundred nodes, and more only to avoid violating a PodDisruptionBudget.
+    The pod's nominated node is yielded as soon as it is found, because its victims are already terminating.
+    Like kube-scheduler, this compares a hundred nodes, and more only to avoid violating a
+    PodDisruptionBudget.
     """
     sparing: list[tuple[Node, Victims]] = []
     violating: list[tuple[Node, Victims]] = []

@@ -24,7 +24,8 @@ STATED: Final = ("TaintToleration", "NodeAffinity", "InterPodAffinity", "Dynamic
 def rivals(table: Table, best: int, *, stated_spread: bool, reserve: bool) -> set[int]:
     """Return the indexes of the nodes that meet the pod's preferences at least as well as node ``best``.
 
-    If ``reserve`` is true, that must also hold after adding the score of the default PodTopologySpread.
+    ``table`` has the scores of the nodes by plugin. PodTopologySpread counts as a preference only with
+    ``stated_spread``. With ``reserve``, a node must be as good both with and without that score.
     """
     own, spread = stated(table, stated_spread=stated_spread), stated(table, stated_spread=True)
     return {i for i in range(len(own)) if own[i] >= own[best] and (not reserve or spread[i] >= spread[best])}

@@ -54,7 +54,7 @@ class Rank(NamedTuple):
 
     @property
     def mixes(self) -> int:
-        """Return how much the pod would share devices with claims that have other preferred key values."""
+        """The penalty for sharing devices with claims that have other values of preferred keys, or 0."""
         return max(self.preferred_keys, 0)
 
 

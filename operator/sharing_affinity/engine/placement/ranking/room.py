@@ -59,7 +59,12 @@ class Room:
         return 0, False
 
     def keeps_whole(self, node: str) -> bool:
-        """Check whether this is the last node without allocated devices, and should stay free."""
+        """Check whether the pod should avoid this node, so that it stays free for a pod with more devices.
+
+        The node must have more devices of the pod's drivers than the pod requests, and none of them
+        allocated. No other node with at least as many may be entirely free. Also, a larger pod must have
+        ended within about a day, or the node must have under an eighth of the clean devices.
+        """
         size, is_whole = self.of(node)
         if is_whole and size not in self._kept:
             self._kept[size] = self._keeps_last(size)
@@ -84,10 +89,11 @@ def pods_short_of_room(state: ClusterState, driver: str) -> list[PodKey]:
 def shortage(
     state: ClusterState, driver: str, own: int
 ) -> tuple[int, tuple[int, ...], list[Sequence[LargePod]]]:
-    """Find the multi-device pods for which too few nodes have enough free devices.
+    """Find the pods with several devices of a driver for which too few nodes have enough clean devices.
 
-    Only pods that request more than ``own`` devices count. Returns the highest such number of devices or 0,
-    the CPU and memory of the largest pod with that number, and all pods that request at least as many.
+    ``own`` is the number of devices of the pod that is being placed. Larger pods count, and equal ones if
+    nodes of several types are large enough. Returns the highest number of devices that is short or 0, the CPU
+    and memory of the largest pod with that number, and all pods that request at least as many.
     """
     state.fill.refresh()
     if not (by_size := state.large_pods.by_size(partial(can_run, state, {}))):

@@ -52,7 +52,10 @@ _LISTS: Final = 8
 
 
 class Area(NamedTuple):
-    """A group of nodes with equal weight of preferred node affinity, in the same topology domains."""
+    """The key of a group of nodes: their weight in a pod's preferred node affinity, and their domains.
+
+    ``domains`` are topology labels with their values, such as the zone.
+    """
 
     weight: int
     domains: tuple[tuple[str, str], ...]
@@ -115,7 +118,11 @@ class Sample:
             yield batch
 
     def _only_packing_counts(self) -> bool:
-        """Check whether any untainted node with a compatible lock outranks all other nodes for this pod."""
+        """Check whether any untainted node with a compatible lock outranks all other nodes for this pod.
+
+        That is so for a pod with one request and no preferences or spreading. Such nodes are then tried
+        first.
+        """
         supplies = self._choice.supplies
         return (
             self._state.options.packing
@@ -133,9 +140,9 @@ class Sample:
         return node is not None and untolerated(self._pod.tolerations, node, ("PreferNoSchedule",)) > 0
 
     def _take(self, names: Iterable[str], wanted: int, patience: int = ALL_NODES) -> list[Node]:
-        """Return up to ``wanted`` feasible nodes that were not drawn before.
+        """Return up to ``wanted`` of the nodes ``names`` that pass the filters and were not tried before.
 
-        Gives up after ``patience`` infeasible nodes, or soon after the first feasible node.
+        Gives up after ``patience`` nodes have failed. Once a node has passed, it gives up sooner.
         """
         found: list[Node] = []
         nodes, seen, fits = self._state.nodes, self._seen, self._attempt.fits
@@ -207,7 +214,10 @@ class Sample:
         return found
 
     def _whole(self, tier: Tier, way: Alternative) -> list[Node]:
-        """Draw one feasible node without allocated devices from each of the least used node types."""
+        """Draw feasible nodes without allocated devices from ``tier``, one for each of several node types.
+
+        The types with the largest fraction of such nodes come first.
+        """
         fill, found = self._state.fill, list[Node]()
         shares = {one: share for driver in _drivers(way) for one, share in fill.whole_shares(driver).items()}
         types = sorted([one for one in shares if one.devices >= way.spec.count])

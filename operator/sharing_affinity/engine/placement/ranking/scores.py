@@ -125,7 +125,10 @@ class Scorer:
 
 
 def ranked_nodes(state: ClusterState, reader: ClaimReader, key: PodKey) -> list[str]:
-    """List the feasible nodes of a pod without claims, by score and then by name, for simulations."""
+    """List the feasible nodes of a pod, the highest score first, as kube-scheduler would rank them.
+
+    The pod's claims are ignored. Simulations use this to imitate kube-scheduler.
+    """
     with WhatIf(state) as world:
         world.count(pod := state.pods[key], "")
         attempt = Attempt(state, reader, PodClaims(pod), inf)

@@ -33,9 +33,11 @@ Best = Callable[[Attempt, Choice], Winner | None]
 
 
 def best_within_limit(attempt: Attempt, headroom: Headroom, choice: Choice, best: Best) -> Winner | None:
-    """Choose a node with ``best``, but stay on the namespace's devices if its lock limit is nearly used up.
+    """Choose a placement with ``best``, but stay on the namespace's devices if its lock limit is tight.
 
-    The module's docstring has the rules.
+    A pod that fits on these devices takes a further one only if enough of the limit stays for the reserve
+    (--clean-reserve) and for the namespace's pending pods. A pod of a restarting workload may also use the
+    devices that are reserved for it.
     """
     own, left = attempt.view.own_devices(), attempt.view.headroom
     is_tight = own and any(

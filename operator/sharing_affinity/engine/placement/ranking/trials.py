@@ -79,9 +79,9 @@ class Trials:
         self._rule_steps = self._census.rule_steps
 
     def may_fit_later(self, wish: Wish) -> bool:
-        """Check whether keeping a device idle can help a pod that does not fit now.
+        """Check whether keeping a device idle can help a pending pod with the requests ``wish`` to fit later.
 
-        That is so if the pod needs several devices, or if partitions are involved.
+        That is so if it needs several devices, or if the pod that is being placed takes a partition.
         """
         return self.has_partitions or wish.has_several_devices()
 
@@ -98,9 +98,10 @@ class Trials:
             self._catch_up(self._attempt.pod_claims)
 
     def after(self, winner: Winner | None, rival: Pod | None) -> Trial:
-        """Simulate placing the pending pods after ``winner``, or without the current pod if that is None.
+        """Simulate that the current pod gets the placement ``winner``, and the other pending pods follow.
 
-        ``rival`` is a pod that is not simulated, but lacks a device according to :mod:`demand`.
+        Without ``winner``, the current pod is left out. Returns which pods do not fit, and which devices the
+        others need. ``rival`` is a pod that is not simulated, but is known from counting to lack a device.
         """
         wishes, now, later = self._state.wishes, dict[PodKey, set[DeviceId]](), dict[PodKey, _Awaited]()
         with self._supposing() as world:
@@ -129,7 +130,10 @@ class Trials:
         return Trial(loss, needs, [rival.key, *lacking] if rival else lacking)
 
     def _in_broken_gangs(self, served: Collection[PodKey]) -> Iterator[PodKey]:
-        """Yield the members of other gangs in which too few pods get devices. Devices would not help them."""
+        """Yield the pending members of other gangs that could not start, because too few are ``served``.
+
+        ``served`` are the pods that got devices in the simulation. Devices would not help such a gang.
+        """
         gangs: dict[tuple[str, str], list[Pod]] = defaultdict(list)
         for pod in (claims.pod for claims in (*self.undecided, *self.refused) if claims.pod.group):
             gangs[pod.meta.namespace, pod.group].append(pod)
@@ -140,7 +144,11 @@ class Trials:
                 yield from (pod.key for pod in pods)
 
     def _later(self, world: WhatIf, claims: PodClaims) -> _Awaited:
-        """Simulate a pod on the emptiest node where it fits later, and return the devices that it needs."""
+        """Simulate a pending pod on the emptiest node where it fits after pods have run to completion.
+
+        Returns the devices that it waits for, each with its present number of claims. Empty: none of the few
+        nodes that are tried would do.
+        """
         state, attempt = self._state, self.attempt_of(claims)
         choice = self._choose(attempt)
         emptied = choice.sieve.if_emptied() if choice.sieve is not None else None
@@ -154,7 +162,8 @@ class Trials:
     def _later_on(self, outer: WhatIf, claims: PodClaims, node: Node) -> _Awaited:
         """Simulate a pod on a node after the pods there that run to completion or terminate have ended.
 
-        Returns the devices that the pod waits for, or nothing if it does not fit.
+        Returns the devices that the pod waits for, each with its present number of claims, or nothing if it
+        does not fit. If it fits, the changes stay in the simulation ``outer``.
         """
         state, ending = self._state, self._ending_on(node)
         before = {device: len(state.ledger.occupancy(device).holds) for device in self._devices_on(node)}

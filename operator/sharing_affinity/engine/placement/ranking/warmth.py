@@ -110,10 +110,10 @@ class Warmth:
     # --- the nodes to look at ---
 
     def draw(self, each: int) -> Iterator[Node]:
-        """Yield further feasible nodes to score in a large cluster.
+        """Yield further feasible nodes to score in a large cluster, for a driver with `keepsSetting`.
 
-        ``each`` of them have the pod's setting loaded on an idle device. As many have an idle device whose
-        setting is rarely needed, and so is cheap to replace.
+        For each request, up to ``each`` nodes have the pod's setting loaded on an idle device. As many have
+        an idle device whose setting is rarely needed, and so is cheap to replace.
         """
         nodes, fits = self._state.nodes, self._attempt.fits
         for names, supply in self._lists:

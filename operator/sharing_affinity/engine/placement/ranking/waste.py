@@ -206,9 +206,10 @@ class Gauge:
         return cost + _LAST * left / node_type.devices / as_large
 
     def _costs_of(self, driver: str) -> dict[NodeType, tuple[float, int]]:
-        """Return for each node type the cost of using an empty node, and a count of empty nodes.
+        """Return, for each node type of a driver, the cost of using a node without allocated devices.
 
-        The count includes all types with at least as many devices.
+        The cost is higher if few such nodes are left. It comes with the number of such nodes that have at
+        least as many devices, of any type.
         """
         shares, whole, count = self._fill.whole_shares(driver), self._fill.whole, 0
         most, as_large = max(shares.values()), {}
@@ -223,7 +224,10 @@ class Gauge:
 
 
 def _room(place: Place, supply: Supply, share: int) -> int:
-    """Return the free share of the device that a request gets: one with its lock, or an unused one."""
+    """Return the free part of the pool's device that a request would get, where `DEVICE` means all.
+
+    That is a device with the request's lock if it has room for ``share``, and else a clean device.
+    """
     room = DEVICE
     for _, keys in supply.lock or (("", ()),):
         if keys not in place.keys:

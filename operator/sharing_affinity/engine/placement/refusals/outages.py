@@ -36,9 +36,10 @@ _STUCK: Final = Cause.STUCK_HOLDER()
 
 
 def examine_down_nodes(attempt: Attempt, detail: int) -> None:
-    """Check whether the pod would fit on each down node if it were up, and correct that node's reason.
+    """Correct the reasons in ``attempt.verdicts`` for the nodes that were refused because they are down.
 
-    Devices are searched on at most ``detail`` nodes. Raises `NotReady`.
+    A node keeps that reason only if the pod could use it when it is up. Otherwise it gets the reason that
+    would apply then. Devices are searched on at most ``detail`` nodes. Raises `NotReady`.
     """
     state, verdicts = attempt.state, attempt.verdicts
     if not (names := [name for name in verdicts.keys() & state.down_nodes if verdicts[name].reason == _DOWN]):
@@ -104,7 +105,7 @@ def held_for_ever(
 def with_stuck_holders(verdict: NodeVerdict, held: Mapping[DeviceId, bool]) -> NodeVerdict:
     """Return a node's verdict with stuck pods as the reason for the devices that they block.
 
-    ``held`` is the result of `held_for_ever`.
+    ``held`` has the devices that a stuck pod holds, each with whether all its claims are stuck.
     """
 
     def reason(one: DeviceVerdict) -> Finding:

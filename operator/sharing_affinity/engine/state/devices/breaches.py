@@ -20,7 +20,7 @@ class Breaches:
     """Keeps ``PoolCache.breaches`` up to date: the drivers whose fence a scheduler has ignored."""
 
     def __init__(self, pools: PoolCache, settle: float) -> None:
-        """``settle``: seconds after which all schedulers must have seen a rule."""
+        """``settle`` is the number of seconds after which all schedulers must have seen a DeviceTaintRule."""
         self._pools, self._settle = pools, settle
         self._found: dict[str, dict[str, str]] = {}
 

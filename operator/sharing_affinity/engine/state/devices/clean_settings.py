@@ -48,9 +48,11 @@ class CleanSettings:
 
 
 def _entries(devices: Sequence[CleanDevice]) -> set[tuple[KeyMap, float]]:
-    """Return the index entries for the clean ``devices`` of a pool, which are sorted by retention.
+    """Return the entries under which a pool with these clean ``devices`` is indexed: setting and sort key.
 
-    Tainted devices are skipped for the lowest retention, because they would keep that rank for ever.
+    Each last setting sorts by its highest retention. The empty setting sorts by the lowest retention of an
+    untainted device, because a tainted one would keep that rank for ever. ``devices`` must be sorted by
+    retention.
     """
     ranks = {last.keys: -last.retention for last, _, _ in devices}
     if devices:

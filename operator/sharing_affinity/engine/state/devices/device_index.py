@@ -79,8 +79,10 @@ def signature(device_class: DeviceClass, spec: RequestSpec) -> Signature:
 class Matches:
     """The devices that match one set of selectors. Pools that are not listed have no matching device.
 
-    ``sets`` are the usable affinity pools by extractor set, and ``elsewhere`` those that do not belong to one
-    node. ``candidates`` caches the input of the device search by pool.
+    ``verdicts`` has the matching devices by pool. ``affinity`` are the operator's pools, and ``stock``
+    kube-scheduler's. ``sets`` groups the usable affinity pools by their extractors. ``elsewhere`` are the
+    affinity pools that do not belong to one node. ``where`` indexes the nodes, and ``candidates`` caches the
+    input of the device search.
     """
 
     verdicts: dict[PoolId, Mapping[str, Verdict]] = field(default_factory=dict)
@@ -152,13 +154,17 @@ class DeviceIndex:
     # --- for decisions ---
 
     def may_match(self, device_class: DeviceClass, driver: str) -> bool:
-        """Check whether a DeviceClass may match devices that a driver has not published yet."""
+        """Check whether a DeviceClass could match any device of a driver, published or not.
+
+        False only if a selector of the class rules out the driver by its name.
+        """
         return not any(self._selectors.rules_out(text, driver) for text in device_class.selectors)
 
     def require(self, wanted: Iterable[Signature], asker: str = "") -> None:
-        """Check that the index is up to date for these sets of selectors, and queue the outdated sets.
+        """Raise :class:`NotReady` unless the index is up to date for these sets of selectors.
 
-        Raises :class:`NotReady` or :class:`TooManySignatures`. ``asker`` is the namespace of the pod.
+        Small changes are applied at once, and the other updates are queued. Raises :class:`TooManySignatures`
+        if the sets cannot all be in the index together. ``asker`` is the namespace of the pod.
         """
         signatures, lane = dict.fromkeys(wanted), asker
         if len(signatures) > min(_ENTRIES, _FEW):

@@ -38,9 +38,11 @@ class NodeType(NamedTuple):
 
 
 class Devices(NamedTuple):
-    """The devices of one driver on a node. ``free`` and ``used`` count in parts of `DEVICE`.
+    """The usage of one driver's devices on a node.
 
-    ``cpu`` and ``memory`` are the requests of their holders."""
+    ``clean`` counts the devices without holders. ``free`` and ``used`` are capacity, of which one device has
+    `DEVICE`. ``cpu`` and ``memory`` are the requests of the pods on the devices.
+    """
 
     type: NodeType
     clean: int
@@ -128,7 +130,7 @@ class Fill:
         }
 
     def sizes(self, driver: str) -> list[int]:
-        """Return the number of devices of each type of node."""
+        """List how many devices of a driver a node has, once for each type of node."""
         return [one.devices for one in self._types if one.driver == driver]
 
     def _measure(self, node: Node) -> list[Devices]:

@@ -53,9 +53,10 @@ class _Holding(NamedTuple):
 
 
 class Holders:
-    """Holders by claim UID. Methods return the devices whose holders or keys changed.
+    """Tracks which claims hold which devices, and with which affinity keys.
 
-    ``users`` lists the pods that reference a claim.
+    Methods return the devices whose holders or keys have changed. ``users`` lists the pods that reference a
+    claim.
     """
 
     def __init__(

@@ -39,9 +39,10 @@ _TICK: Final = 10.0**-_DIGITS
 
 
 class Use(IntEnum):
-    """Whether the pod of a claim was bound, and whether it started.
+    """How far the pod of a claim came: not bound, bound, or bound but never started.
 
-    Of several pods, the greatest value counts.
+    It decides whether the claim's devices have loaded its setting. Of several pods, the greatest value
+    counts.
     """
 
     UNBOUND = 0
@@ -94,9 +95,10 @@ class LastSettings:
                     del known.devices[name]
 
     def holder_ending(self, uid: str) -> None:
-        """Record the last settings of the devices that a claim is about to lose.
+        """Record the last setting, and raise the retention, of each device that the claim ``uid`` is losing.
 
-        If the claim's pod is unknown, it counts as having run.
+        Nothing changes if the claim's pod was never bound. If it never started, the device gets no setting.
+        An unknown pod counts as having run.
         """
         use = self.uses.pop(uid, Use.BOUND)
         if use is Use.UNBOUND:

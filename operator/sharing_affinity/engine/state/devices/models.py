@@ -20,7 +20,7 @@ _WORD: Final = re.compile(r"\w+")
 
 
 class Reads(NamedTuple):
-    """The attributes that selectors name, and whether they read capacities."""
+    """The properties of a driver's devices that some selectors read: attributes by name, and capacities."""
 
     driver: str
     attributes: frozenset[str] = frozenset()
@@ -47,7 +47,7 @@ class Model:
         return self.nodes[self.names[0]][0]
 
     def witnesses(self, count: int) -> list[str]:
-        """Sample up to ``count`` nodes of this model.
+        """Return the names of up to ``count`` nodes of this group, spread over its sorted list.
 
         The steps are uneven, because zones repeat in the list.
         """

@@ -85,9 +85,10 @@ class NodeRooms:
             keep_sorted(self._by_free, capacity, (serves_default, free, name), step)
 
     def tightest(self, wanted: Wanted) -> tuple[int, Iterator[str]] | None:
-        """Return how many nodes have enough of the scarcest wanted capacity, and these nodes, fullest first.
+        """Return an upper bound for the nodes with room for ``wanted``, and their names, the fullest first.
 
-        A node comes once for each pool. ``None``: the pools have no capacity in common.
+        Only one capacity is checked: the one that leaves the fewest nodes. A node comes once for each pool.
+        Returns None if the pools have no capacity in common.
         """
         found = None
         for capacity, rooms in self._by_free.items():
@@ -239,11 +240,11 @@ class NodeIndex:
             self.alike.setdefault((frozenset(after.total.items()), bool(after.tainted)), set()).add(pool)
 
     def clean_on(self, node: str) -> int:
-        """Count the clean devices in the pools that belong to a node."""
+        """Count the clean matching devices in the pools that belong to a node."""
         return sum(self.places[stock.pool.id].clean_devices for stock in self.stocks.get(node, ()))
 
     def could_serve(self, wanted: Wanted, pools: Iterable[tuple[str, str]]) -> bool:
-        """Check whether a request may fit on a free device of these pools."""
+        """Check whether the ``wanted`` capacity may fit on an empty matching device of these pools."""
         return any(has_room(self.places[pool].total, wanted) for pool in pools if pool in self.places)
 
 
@@ -413,7 +414,9 @@ def _remove(here: NodeIndex, place: Place) -> None:
 
 
 def is_used_up(occupancy: Occupancy, device: PoolDevice) -> bool:
-    """Check whether no request fits any more: the device is not shared, or a capacity is below its minimum
+    """Check whether no further request fits on a device that is in use.
+
+    That is so if the device is not shared, or if the rest of a capacity is below the smallest allowed
     request.
     """
     if occupancy.dedicated or not device.device.allow_multiple:

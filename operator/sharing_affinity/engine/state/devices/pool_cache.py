@@ -44,7 +44,10 @@ class Refreshed:
 
 
 class PoolCache:
-    """Slices, rules and pools. The ``put`` and ``drop`` methods return the pools to :meth:`refresh`."""
+    """Caches the slices, DeviceTaintRules and SharingAffinityDrivers, and the pools that follow from them.
+
+    The ``put`` and ``drop`` methods return the pools that have to be validated again with :meth:`refresh`.
+    """
 
     def __init__(self, options: Options, estimate: Callable[[str], int | None]) -> None:
         self.slices: dict[str, ResourceSlice] = {}
@@ -176,11 +179,11 @@ class PoolCache:
         return self._unfence(rule) if rule is not None else ()
 
     def _unfence(self, rule: TaintRule, successor: TaintRule | None = None) -> tuple[PoolId, ...]:
-        """Forget since when a rule has tainted its devices, and return the pools that the rule selects.
+        """Forget since when the devices of a deleted or changed DeviceTaintRule have been fenced.
 
-        A device keeps its time if another rule, or the rule's new version ``successor``, taints it too.
-
-        The rule may be back before its pools are refreshed, so this cannot wait.
+        A device keeps its time if its driver, another rule, or the rule's new version ``successor`` fences it
+        too. Returns the pools that the rule selects. The rule may be back before these are refreshed, so this
+        cannot wait.
         """
         pools = tuple(self._selected(rule))
         if not self._fences(rule):
@@ -257,7 +260,11 @@ class PoolCache:
                     del self._pools_by_node[member.node_name]
 
     def _note_fences(self, pool_id: PoolId, members: Iterable[ResourceSlice], now: float) -> None:
-        """Note since when each device has been tainted without interruption, in every slice that lists it."""
+        """Record since when each device of a pool has had the fence taint without interruption.
+
+        A device counts as fenced only if it has the taint in every slice that lists it, from its driver or
+        from a rule.
+        """
         fenced: dict[str, bool] = {}
         added: dict[str, float] = {}
         rules = [r for r in self.rules.values() if r.driver in ("", pool_id[0]) and self._fences(r)]
@@ -285,16 +292,19 @@ class PoolCache:
             self._fenced_in.pop(pool_id, None)
 
     def settles_at(self, device: DeviceId) -> float:
-        """Return when the taint of a device is old enough to rely on.
+        """Return the time from which a device's fence is old enough for the operator to allocate it.
 
-        A pool fenced by its count has no taint.
+        Schedulers must have seen the taint by then. A device without the taint does not have to wait.
         """
         pool = self.pools.get(device[:2])
         settle = self._settle_in_use if pool is not None and pool.declared else self._options.fence_settle
         return self._fenced_since.get(device, 0.0) + settle
 
     def is_settled(self, now: float) -> bool:
-        """Check whether every taint is certainly old enough. Otherwise ask `settles_at` for each device."""
+        """Check whether the fences of all devices are old enough for the operator to allocate them.
+
+        Only True is certain. Otherwise ask `settles_at` for each device.
+        """
         return now >= self._last_fenced + self._settle_in_use
 
     def rule_settles_at(self, driver: str) -> float:

@@ -145,8 +145,11 @@ class PoolTracker:
         return changes
 
     def _refresh_or_mark(self, pools: tuple[PoolId, ...], now: float) -> Changes:
-        """Validate pools again, at once or step by step. A taint rule may select every pool of the cluster,
-        and no decision is made before all of them are validated."""
+        """Validate these pools again at once if they are few. Otherwise mark them as stale.
+
+        Stale pools are validated step by step, because a taint rule may select every pool of the cluster. No
+        decision is made until then.
+        """
         if len(pools) <= _AT_ONCE:
             return self._refresh(pools, now)
         for pool_id in pools:
@@ -154,7 +157,7 @@ class PoolTracker:
         return Changes()
 
     def refresh_stale(self, budget: int) -> Changes:
-        """Validate at most ``budget`` pools that a changed taint rule selects."""
+        """Validate at most ``budget`` of the pools that are marked as stale, and return the changes."""
         changes = Changes()
         for pool_id, now in tuple(islice(self._pool_cache.stale.items(), budget)):
             changes |= self._refresh((pool_id,), now)
@@ -163,7 +166,11 @@ class PoolTracker:
         return changes
 
     def _follow(self, pool: Refreshed) -> Changes:
-        """Update the state that depends on a pool."""
+        """Update the indexes, last settings, locks and exemptions after a pool was validated again.
+
+        If the pool has lost its fence, its assumed allocations must no longer be written. Returns the
+        changes, with the queueing hints.
+        """
         before, after = pool.before, pool.after
         self._device_index.pool_changed(pool.id)
         self._last_settings.pool_changed(pool.id)

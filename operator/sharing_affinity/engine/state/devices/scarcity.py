@@ -75,7 +75,10 @@ class _Question(NamedTuple):
 
 
 class _Reach(NamedTuple):
-    """The device models that a request accepts. ``rarity`` is all devices divided by the accepted devices."""
+    """The groups of nodes with the device models that a request accepts.
+
+    ``rarity`` is the number of all devices divided by the number of accepted ones.
+    """
 
     models: Models
     accepted: tuple[Model, ...]
@@ -97,7 +100,10 @@ class _UnknownError(Exception):
 
 
 class Scarcity:
-    """Computes the demand for each device model. The caller reports changes of nodes, pools and classes."""
+    """Estimates how scarce each device model is, from the allocated claims that accept only some models.
+
+    The caller reports changes of nodes, pools and classes.
+    """
 
     def __init__(
         self,
@@ -170,21 +176,27 @@ class Scarcity:
 
     @property
     def waiting(self) -> int:
-        """The number of selections that wait for a selector evaluation."""
+        """The number of CEL selector evaluations that the estimate of scarce device models is waiting for."""
         return len(self._missing)
 
     @property
     def debt(self) -> float:
-        """The CEL cost spent so far, if it is above `_URGENT` and evaluations remain. Otherwise infinity."""
+        """The CEL cost spent on the estimate so far, which orders its evaluations among other work.
+
+        It is infinity if no evaluation remains, or while the cost is so low that they go first anyway.
+        """
         return self._spent if self._missing and self._spent >= _URGENT else inf
 
     def is_urgent(self) -> bool:
-        """Check whether a selector evaluation is missing, and the previous evaluations were cheap."""
+        """Check whether the estimate of scarce models needs a CEL evaluation ahead of other work.
+
+        That is so if a selector result is missing, and the evaluations so far were cheap.
+        """
         self.pressures()
         return bool(self._missing) and self._spent < _URGENT
 
     def work(self) -> None:
-        """Evaluate one selector on one model."""
+        """Evaluate one missing CEL selector on an example device of one model, and update the estimate."""
         self.pressures()
         if self._missing:
             selection, question = self._missing.pop()
@@ -224,9 +236,10 @@ class Scarcity:
         return sums
 
     def _reach(self, selection: Selection, known: _Driver, used: dict[Reads, None]) -> _Reach | None:
-        """Return the device models that a selection accepts.
+        """Return the device models that the selectors of a group of allocated requests accept.
 
-        Returns None if it accepts all models or none, or if it is not examined.
+        Returns None if they accept all models or none, still wait for CEL, or exceed a limit. ``used``
+        collects the ways to group nodes that were needed.
         """
         if selection not in known.reads:
             known.reads[selection] = self._reads(selection, known)
@@ -246,7 +259,11 @@ class Scarcity:
         return [classes[name].selectors + own for name, own in selection.ways if name in classes]
 
     def _reads(self, selection: Selection, known: _Driver) -> Reads | None:
-        """Return the device properties that a selection reads, or None if it cannot distinguish models."""
+        """Return the device attributes and capacities that the selectors of ``selection`` read.
+
+        Returns None if neither they nor the pod's node selection can distinguish models, or if the selectors
+        are too long.
+        """
         texts = [text for signature in self._signatures(selection) for text in signature]
         if (selection.nodes is None and not _read_devices(texts)) or sum(map(len, set(texts))) > _TEXT:
             return None

@@ -41,7 +41,10 @@ class NodeRule(NamedTuple):
 
 
 class Selection(NamedTuple):
-    """The devices that a request accepts. ``ways`` has DeviceClass and selectors of each alternative."""
+    """The key that groups allocated requests which accept the same devices of a driver.
+
+    ``ways`` has the DeviceClass and selectors of each alternative. ``nodes`` is the pod's node selection.
+    """
 
     driver: str
     ways: tuple[tuple[str, tuple[str, ...]], ...]
@@ -50,9 +53,9 @@ class Selection(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class Held:
-    """The capacity allocated to all requests with one selection, in parts of `DEVICE`.
+    """The capacity that is allocated to all requests with the same selectors.
 
-    ``digest`` breaks ties.
+    One whole device has the ``amount`` `DEVICE`. ``digest`` breaks ties in sorting.
     """
 
     selection: Selection
@@ -122,7 +125,10 @@ class Selections:
                 self._changed.add(self._uids[key])
 
     def refresh(self) -> bool:
-        """Count the changed claims. Returns whether an amount may have changed since the last call."""
+        """Update the sums of allocated capacity for the claims that have changed.
+
+        Returns whether a sum may have changed since the last call.
+        """
         while self.may_select and self._changed:
             uid = self._changed.pop()
             self._replace(uid, self._measure(self._claims[uid]))
