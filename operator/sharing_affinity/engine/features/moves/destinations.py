@@ -8,15 +8,13 @@ All methods raise `NotReady`, and leave the state as it was.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
-from itertools import chain
 from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
-from sharing_affinity.allocator import Abort, NodeError, device_use
+from sharing_affinity.allocator import Abort, NodeError
 from sharing_affinity.api import Node
 from sharing_affinity.api.core.affinity import NO_PREFERENCES
 from sharing_affinity.api.stored.moves import Destination
@@ -26,14 +24,12 @@ from sharing_affinity.engine.features.moves.overlap import released
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt, IsExcluded
 from sharing_affinity.engine.placement.ranking.contest import Winner
+from sharing_affinity.engine.placement.ranking.fullest import fullest_places
 from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
-from sharing_affinity.engine.placement.ranking.sample import ALL_NODES
 from sharing_affinity.engine.relocation import Mover, Placing
 from sharing_affinity.engine.state.what_if import WhatIf
 
 _NEW: Final = "/new"
-_COMPARED: Final = 8
-"""The number of places to compare for the fullest device."""
 
 
 class Arrival(NamedTuple):
@@ -197,42 +193,10 @@ class Destinations:
         return None if winner is None or winner.victims else winner
 
     def _fullest(self, attempt: Attempt, only: str) -> Winner | None:
-        """Return the node and the fullest devices on which a pod fits, among a few nodes, or None.
-
-        Agreement with the pod's preferred keys counts first, then the number of claims on the devices. If
-        ``only`` names a node, no other is tried.
-        """
-        state = self._state
-        choice = state.choose(attempt.pod_claims)
-        joinable = choice.supplies[0][0].packed
-        names = chain(joinable.kept(joinable.tightest(0)), (name for name, _ in choice.tiers(pack=True)))
-        tried: set[str] = set()
-        found: list[Winner] = []
-        for name in [only] if only else names:
-            if name in tried or name not in state.nodes or not attempt.fits(state.nodes[name]):
-                continue
-            tried.add(name)
-            found += self._ever_fuller(attempt, state.nodes[name])
-            if len(tried) >= ALL_NODES or len(found) >= _COMPARED:
-                break
-        return max(found, key=lambda one: (one.solution.agreement, sum(self._holders(one))), default=None)
-
-    def _ever_fuller(self, attempt: Attempt, node: Node) -> Iterator[Winner]:
-        """Yield the pod's placement on a node, and then further placements there on ever fuller devices."""
-        while (solution := attempt.search(node)) is not None:
-            yield (winner := Winner(node, solution))
-            fewest = min(filter(None, self._holders(winner)), default=0)
-            if not fewest:
-                return
-            attempt = attempt.excluding(partial(self._has_at_most, fewest))
-
-    def _has_at_most(self, claims: int, device: DeviceId) -> bool:
-        return 0 < len(self._state.ledger.occupancy(device).holds) <= claims
-
-    def _holders(self, winner: Winner) -> list[int]:
-        """Count the claims on each device of a placement."""
-        chosen = device_use.holding(winner.solution.results)
-        return [len(self._state.ledger.occupancy(one.candidate.id).holds) for one in chosen]
+        choice = self._state.choose(attempt.pod_claims)
+        if only:
+            choice = choice._replace(only={only})
+        return next(iter(fullest_places(attempt, choice)), None)
 
     def _arrive_once(self, mover: Mover, place: Placing, *, overlaps: bool) -> Arrival | None:
         with self._state.what_if() as world:

@@ -24,6 +24,7 @@ from sharing_affinity.engine.placement.candidates.node_order import Choice, orde
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking.avoidance import Avoidance, is_to_avoid
 from sharing_affinity.engine.placement.ranking.contest import Contest, Winner
+from sharing_affinity.engine.placement.ranking.fullest import fullest_places, fullness
 from sharing_affinity.engine.placement.ranking.least_used import least_used_of, spreads
 from sharing_affinity.engine.placement.ranking.lookahead import leaving_room
 from sharing_affinity.engine.placement.ranking.sample import ALL_NODES
@@ -41,9 +42,25 @@ def _leaving_room(attempt: Attempt, choice: Choice, first: Winner | None) -> Win
     if first is None or not spreads(attempt, choice):
         return first
     if not first.victims and (waiting := waiting_for_devices_of(attempt, first)):
-        packed = _best_live(attempt.packing(), choice)
-        first = packed._replace(spared=waiting) if packed else first
+        packing = attempt.packing()
+        if packed := _best_live(packing, choice):
+            first = _on_fullest_devices(packing, choice, packed)._replace(spared=waiting)
     return leaving_room(attempt, first, lambda *given: _best_live(*given) or _best_preempting(*given))
+
+
+def _on_fullest_devices(attempt: Attempt, choice: Choice, first: Winner) -> Winner:
+    """Swap a placement for one on fuller devices, if that is no worse for the pod in any other way."""
+    state, headroom = attempt.state, attempt.headroom
+    if attempt.pod.nominated_node or state.node_backoff.of(attempt.pod):
+        return first
+    for other in fullest_places(attempt.on_live_nodes(), choice):
+        if fullness(state.ledger, other) <= fullness(state.ledger, first):
+            break
+        is_allowed = headroom is None or is_affordable(attempt, headroom, other.solution)
+        if is_allowed and not is_to_avoid(attempt, other.solution):
+            if Contest(attempt, choice).meets_preferences(other, first):
+                return other
+    return first
 
 
 def _best_live(attempt: Attempt, choice: Choice) -> Winner | None:
