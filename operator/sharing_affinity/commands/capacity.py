@@ -6,10 +6,12 @@ from collections import Counter
 from collections.abc import Container, Iterable, Iterator, Sequence
 
 from sharing_affinity.api.findings import Actor, Cause, Variant
+from sharing_affinity.commands import advice
 from sharing_affinity.commands.cluster import unstarted_holders
 from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.evaluations import at_once
-from sharing_affinity.engine.features.drains import Drain, DrainSearch
+from sharing_affinity.engine.features.drains import DrainSearch
+from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.engine.placement.ranking.room import pods_short_of_room
 from sharing_affinity.engine.reports.capacity import (
     Availability,
@@ -35,6 +37,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
     listed as waiting or never started.
     """
     engine, now = simulation.engine, simulation.now
+    advice.plan_moves(simulation)
     waiting = [*waiting_pods(engine.state), *_misfits(simulation)]
     listed = waiting
     if namespace:
@@ -42,7 +45,9 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
         listed = [*waiting_pods(engine.state, namespace), *misfits]
     plan = at_once(engine.node_planner.plan(now))
     served = Counter(plan.served.values())
-    search = DrainSearch(engine.preemption.plans, now, repacking=False).run()
+    shortages = advice.shortages(engine)
+    unserved = advice.by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
+    search = DrainSearch(engine.preemption.plans, now, repacking=False).run_for(unserved)
     repacking = DrainSearch(engine.preemption.plans, now, repacking=True).run()
     names = (
         {driver for driver, _ in affinity_pools(engine.state)}
@@ -54,9 +59,8 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
         own = [device for device in devices if device.id[0] == name]
         emptied, drains = ([d for d in one.drains if d.device.id[0] == name] for one in (repacking, search))
         spreads = any(pool.spreads for pool in engine.state.pool_cache.published_by(name))
-        if spreads and not any(group.driver == name for group in waiting):  # both would crowd the pods
-            has_clean = any(device.availability is Availability.CLEAN for device in own)
-            emptied, drains = [], [] if has_clean else drains
+        if spreads and not any(group.driver == name for group in waiting):
+            emptied = []  # repacking would crowd the pods
         drivers.append(
             {
                 "driver": name or None,
@@ -64,10 +68,15 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
                 **_never_started(simulation, own, namespace),
                 **_short_of_room(simulation, name),
                 **_bounds(simulation, name, own),
-                "waiting": _waiting(group for group in listed if group.driver == name),
+                "waiting": _waiting(simulation, (group for group in listed if group.driver == name)),
                 **_not_shareable(group for group in waiting if group.driver == name),
-                "scaleUp": {"nodes": plan.nodes[name], "pods": served[name]},
-                "drains": [*map(_drain, drains)],
+                **_served_by_operator(one for one in shortages if one.driver == name),
+                "scaleUp": {
+                    "nodes": plan.nodes[name],
+                    "pods": served[name],
+                    **_kinds(simulation, plan, name),
+                },
+                "drains": [advice.drain_fields(engine, drain) for drain in drains],
                 "repacking": _won(len(emptied), sum(len(drain.moves) for drain in emptied)),
             }
         )
@@ -88,6 +97,19 @@ def devices_only(simulation: Simulation, devices: Sequence[DeviceUse], namespace
             {"driver": name, **_devices(own), **_never_started(simulation, own, namespace), **empty}
         )
     return {"drivers": drivers, "fittingPods": 0, "drainsComplete": False, "devicesOnly": True}
+
+
+def _served_by_operator(shortages: Iterable[advice.Shortage]) -> JSON:
+    pods = advice.by_importance(pod for one in shortages if one.is_served for pod in one.pods)
+    return {"servedByOperator": [pod_fields(pod.key) for pod in pods]} if pods else {}
+
+
+def _kinds(simulation: Simulation, plan: ScaleUp, driver: str) -> JSON:
+    """Return the field ``kinds``, if nodes are missing and the driver has devices of several models."""
+    new_nodes = [new for new in plan.new_nodes if new.driver == driver]
+    if not (new_nodes and advice.has_several_models(simulation.engine, driver)):
+        return {}
+    return {"kinds": advice.node_kinds(simulation.engine, new_nodes)}
 
 
 def _not_shareable(groups: Iterable[Waiting]) -> JSON:
@@ -177,31 +199,24 @@ def _capacity(devices: Iterable[DeviceUse], uses: Iterable[Use], consumed: Conta
     }
 
 
-def _waiting(groups: Iterable[Waiting]) -> list[JSON]:
-    """Count the pending pods by cause, and return one entry for each cause, with one pod as an example."""
+def _waiting(simulation: Simulation, groups: Iterable[Waiting]) -> list[JSON]:
+    """Count the pending pods by cause. The example of a cause is its pod with the highest priority."""
+    pods = simulation.engine.handle.pods
     found: dict[tuple[Category, Cause], JSON] = {}
-    for group in sorted(groups, key=lambda group: group.pod):
+    for group in sorted(groups, key=lambda group: (-pods[group.pod].priority, group.pod)):
         entry = {
             "category": group.category.value,
             "cause": group.finding.cause.name,
             "pods": 0,
             "example": pod_fields(group.pod),
+            "priority": pods[group.pod].priority,
             "reason": str(group.finding),
         }
         found.setdefault((group.category, group.finding.cause), entry)["pods"] += group.pods
     order = list(Category)
-    return sorted(found.values(), key=lambda e: (order.index(e["category"]), -e["pods"], e["cause"]))
-
-
-def _drain(drain: Drain) -> JSON:
-    driver, pool, device = drain.device.id
-    return {
-        "pool": pool,
-        "device": device,
-        "lock": dict(drain.device.occupancy.keys),
-        "pods": [{**pod_fields(move.pod), "newNode": move.node} for move in drain.moves],
-        "command": f"sharing-affinity drain device {pool}/{device} --driver {driver}",
-    }
+    return sorted(
+        found.values(), key=lambda e: (-e["priority"], order.index(e["category"]), -e["pods"], e["cause"])
+    )
 
 
 def _bounds(simulation: Simulation, driver: str, devices: Sequence[DeviceUse]) -> JSON:

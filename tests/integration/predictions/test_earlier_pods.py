@@ -27,7 +27,10 @@ def test_pods_with_extended_resources_from_before_the_adoption_can_be_moved_and_
         x.Resource(stage, "own", "a", name=stock.name)
         stage.declare(SUBNET)
         eventually("the adoption", lambda: is_ready(stage))
-        eventually("a suggested drain", lambda: answer(stage.cluster, "capacity")["drivers"][0]["drains"])
+        eventually(
+            "a device to free",
+            lambda: answer(stage.cluster, "capacity")["drivers"][0]["repacking"]["devices"],
+        )
 
         stage.add("equal", "w")
         stage.until_bound("equal")

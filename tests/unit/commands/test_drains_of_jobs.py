@@ -31,8 +31,11 @@ def drained(cli, *objects):
     """The nodes of the suggested drains. All pods with subnet A could join a plain pod on node z."""
     objects = [*objects, *holder("anchor", "A", "z/eth1", "8", controller=False)]
     nodes = sorted({raw["spec"]["nodeName"] for raw in objects if raw["kind"] == "Pod"})
+    for number in range(len(nodes)):  # each of these pods needs a device of its own
+        objects += o.claim(f"waiter-{number}", f"W{number}"), o.pod(f"waiter-{number}")
     file = cli.file(o.device_class(), *objects, *(raw for node in nodes for raw in o.equipped(node, "eth1")))
-    return "".join(drain["pool"] for drain in cli.answer("capacity", "-f", file)["drivers"][0]["drains"])
+    (driver,) = cli.answer("capacity", "-f", file)["drivers"]
+    return "".join(sorted(drain["pool"] for drain in driver["drains"]))
 
 
 def on_exit(action, operator="NotIn"):
@@ -108,5 +111,9 @@ def test_suggested_drains_share_the_job_retries_and_may_evict_a_replacement_agai
 
 @pytest.mark.parametrize(("subnet", "expected"), [("A", "a"), ("B", "ab")])
 def test_later_drain_costs_a_job_another_retry_only_if_its_device_has_the_same_lock(cli, subnet, expected):
-    others = [*holder("web", subnet, "b/eth1"), *holder("other", subnet, "x/eth1", controller=False)]
+    # A pod that ends by itself is spared like that of a Job, so its device is not drained first.
+    others = [
+        *holder("web", subnet, "b/eth1", restartPolicy="Never"),
+        *holder("other", subnet, "x/eth1", controller=False),
+    ]
     assert drained(cli, *job("a", backoffLimitPerIndex=1), *others) == expected

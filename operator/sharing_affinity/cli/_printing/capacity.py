@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from sharing_affinity.api import keys
 from sharing_affinity.api.parsing import quantity
-from sharing_affinity.cli._printing import usage
+from sharing_affinity.cli._printing import advice, usage
 from sharing_affinity.process import tables, terminal
 
 JSON = Mapping[str, Any]
@@ -44,17 +44,17 @@ def show(content: JSON, *, wide: bool) -> None:
         if "shortOfRoom" in driver:
             _show_short_of_room(driver["shortOfRoom"], wide)
         if "devicesOnly" not in content:
-            _show_waiting(driver)
-        _show_drains(driver["drains"], wide)
+            _show_waiting(driver, wide)
         if (could := driver["repacking"])["devices"]:
             print(f"Repacking could free {could['devices']} device(s) by moving {could['moves']} pod(s).\n")
+        advice.show_drains(driver["drains"], wide)
     if won := content.get("repacked"):
         freed = f"{won['devices']} device(s) by {won['moves']} move(s)"
         print(f"Since the operator last started or failed over, repacking has freed {freed}.")
     if content["fittingPods"]:
         print(f"{content['fittingPods']} pending pod(s) fit, and do not count as waiting.")
     if not content["drainsComplete"] and "devicesOnly" not in content:
-        print("The search for drains stopped at its limit; further drains may free more devices.")
+        print("The search for drains stopped at its limit; further drains may serve more pods.")
     print(_LEGEND if len(_LEGEND) <= terminal.width() else _LEGEND.replace("   ", "\n"))
 
 
@@ -144,7 +144,7 @@ def _show_short_of_room(found: Sequence[JSON], wide: bool) -> None:
     print(terminal.wrap(f"{text} Smaller pods leave nodes free, and may miss a warm device."), end="\n\n")
 
 
-def _show_waiting(driver: JSON) -> None:
+def _show_waiting(driver: JSON, wide: bool) -> None:
     rows = [(str(w["pods"]), w["category"], _pod(w["example"]), w["reason"]) for w in driver["waiting"]]
     if rows:
         tables.show("", ("WAITING", "CATEGORY", "EXAMPLE", "CAUSE"), rows)
@@ -154,21 +154,12 @@ def _show_waiting(driver: JSON) -> None:
             "check whether the driver can publish its devices with allowMultipleAllocations: true."
         )
         print(terminal.wrap(text))
-    if nodes := driver["scaleUp"]["nodes"]:
+    advice.show_served(driver.get("servedByOperator", ()), wide)
+    if kinds := driver["scaleUp"].get("kinds"):
+        advice.show_node_kinds(kinds)
+    elif nodes := driver["scaleUp"]["nodes"]:
         print(f"{nodes} more node(s) would serve {driver['scaleUp']['pods']} pod(s).\n")
     elif not rows:
         print("No pod waits for this driver.\n")
     elif all(entry["category"] == "user" for entry in driver["waiting"]):
         print("More nodes like the present ones would not help.\n")
-
-
-def _show_drains(drains: Sequence[JSON], wide: bool) -> None:
-    if not drains:
-        return
-    print(f"Drains would free {len(drains)} device(s). Run them in this order, then uncordon the devices:")
-    for drain in drains:
-        pods = [_pod(pod) for pod in drain["pods"]]
-        listed = ", ".join(pods) if wide else keys.some(pods)
-        print(f"  # {_lock(drain['lock'])}; evicts {len(pods)} pod(s): {listed}")
-        print(f"  {drain['command']}")
-    print()

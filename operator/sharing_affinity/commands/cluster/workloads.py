@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING
 from sharing_affinity.api.apps.controllers import Ref, controller_of
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.sharing.extended_resources import shape_of
+from sharing_affinity.engine.evaluations import at_once
+from sharing_affinity.engine.features.take_back.survey import survey_steps
 from sharing_affinity.engine.relocation import loose_among
 from sharing_affinity.engine.reports.capacity import device_uses
 from sharing_affinity.engine.reports.lock_table import affinity_pools
@@ -32,7 +34,13 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
     engine, reader = simulation.engine, simulation.engine.state.workloads()
     await read_owners(client, simulation, {namespace for namespace, _ in simulation.pods})
     locks = loose_among(tuple(device_uses(engine.state, affinity_pools(engine.state))))
-    holds = (hold for lock in locks for device in lock.emptiable for hold in device.occupancy.holds)
+    devices = [device.id for lock in locks for device in lock.emptiable]
+    if engine.take_back.is_active and any(pod.claims for pod in simulation.pods.values()):
+        # The operator may move only some pods of a device. Its plan would wait for their workloads.
+        devices += (source.id for source in at_once(survey_steps(engine.handle, lambda _: True)).sources)
+    holds = (
+        hold for device in dict.fromkeys(devices) for hold in engine.handle.ledger.occupancy(device).holds
+    )
     holders = [key for hold in holds for key in simulation.users.get((hold.namespace, hold.claim), ())]
     pods = [simulation.every_pod[key] for key in (*holders, *simulation.pods)] if holders else []
     # Whether a rollout can finish depends on its strategy, and on those of other rollouts.

@@ -10,21 +10,27 @@ With ``repacking``, pods move by the rules of :mod:`repacker` instead, whether o
 
 The simulation is undone at the end. The work is bounded, but cannot pause, so only commands use it.
 
-Devices with few claims are tried first.
+`DrainSearch.run` frees all devices that it can, those with few claims first. `DrainSearch.run_for` gives the
+advice for people. It takes the pending pods in order, and drains only for a pod that does not fit yet:
+
+1. No evicted pod has a higher priority than the pending pod.
+2. The pending pod fits afterwards.
+3. The devices with the least `_Harm` are tried first.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from copy import copy
 from dataclasses import dataclass
 from functools import partial
 from math import inf
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeVar
 
 from sharing_affinity.affinity.locks import DeviceId
-from sharing_affinity.allocator import Abort
+from sharing_affinity.allocator import Abort, NodeError
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.apps.controllers import Ref, controller_of
 from sharing_affinity.api.apps.jobs import Evicted
@@ -37,6 +43,7 @@ from sharing_affinity.engine.features.moves.baseline import (
     keeps_alternatives,
     redundancy_of,
 )
+from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.moves.movers import Movers
 from sharing_affinity.engine.features.preemption.plans import Plans
 from sharing_affinity.engine.features.repacking.repacker import Repacker
@@ -49,6 +56,7 @@ from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
 
+T = TypeVar("T")
 DRAINS: Final = 20
 """Maximum number of suggestions."""
 DEVICES: Final = 200
@@ -65,8 +73,26 @@ class DrainedPod(NamedTuple):
 
 
 class Drain(NamedTuple):
+    """The drain of one device. ``served`` are the pending pods that get the device."""
+
     device: DeviceUse
     moves: tuple[DrainedPod, ...]
+    served: tuple[PodKey, ...] = ()
+
+
+class _Harm(NamedTuple):
+    """What the evictions of a drain cost. Less is better. The last fields follow kube-scheduler's preemption."""
+
+    pods_of_jobs: int
+    awaits_budget: bool
+    highest_priority: int
+    pods: int
+
+
+class _Candidate(NamedTuple):
+    harm: _Harm
+    device: DeviceUse
+    lock: Lock
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,6 +126,7 @@ class _JobLosses:
 
     def add(self, device: DeviceUse, moves: Sequence[planned.NewPlace]) -> None:
         self._pods = self._after(device, (move.mover for move in moves))
+        self._locks = dict(self._locks)  # a copy of this object stays as it was
         for move in moves:
             devices = (held for held, _ in move.holds)
             self._locks[move.mover.pod.key] = {(d[0], self._state.ledger.occupancy(d).keys) for d in devices}
@@ -123,30 +150,160 @@ class DrainSearch:
         self._state, self._now = plans.state, now
         self._repacker = Repacker(plans, now) if repacking else None
         self._rules = Movers(plans.state, now)
-        self._emptied: set[DeviceId] = set()
+        self._found: dict[DeviceId, Drain] = {}
+        self._targets: set[DeviceId] = set()
+        """The devices that replacements or pending pods have got. They are not drained."""
         self._jobs = _JobLosses(plans.state)
+        self._tried = self._decisions = 0
+        self._is_complete = True
 
     def run(self) -> Drains:
-        state, tried, decisions = self._state, 0, 0
-        found: list[Drain] = []
-        targets: set[DeviceId] = set()
-        candidates = [(lock, device) for lock in at_once(state.loose_locks()) for device in lock.emptiable]
-        evaluate = partial(state.evaluations.run, 1000)
-        with state.what_if() as simulation:
+        """Find all devices that can be freed together, whether or not a pod waits."""
+        candidates = list(self._emptiable())
+        with self._state.what_if() as simulation:
             for lock, device in sorted(candidates, key=lambda c: (len(c[1].occupancy.holds), c[1].id)):
-                if device.id in targets or not (movers := self._movers(lock, device)):
+                self._add(lock, device, simulation)
+                if not self._is_complete:
+                    break
+        return Drains(tuple(self._found.values()), self._is_complete)
+
+    def run_for(self, waiting: Sequence[Pod]) -> Drains:
+        """Find the least harmful drains that these pending pods need. The most important pod must be first."""
+        candidates = self._candidates() if waiting else []
+        hopeless: set[Hashable] = set()
+        with self._state.what_if() as simulation:
+            for pod in waiting:
+                if not (candidates and self._is_complete):
+                    break
+                like = self._state.likeness(pod.key)
+                if like in hopeless or (self._found and self._arrive(pod, simulation)):
                     continue
-                if not self._jobs.can_take(device, movers):
-                    continue
-                if len(found) >= DRAINS or tried >= DEVICES or decisions >= DECISIONS:
-                    return Drains(tuple(found), complete=False)
-                tried, decisions = tried + 1, decisions + len(movers)
-                if moves := at_once(until_ready(partial(self._try, device, movers, simulation), evaluate)):
-                    found.append(Drain(device, tuple(DrainedPod(m.mover.pod.key, m.node) for m in moves)))
-                    self._emptied.add(device.id)
-                    self._jobs.add(device, moves)
-                    targets.update(held for move in moves for held, _ in move.holds)
-        return Drains(tuple(found), complete=True)
+                if not any(self._serve(pod, some, simulation) for some in self._choices(pod, candidates)):
+                    hopeless.add(like)
+        return Drains(tuple(self._found.values()), self._is_complete)
+
+    def _emptiable(self) -> Iterator[tuple[Lock, DeviceUse]]:
+        return ((lock, device) for lock in at_once(self._state.loose_locks()) for device in lock.emptiable)
+
+    def _when_ready(self, ask: Callable[[], T]) -> T:
+        return at_once(until_ready(ask, partial(self._state.evaluations.run, 1000)))
+
+    def _add(self, lock: Lock, device: DeviceUse, simulation: WhatIf) -> bool:
+        """Drain a device in ``simulation``, if the rules and limits allow that. Returns whether they do."""
+        if device.id in self._targets or not (movers := self._movers(lock, device)):
+            return False
+        if not self._jobs.can_take(device, movers):
+            return False
+        if len(self._found) >= DRAINS or self._tried >= DEVICES or self._decisions >= DECISIONS:
+            self._is_complete = False
+            return False
+        self._tried += 1
+        self._decisions += len(movers)
+        moves = self._when_ready(partial(self._try, device, movers, simulation))
+        if not moves:
+            return False
+        self._found[device.id] = Drain(device, tuple(DrainedPod(m.mover.pod.key, m.node) for m in moves))
+        self._jobs.add(device, moves)
+        self._targets.update(held for move in moves for held, _ in move.holds)
+        return True
+
+    # --- the pending pods ---
+
+    def _candidates(self) -> list[_Candidate]:
+        """List the devices whose pods may fit elsewhere, the least harmful first."""
+        allowance, found = Allowance(self._state), []
+        for lock, device in self._emptiable():
+            if pods := self._state.evictable_pods(device.id):
+                harm = _Harm(
+                    sum(pod.ends_by_itself for pod in pods),
+                    any(allowance.obstacle([pod]) for pod in pods),
+                    max(pod.priority for pod in pods),
+                    len(pods),
+                )
+                found.append(_Candidate(harm, device, lock))
+        return sorted(found, key=lambda one: (one.harm, one.device.id))
+
+    def _choices(self, pod: Pod, candidates: Sequence[_Candidate]) -> Iterator[list[_Candidate]]:
+        """Yield the sets of devices without whose pods a pending pod would fit: single devices first."""
+        by_node: dict[str, list[_Candidate]] = {}
+        for one in candidates:
+            if one.harm.highest_priority > pod.priority or one.device.id in self._targets:
+                continue
+            if not self._is_complete:
+                return
+            if one.device.id in self._found or not self._movers(one.lock, one.device):
+                continue
+            if self._fits_without(pod, [one]):
+                yield [one]
+            else:
+                by_node.setdefault(one.device.node, []).append(one)
+        sets = []
+        for needed in by_node.values():
+            if len(needed) > 1 and self._fits_without(pod, needed):
+                for one in needed[::-1]:
+                    fewer = [other for other in needed if other is not one]
+                    if fewer and self._fits_without(pod, fewer):
+                        needed = fewer
+                sets.append(needed)
+        yield from sorted(sets, key=lambda some: sorted((one.harm for one in some), reverse=True))
+
+    def _fits_without(self, pod: Pod, candidates: Sequence[_Candidate]) -> bool:
+        """Check whether a pending pod would fit if the pods of these devices of one node were gone."""
+        state = self._state
+        if self._decisions >= DECISIONS:
+            self._is_complete = False
+            return False
+        self._decisions += 1
+        with state.what_if() as world:
+            for holder in [held for one in candidates for held in state.evictable_pods(one.device.id)]:
+                world.leave(*state.mover_of(holder))
+            node = state.nodes.get(candidates[0].device.node)
+            return self._when_ready(partial(self._place, pod, world, node)) is not None
+
+    def _serve(self, pod: Pod, candidates: Sequence[_Candidate], simulation: WhatIf) -> bool:
+        """Drain these devices in ``simulation``, if a pending pod then fits. Returns whether it does."""
+        before = dict(self._found), set(self._targets), copy(self._jobs)
+        with self._state.what_if() as world:
+            if all(self._add(one.lock, one.device, world) for one in candidates) and self._arrive(pod, world):
+                world.keep(simulation)
+                return True
+        self._found, self._targets, self._jobs = before
+        return False
+
+    def _arrive(self, pod: Pod, simulation: WhatIf) -> bool:
+        """Place a pending pod in ``simulation``, and note it in the drains of its devices. False: no room."""
+        place = self._when_ready(partial(self._place, pod, simulation, None))
+        if place is None:
+            return False
+        devices = {device for device, _ in place.holds}
+        self._targets |= devices
+        unused = {device for device, drain in self._found.items() if not drain.served}
+        for device in unused | (devices & self._found.keys()):
+            drain = self._found[device]
+            self._found[device] = drain._replace(served=(*drain.served, pod.key))
+        return True
+
+    def _place(self, pod: Pod, simulation: WhatIf, node: Node | None) -> planned.NewPlace | None:
+        """Place a pending pod in ``simulation``, on ``node`` or on any node. Raises `NotReady`."""
+        state = self._state
+        mover = planned.Mover(pod, tuple(state.open_claims(pod)))
+        with suppress(Abort, NodeError), state.what_if() as world:
+            relocation = state.relocation(world, self._now, self._now)
+            attempt = relocation.attempt(mover, lambda _: False)
+            if attempt is None:
+                return None
+            if node is None:
+                winner = best_fitting(attempt, state.choose(attempt.pod_claims))
+            else:
+                solution = attempt.search(node) if attempt.fits(node) else None
+                winner = Winner(node, solution) if solution else None
+            if winner is not None:
+                place = relocation.arrive(mover, attempt, winner)
+                world.keep(simulation)
+                return place
+        return None
+
+    # --- one drain ---
 
     def _movers(self, lock: Lock, device: DeviceUse) -> list[planned.Mover]:
         """List the pods that a drain of the device would move.
@@ -187,7 +344,7 @@ class DrainSearch:
         """
         with suppress(Abort), self._state.what_if() as world:
             relocation = self._state.relocation(world, self._now, self._now)
-            closed = {*self._emptied, device.id}
+            closed = {*self._found, device.id}
             if self._repacker is not None:
                 before = self._repacker.redundancy_before(movers)
                 moves = self._repacker.move(relocation, closed, movers, device.node, before)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from harness.control_plane.operator import command
 from harness.real_controllers import manifests
-from harness.real_controllers.drains.situations import PATIENT, RETRIED
+from harness.real_controllers.drains.situations import PATIENT, RETRIED, WAITER
 from harness.real_controllers.moves import is_evicted
 from harness.real_controllers.player import LINGER, PATIENCE, SKIPPED, Player
 from harness.real_controllers.record import app_of, runs, uid_of
@@ -29,6 +29,8 @@ class Trial:
 class DrainPlayer(Player):
     async def until_decided(self):
         self._record.trials.append(trial := Trial())
+        await self._clock.wait(PATIENCE, lambda: all(map(self._has_claims, self._apps)))
+        served = [name for name in self._apps if not name.startswith(WAITER)]
         asked = await self._command("capacity", "--lease=", "--driver", self._nics.driver, "-o", "json")
         assert asked.returncode == 0, asked.stderr
         for drain in json.loads(asked.stdout)["drivers"][0]["drains"]:
@@ -39,7 +41,7 @@ class DrainPlayer(Player):
             if done.returncode:
                 trial.faults.append(f"`{drain['command']}` failed: {done.stderr}")
             if self._history.seed >= PATIENT:
-                await self._clock.wait(LINGER, lambda: all(map(self._is_whole, self._apps)))
+                await self._clock.wait(LINGER, lambda: all(map(self._is_whole, served)))
         jobs = [name for name, app in self._apps.items() if app.kind == "Job"]
         await self._clock.wait(1)
         # The controller of Jobs writes its verdict before it lets the pod go.
@@ -63,6 +65,9 @@ class DrainPlayer(Player):
     def _is_whole(self, name):
         wanted = self._record.workload(name)["spec"][manifests.SIZE[self._apps[name].kind]]
         return sum(map(runs, self._pods(name))) == wanted
+
+    def _has_claims(self, name):
+        return any(pod["status"].get("resourceClaimStatuses") for pod in self._pods(name))
 
     def _ending(self, jobs):
         pods = (pod for name in jobs for pod in self._record.pods(name))

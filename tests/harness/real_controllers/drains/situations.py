@@ -1,11 +1,14 @@
 """Draws a cluster whose devices are thinly used. Nodes are filled one by one, while the others are closed."""
 
 import random
+from dataclasses import replace
 
 from harness.real_controllers.steps import SMALL, App, History, Step
 
 RETRIED = 42
 """The exit code of a pod that fails by itself. No rule fails a Job for it."""
+WAITER = "waiter"
+"""The names of the workloads that wait for a device begin with this word. Each needs a drain of its own."""
 PATIENT = 100
 """From this seed on, Jobs wait out their back-off, and the administrator pauses between drains."""
 
@@ -46,7 +49,11 @@ def draw(seed):
             steps += _deployment(f"web{node}", 1)
         steps.append(Step("cordon", node))
     steps += [Step("add_node", "spare"), *_deployment("anchor", 4)]
-    return History(seed, 12, (*steps, *(Step("uncordon", node) for node in nodes)))
+    steps += [Step("uncordon", node) for node in nodes]
+    steps += [
+        Step("start", f"{WAITER}{node}", replace(_app("Deployment", 1, {}), subnet=node)) for node in nodes
+    ]
+    return History(seed, 12, tuple(steps))
 
 
 def _app(kind, replicas, spec):

@@ -23,14 +23,14 @@ def test_locks_suggests_rebalance_only_if_it_would_move_pods(cli, gpus, policy, 
     assert bool(cli.answer("rebalance", "--dry-run", "-f", file)["moves"]) == helps
 
 
-def test_capacity_suggests_no_repacking_under_spread_and_drains_only_without_a_clean_device(cli):
+def test_capacity_suggests_no_repacking_under_spread_and_no_drain_while_no_pod_waits(cli):
     def advice(*objects):
         (driver,) = cli.answer("capacity", "-f", cli.file(*objects))["drivers"]
         return bool(driver["repacking"]["devices"]), bool(driver["drains"])
 
-    assert advice(*dump("A", "B", "")) == (True, True)
+    assert advice(*dump("A", "B", "")) == (True, False)
     assert advice(*dump("A", "B", "", policy="Spread")) == (False, False)
-    assert advice(*dump("A", "B", policy="Spread")) == (False, True)  # no device is clean
+    assert advice(*dump("A", "B", policy="Spread")) == (False, False)
 
 
 def before_adoption(objects, *keys):

@@ -33,6 +33,7 @@ from sharing_affinity.engine.features.node_groups.group_nodes import (
 )
 from sharing_affinity.engine.features.node_groups.node_holders import is_overhead
 from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.state.devices.fill import model_of
 from sharing_affinity.engine.state.devices.withdrawals import unpublished
 from sharing_affinity.nodes import Load
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
@@ -102,7 +103,8 @@ def blank(labels: Mapping[str, str]) -> Node:
 class Samples:
     """The models for the new nodes of one node group.
 
-    A group without a name stands for all nodes of the cluster, and has no keep pods.
+    A group without a name stands for all nodes of the cluster, and has no keep pods. Its samples also differ
+    by CPUs and by device model, because such nodes often have no instance type.
     """
 
     def __init__(self, state: Handle, group: NodeGroup) -> None:
@@ -129,7 +131,8 @@ class Samples:
                 devices = shared + usable_devices(pools, shared=False)
                 kind: Hashable = node.labels.get(INSTANCE_TYPE, "")
                 if not self.group.name:
-                    kind = (kind, node.allocatable.get("cpu"), frozenset(pool.driver for pool in pools))
+                    models = {(p.driver, model_of(p.devices[0].device) if p.devices else "") for p in pools}
+                    kind = (kind, node.allocatable.get("cpu"), frozenset(models))
                 ranked.append(((not is_leaving(node), devices, overhead, node.meta.created), kind, node))
         ranked.sort(key=lambda entry: entry[0], reverse=True)
         self._equipped = [node for _, _, node in ranked]

@@ -30,6 +30,14 @@ class Need(NamedTuple):
     """The gang that cannot start without this node."""
 
 
+class NewNode(NamedTuple):
+    """A missing node with devices of ``driver``. ``origin`` is the UID of the node that it copies, if any."""
+
+    driver: str
+    origin: str
+    pods: tuple[PodKey, ...]
+
+
 @dataclass(slots=True)
 class GroupNeeds:
     """The nodes that one node group has to add for the pending pods."""
@@ -65,6 +73,8 @@ class ScaleUp:
     groups: dict[str, GroupNeeds] = field(default_factory=dict)
     nodes: Counter[str] = field(default_factory=Counter)
     """The number of missing nodes by driver. An empty name stands for drivers that have no node yet."""
+    new_nodes: list[NewNode] = field(default_factory=list)
+    """The missing nodes, one by one."""
     served: dict[PodKey, str] = field(default_factory=dict)
     """The pods that new nodes would serve, with the driver."""
     expected: dict[str, tuple[Pod, ...]] = field(default_factory=dict)

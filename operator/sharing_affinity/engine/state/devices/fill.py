@@ -190,5 +190,11 @@ def model_of(device: Device) -> str:
     return f"{named} {[_rounded(capacity.value.nano) for capacity in device.capacity.values()]}"
 
 
+def model_name(device: Device) -> str:
+    """Return the model of a device as its driver names it, or an empty string."""
+    values = (device.attributes[name] for name in _MODEL if name in device.attributes)
+    return next((str(value["string"]) for value in values if "string" in value), "")
+
+
 def _rounded(amount: int) -> int:
     return round(_STEPS * log2(amount)) if amount > 0 else 0

@@ -250,7 +250,8 @@ def test_moved_pod_keeps_its_first_available_alternative(way, models, node):
 )
 def test_capacity_suggests_no_move_or_drain_that_loses_data_or_a_preference(cli, pods, frees):
     objects = Repacking(cli).cluster("c", pods=pods)
-    (driver,) = cli.answer("capacity", "-f", cli.file(*objects))["drivers"]
+    waiter = o.pod("waiter"), o.claim("waiter")
+    (driver,) = cli.answer("capacity", "-f", cli.file(*objects, *waiter))["drivers"]
     assert (bool(driver["repacking"]["devices"]), bool(driver["drains"])) == (frees, frees)
 
 

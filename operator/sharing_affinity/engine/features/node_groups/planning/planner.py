@@ -47,7 +47,7 @@ from sharing_affinity.engine.features.node_groups.planning.waiting import (
 )
 from sharing_affinity.engine.features.node_groups.sample_devices import SampleDevices
 from sharing_affinity.engine.features.node_groups.samples import Samples
-from sharing_affinity.engine.features.node_groups.scale_up import GroupNeeds, Need, ScaleUp
+from sharing_affinity.engine.features.node_groups.scale_up import GroupNeeds, Need, NewNode, ScaleUp
 from sharing_affinity.engine.features.node_groups.spare_node import SpareNode
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.devices.device_index import TooManySignatures
@@ -332,7 +332,7 @@ class _Packing:
             requests = planned.requests()
             wish = Wish(as_selector((planned.required,)), requests if sized else {})
             need = Need(wish, planned.sample.room, tuple(planned.pods), requests, planned.gang)
-            self._serve(needs, need, planned.driver)
+            self._serve(needs, need, planned.driver, planned.sample.origin)
             yield
         for kind in group.unseen.kinds.values():
             wish = Wish(as_selector(kind.constraints), kind.requests() if sized else {})
@@ -340,7 +340,7 @@ class _Packing:
             if self._serve(needs, need, "") and not kind.larger:
                 needs.unseen.add(wish.nodes)
 
-    def _serve(self, needs: GroupNeeds, need: Need, driver: str) -> bool:
+    def _serve(self, needs: GroupNeeds, need: Need, driver: str, origin: str = "") -> bool:
         """Add a needed node to the result, unless its pods were placed or deleted during the plan.
 
         Returns whether the node was added.
@@ -350,6 +350,7 @@ class _Packing:
             needs.nodes.append(need._replace(pods=left))
             needs.pods += len(left)
             self._result.nodes[driver] += 1
+            self._result.new_nodes.append(NewNode(driver, origin, tuple(pod.key for pod in left)))
             self._result.served |= {pod.key: driver for pod in left}
         return bool(left)
 

@@ -1,0 +1,46 @@
+"""Prints what would make room for waiting pods, for ``capacity`` and ``explain node``."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from sharing_affinity.api import keys
+from sharing_affinity.process import terminal
+
+JSON = Mapping[str, Any]
+
+
+def names(pods: Sequence[JSON], wide: bool) -> str:
+    """List the first pods, or with ``wide`` all of them."""
+    listed = [f"{pod['namespace']}/{pod['name']}" for pod in pods]
+    return ", ".join(listed) if wide else keys.some(listed)
+
+
+def show_served(pods: Sequence[JSON], wide: bool) -> None:
+    if pods:
+        text = f"The operator makes room for {names(pods, wide)}. Wait, and run this command again."
+        print(terminal.wrap(text), end="\n\n")
+
+
+def show_node_kinds(kinds: Sequence[JSON]) -> None:
+    for kind in kinds:
+        models = f" ({', '.join(kind['models'])})" if kind["models"] else ""
+        print(f"{kind['nodes']} more node(s) like {kind['like']}{models} would serve {kind['pods']} pod(s).")
+    if kinds:
+        print()
+
+
+def show_drains(drains: Sequence[JSON], wide: bool) -> None:
+    if not drains:
+        return
+    served = {(pod["namespace"], pod["name"]) for drain in drains for pod in drain["for"]}
+    print(f"Drains would serve {len(served)} pod(s). Run them in this order, then uncordon the devices:")
+    for drain in drains:
+        lock = keys.render(keys.key_map(drain["lock"])) or "(no keys)"
+        print(f"  # for {names(drain['for'], wide)}")
+        print(f"  # {lock}; evicts {len(drain['pods'])} pod(s): {names(drain['pods'], wide)}")
+        if jobs := [pod for pod in drain["pods"] if "losesWork" in pod]:
+            print(f"  # warning: {len(jobs)} pod(s) of Jobs lose their work: {names(jobs, wide)}")
+        print(f"  {drain['command']}")
+    print()

@@ -1,0 +1,128 @@
+"""The advice of ``capacity`` does the least harm."""
+
+import pytest
+from harness.builders import objects as o
+from harness.builders.running import LABEL, TIER, dump, find
+from harness.cli.commands import Cli
+
+from sharing_affinity.cli._cluster._live import of_objects
+from sharing_affinity.commands import capacity
+from sharing_affinity.engine import Options
+from sharing_affinity.simulator import offline
+
+
+@pytest.fixture
+def cli(tmp_path, capsys):
+    return Cli(tmp_path, capsys)
+
+
+def waiter(name, tier="new", request=None, **spec):
+    pod = o.pod(name, **spec)
+    pod["metadata"]["labels"][LABEL] = tier
+    return [pod, o.claim(name, requests=[o.request(**request or {})])]
+
+
+def report(cli, *objects):
+    (driver,) = cli.answer("capacity", "-f", cli.file(*objects))["drivers"]
+    return driver
+
+
+def drains(cli, *objects):
+    """The waiting pods of each suggested drain, by device."""
+    found = report(cli, *objects)["drains"]
+    return {f"{one['pool']}/{one['device']}": [pod["name"] for pod in one["for"]] for one in found}
+
+
+def with_models(objects, **by_pool):
+    for raw in objects:
+        for device in raw["spec"]["devices"] if raw["kind"] == "ResourceSlice" else ():
+            device.setdefault("attributes", {})["productName"] = {
+                "string": by_pool[raw["spec"]["pool"]["name"]]
+            }
+    return objects
+
+
+def of_model(name):
+    expression = f"device.attributes['{o.DRIVER}'].productName == '{name}'"
+    return {"selectors": [{"cel": {"expression": expression}}]}
+
+
+def test_no_drain_is_suggested_if_no_pod_waits(cli):
+    assert drains(cli, *dump("A", "B", "C", keys=[TIER])) == {}
+
+
+@pytest.mark.parametrize(("pods", "served"), [(1, [1]), (4, [4]), (5, [4, 1])])
+def test_only_as_many_drains_are_suggested_as_the_waiting_pods_need(cli, pods, served):
+    waiting = [raw for number in range(pods) for raw in waiter(f"w{number}")]
+    found = drains(cli, *dump("A", "B", "C", "D", keys=[TIER]), *waiting)
+    assert [len(names) for names in found.values()] == served
+
+
+def test_device_without_jobs_is_drained_although_it_has_more_pods(cli):
+    objects = dump("J", "J", "AA", keys=[TIER], kinds={"J": "Job"})
+    assert drains(cli, *objects, *waiter("w")) == {"n0/gpu2": ["w"]}
+
+
+def test_drain_of_a_job_has_a_warning_if_no_other_drain_helps(cli):
+    file = cli.file(*dump("J", "J", keys=[TIER], kinds={"J": "Job"}), *waiter("w"))
+    assert "1 pod(s) of Jobs lose their work: default/online-j-0" in cli.run("capacity", "-f", file)[1]
+
+
+@pytest.mark.parametrize(
+    ("priority", "expected"), [(0, {}), (10, {"n0/gpu1": ["w"]}), (99, {"n0/gpu1": ["w"]})]
+)
+def test_drain_evicts_the_lowest_priority_and_none_above_the_waiting_pod(cli, priority, expected):
+    objects = dump("A", "BB", keys=[TIER], pods={"A": {"priority": 50}, "B": {"priority": 10}})
+    assert drains(cli, *objects, *waiter("w", priority=priority)) == expected
+
+
+def test_most_important_pod_is_the_example_and_gets_the_only_drain(cli):
+    objects = [*dump("A", "B", keys=[TIER]), *waiter("notebook"), *waiter("urgent", "other", priority=9)]
+    assert report(cli, *objects)["waiting"][0]["example"]["name"] == "urgent"
+    assert drains(cli, *objects) == {"n0/gpu0": ["urgent"]}
+
+
+def test_cause_of_the_most_important_pod_is_listed_first(cli):
+    urgent = waiter("urgent", priority=9, nodeSelector={"no": "such"})
+    waiting = report(cli, *dump("A", keys=[TIER]), *waiter("notebook"), *urgent)["waiting"]
+    assert [one["example"]["name"] for one in waiting] == ["urgent", "notebook"]
+
+
+def test_only_a_device_of_the_requested_model_is_drained(cli):
+    objects = with_models(dump("A", "BB", keys=[TIER], per_node=1), n0="L4", n1="A100")
+    assert drains(cli, *objects, *waiter("w", request=of_model("A100"))) == {"n1/gpu0": ["w"]}
+
+
+def test_pod_with_two_devices_gets_two_drains_on_one_node_or_none(cli):
+    large = waiter("w", request={"count": 2})
+    assert drains(cli, *dump("A", "B", "C", keys=[TIER], per_node=1), *large) == {}
+    objects = dump("A", "b", "CC", "dd", keys=[TIER], per_node=2)
+    assert drains(cli, *objects, *large) == {"n0/gpu0": ["w"], "n0/gpu1": ["w"]}
+
+
+@pytest.mark.parametrize(
+    ("policy", "repack", "moves"), [("Spread", False, True), ("Pack", True, True), ("Pack", False, False)]
+)
+def test_no_drain_is_suggested_in_a_cluster_whose_operator_moves_pods(policy, repack, moves):
+    objects = [*dump("A", "B", "C", keys=[TIER], policy=policy), *waiter("v", "one"), *waiter("w", "two")]
+    simulation = of_objects(objects, Options(fence_settle=0.0, repack=repack), offline.EPOCH)
+    simulation.engine.state.workload_objects.on_demand = False
+    offline.settle(simulation)
+    (driver,) = capacity.report(simulation, ())["drivers"]
+    served = [pod["name"] for pod in driver.get("servedByOperator", ())]
+    assert (served, len(driver["drains"])) == ((["v", "w"], 0) if moves else ([], 2))
+
+
+def test_drain_is_suggested_under_spread_if_the_pods_cannot_move_without_downtime(cli):
+    objects = dump("A", "B", keys=[TIER], policy="Spread", kinds=dict.fromkeys("AB", "StatefulSet"))
+    assert drains(cli, *objects, *waiter("w")) == {"n0/gpu0": ["w"]}
+
+
+@pytest.mark.parametrize("newest", ["n0", "n1"])
+def test_missing_node_is_of_the_requested_model_whichever_node_is_newest(cli, newest):
+    objects = with_models(dump("AAAA", "", keys=[TIER], per_node=1), n0="A100", n1="L4")
+    find(objects, "Node", newest)["metadata"]["creationTimestamp"] = "2030-01-01T00:00:00Z"
+    objects += waiter("w", request=of_model("A100"))
+    kinds = [{"like": "n0", "models": ["A100"], "nodes": 1, "pods": 1}]
+    assert report(cli, *objects)["scaleUp"] == {"nodes": 1, "pods": 1, "kinds": kinds}
+    assert "1 more node(s) like n0 (A100) would serve 1" in cli.run("capacity", "-f", cli.file(*objects))[1]
