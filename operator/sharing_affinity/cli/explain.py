@@ -35,6 +35,7 @@ examples:
   sharing-affinity explain deployment/web       also: deploy web, sts/db, job/a
   sharing-affinity explain -l app=web           all pods with this label
   sharing-affinity explain pods -A              all pending pods with claims
+  sharing-affinity explain node node-a          can I drain this node?
   sharing-affinity explain pod web-0 -o wide    each node and device, or scores
   sharing-affinity explain pod web-0 -f objects.yaml
   sharing-affinity explain pod web-0 --lock-preemption=evict      what if?
@@ -49,20 +50,21 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
     parser = subparsers.add_parser(
         "explain",
-        help="explain why a pod is pending",
+        help="explain why a pod is pending, or if a node can be drained",
         description="Explain why a pod is pending: for each node and device the reason, what to do, and who "
         "can do it. If the pod could be placed now, show the devices that it would get. With files, explain "
         "the outcome of simulate. In a cluster, the flags that imitate the operator default to its "
         "settings. For a workload or a selector, pods with equal answers are grouped. With rights in "
-        "only one namespace, show the operator's own answer from the pod, its claims and Events.",
+        "only one namespace, show the operator's own answer from the pod, its claims and Events. "
+        "For a node, predict what kubectl drain would do to each pod, and what would make room.",
         epilog=_EPILOG,
     )
     target = parser.add_argument(
         "target",
         nargs="*",
         metavar="KIND [NAME]",
-        help="a pod, deployment, statefulset, daemonset, replicaset, replicationcontroller, job, cronjob, or "
-        "another project's controller, such as rollout; without a name, all pending pods with claims",
+        help="a pod, deployment, statefulset, daemonset, replicaset, replicationcontroller, job, cronjob, "
+        "node, or another project's controller, such as rollout; without a name, all pending pods with claims",
     )
     target.completer = _complete  # type: ignore[attr-defined]
     parser.add_argument(
@@ -151,6 +153,8 @@ def _run(target: Target, args: argparse.Namespace) -> int:
 
     if target.name and vars(args).get("selector"):
         raise CommandError("give either a name or a selector (-l), not both")
+    if target.kind == "Node":
+        return _explain_node(target, args)
     if target.is_workload and args.all_namespaces:
         raise CommandError(f"cannot find a {target.kind} by name in all namespaces; use -n NAMESPACE")
     target = target._replace(namespace=target.namespace or args.namespace or "")
@@ -183,6 +187,16 @@ def _run(target: Target, args: argparse.Namespace) -> int:
     if simulation.outage and finding_fields(simulation.outage) not in shown:
         print(f"warning: {simulation.outage.sentence}", file=sys.stderr)
     return GOOD if is_whole and all(map(is_fine, answers)) else FINDINGS
+
+
+def _explain_node(target: Target, args: argparse.Namespace) -> int:
+    from sharing_affinity.cli import simulate
+    from sharing_affinity.cli._cluster import _node
+
+    if not target.name or target.namespace:
+        raise CommandError('name one node, as in "explain node NAME"')
+    of_files = simulate.load_files(args, simulate.options_of(args)) if args.filename else None
+    return _node.explain(target.name, args, of_files)
 
 
 def _asks_what_if(args: argparse.Namespace) -> bool:

@@ -31,7 +31,7 @@ def play(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:
     _end_victims(simulation)
     while True:
         settle(simulation)
-        if _start_pods(simulation):
+        if start_pods(simulation):
             changed = True
             engine.take_back.plan_again()
         elif not (_take_back(simulation, settle) or _review(simulation)):
@@ -59,7 +59,7 @@ def _take_back(simulation: Simulation, settle: Callable[[Simulation], None]) -> 
         _update(simulation, old)
         _move(simulation, old, waiting.key, starts_first=True)
         settle(simulation)
-        _start_pods(simulation)
+        start_pods(simulation)
     if moves:
         take_back.end_round()
         take_back.plan_again()
@@ -80,7 +80,7 @@ def _end_victims(simulation: Simulation) -> None:
                 controller_manager.delete(simulation, victim)
 
 
-def _start_pods(simulation: Simulation) -> bool:
+def start_pods(simulation: Simulation) -> bool:
     """Bind the pods that have their devices, and need no preemption. Returns whether there were any."""
     decisions, pods = simulation.decisions, simulation.every_pod
     nodes = {
@@ -89,10 +89,15 @@ def _start_pods(simulation: Simulation) -> bool:
         if isinstance(decision, Placed) and not decision.victims and not pods[key].node_name
     }
     for key, node in nodes.items():
-        _update(simulation, replace(pods[key], node_name=node, scheduled=True, ready=True, phase="Running"))
+        start(simulation, pods[key], node)
     for move in simulation.moves:
         move["newNode"] = move["newNode"] or nodes.get((move["namespace"], move["name"]))
     return bool(nodes)
+
+
+def start(simulation: Simulation, pod: Pod, node: str) -> None:
+    """Bind a pod to a node, and make it ready."""
+    _update(simulation, replace(pod, node_name=node, scheduled=True, ready=True, phase="Running"))
 
 
 def _update(simulation: Simulation, pod: Pod) -> None:
@@ -119,6 +124,15 @@ def _review(simulation: Simulation) -> bool:
 
 
 def _move(simulation: Simulation, pod: Pod, waiting: PodKey, *, starts_first: bool = False) -> None:
+    recreate(simulation, pod)
+    nodes = {"oldNode": pod.node_name, "newNode": None}
+    simulation.moves.append(
+        {**pod_fields(pod.key), **nodes, "for": pod_fields(waiting), "downtime": not starts_first}
+    )
+
+
+def recreate(simulation: Simulation, pod: Pod) -> None:
+    """Delete a pod, and create its pending replacement under the same name."""
     new = simulation.engine.state.workloads().successor(pod)
     before = {entry.claim: simulation.claims.get((pod.meta.namespace, entry.claim)) for entry in pod.claims}
     _update(simulation, replace(pod, meta=replace(pod.meta, deleting=True), evicted=True))
@@ -129,10 +143,6 @@ def _move(simulation: Simulation, pod: Pod, waiting: PodKey, *, starts_first: bo
         new, claims=tuple(_renewed(simulation, new, entry, before.get(entry.claim)) for entry in new.claims)
     )
     simulation.engine.take("Pod", controller_manager.admit(simulation, new, {}), simulation.now)
-    nodes = {"oldNode": pod.node_name, "newNode": None}
-    simulation.moves.append(
-        {**pod_fields(pod.key), **nodes, "for": pod_fields(waiting), "downtime": not starts_first}
-    )
 
 
 def _renewed(simulation: Simulation, pod: Pod, entry: PodClaim, old: JSON | None) -> PodClaim:

@@ -52,12 +52,20 @@ def load(args: argparse.Namespace) -> Simulation:
     return _access.ask(args, lambda client: _load(client, documents, args))
 
 
+def load_for_drain(node: str, args: argparse.Namespace) -> Simulation:
+    """Read the cluster with all that is needed to replace the pods of a node. Raises `CommandError`."""
+    options_of(args)  # a wrong flag needs no cluster
+    return _access.ask(args, lambda client: _load(client, (), args, node))
+
+
 def _namespace(document: Document, default: str) -> str:
     metadata = document.raw.get("metadata")
     return str((metadata.get("namespace") if isinstance(metadata, dict) else "") or default)
 
 
-async def _load(client: Client, documents: Sequence[Document], args: argparse.Namespace) -> Simulation:
+async def _load(
+    client: Client, documents: Sequence[Document], args: argparse.Namespace, drained: str = ""
+) -> Simulation:
     namespace = args.namespace or await client.login.namespace()
     leader = await leadership.find(client, args.lease, quick=True)
     # The answer is the state after all waiting.
@@ -88,14 +96,18 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
         if listed is None:
             unseen.append(kind)
             stored += [marker(kind.kind)] if kind.advisory else []
-    if uses_evictions(options):
-        stored += await _controllers(client, stored, options)
+    if drained or uses_evictions(options) or options.move_pods:
+        stored += await _controllers(client, stored, options, all_pods=bool(drained))
     unlisted = {kind.kind for kind in unseen}
     simulation = offline.build(documents, options, namespace, stored, client.server_time, unlisted)
     coming = valid(
         parse_pod, (raw for one in (*simulation.rollouts, *simulation.unapplied) for raw in one.new)
     )
     _access.require(unseen, partial_view.for_placing(*simulation.pods.values(), *coming), _access.ADMIN_ROLE)
+    if drained:
+        evicted = (pod for pod in simulation.every_pod.values() if pod.node_name == drained)
+        needed = {kinds.BUDGETS.kind, kinds.TEMPLATES.kind, *partial_view.for_placing(*evicted)}
+        _access.require(unseen, needed, _access.ADMIN_ROLE)
     warn(simulation.warnings)
     _access.warn(_access.as_json(replace(sight, unseen=tuple(k for k in unseen if k.kind not in _MEANS))))
     warn(dict.fromkeys(f"cannot list {k.resource}: {_MEANS[k.kind]}" for k in unseen if k.kind in _MEANS))
@@ -104,10 +116,10 @@ async def _load(client: Client, documents: Sequence[Document], args: argparse.Na
     return simulation
 
 
-async def _controllers(client: Client, stored: Sequence[JSON], options: Options) -> list[JSON]:
+async def _controllers(client: Client, stored: Sequence[JSON], options: Options, *, all_pods: bool) -> list[JSON]:
     """The further workloads that the operator may move, or whose pods may have their claims from a webhook.
 
-    New pods can make any device worth emptying.
+    New pods can make any device worth emptying. With ``all_pods``, the workloads of all pods with claims count.
     """
     pods = valid(parse_pod, (r for r in stored if r["kind"] == "Pod" and r["spec"].get("resourceClaims")))
     spreads = any(
@@ -115,7 +127,8 @@ async def _controllers(client: Client, stored: Sequence[JSON], options: Options)
         for raw in stored
     )
     may_move = options.repack or (options.move_pods and spreads)
-    pods = (p for p in pods if (may_move and p.owner_uid) or not all(e.generated for e in p.claims))
+    if not all_pods:
+        pods = (p for p in pods if (may_move and p.owner_uid) or not all(e.generated for e in p.claims))
     refs = {ref for pod in pods for ref in lineage_of(pod) or ()}
     answers = await workloads.read(client, refs.difference(map(identity_of, stored)))
     warn(f"cannot get {kind.resource}: {_access.STAYING}" for kind in workloads.unread(answers))

@@ -20,8 +20,9 @@ _WORKLOADS: Final = {
     "ReplicationController": ("", "rc"),
     "Job": ("batch", "job"),
     "CronJob": ("batch", "cj"),
+    "Node": ("", "no"),
 }
-"""The API group and the short name of each kind."""
+"""The API group and the short name of each kind. A node is named like a workload, as the owner of pods."""
 KIND_WORDS: Final = ("pod", *(kind.lower() for kind in _WORKLOADS))
 _FILE_FLAGS: Final = ("-f", "--filename")
 _BEFORE_ANY_WORD: Final = ("-k", "--kustomize", "-l", "--selector", "-n", "--namespace", "--as", "--as-group")

@@ -7,7 +7,7 @@ Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/dis
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.surroundings import parse_disruption_budget
@@ -34,6 +34,22 @@ def with_status(inventory: Inventory, pods: Iterable[Pod]) -> Iterator[JSON]:
             seen = status.has("disruptionsAllowed") and status.data.get("expectedPods") != 0
             if document.origin and (not seen or (stored and stored.get("spec") != raw.get("spec"))):
                 yield {**raw, "status": _status(root, live.get(identity[1], []))}
+
+
+def after_evictions(raw: JSON, pods: Mapping[str, list[Pod]]) -> JSON:
+    """Return a budget with the status for the simulated ``pods``, which are given by namespace.
+
+    The stored `desiredHealthy` stays, because the controller knows the scale of the workloads.
+    """
+    root = Reader.document_of(raw, _KIND)
+    stored, status = root.obj("status"), _status(root, pods.get(identity_of(raw)[1], []))
+    if stored.integer("expectedPods") and "currentHealthy" in status:
+        desired = stored.integer("desiredHealthy")
+        status |= {
+            "desiredHealthy": desired,
+            "disruptionsAllowed": max(status["currentHealthy"] - desired, 0),
+        }
+    return {**raw, "status": status}
 
 
 def _status(root: Reader, pods: list[Pod]) -> JSON:

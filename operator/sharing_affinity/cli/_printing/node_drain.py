@@ -1,0 +1,59 @@
+"""Prints the answer of ``explain node``."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from typing import Any, Final
+
+from sharing_affinity.cli._printing import advice
+from sharing_affinity.process import tables, terminal
+
+JSON = Mapping[str, Any]
+
+_MEANINGS: Final = {
+    "Placed": "would find a place",
+    "Pending": "would wait",
+    "Blocked": "could not be evicted",
+    "Deleted": "would not be replaced",
+    "Unknown": "cannot be predicted",
+}
+
+
+def show(content: JSON, *, wide: bool) -> None:
+    node, evictions = content["node"], content["evictions"]
+    if not evictions:
+        print(f"Node {node} can be drained: it has no pods to evict.")
+        return
+    counts = Counter(one["outcome"] for one in evictions)
+    summary = ", ".join(f"{counts[name]} {text}" for name, text in _MEANINGS.items() if counts[name])
+    print(terminal.wrap(f"{_verdict(node, counts)} Of {len(evictions)} pod(s), {summary}."), end="\n\n")
+    rows = [
+        (f"{one['namespace']}/{one['name']}", one["outcome"], one["newNode"] or "-", one["message"] or "-")
+        for one in evictions
+    ]
+    tables.show("", ("POD", "OUTCOME", "NEW NODE", "MESSAGE"), rows)
+    if moves := content["moves"]:
+        text = f"The operator would move {len(moves)} pod(s) to make room: {advice.names(moves, wide)}."
+        print(terminal.wrap(text), end="\n\n")
+    if rivals := content["rivals"]:
+        text = (
+            f"{len(rivals)} pod(s) wait already, and may take new room first: {advice.names(rivals, wide)}."
+        )
+        print(terminal.wrap(text), end="\n\n")
+    advice.show_node_kinds(content["newNodes"])
+    if content["drains"]:
+        print(f"Without a new node, run `kubectl cordon {node}` and free devices before you drain it.")
+        advice.show_drains(content["drains"], wide)
+    if counts["Pending"] and not (content["newNodes"] or content["drains"]):
+        print("To make room, add a node that fits the Pending pods, or scale down other workloads.")
+    if counts["Blocked"] and not counts["Pending"]:
+        print("Relax the PodDisruptionBudget, or scale up its workload.")
+
+
+def _verdict(node: str, counts: Counter[str]) -> str:
+    if counts["Blocked"]:
+        return f"A drain of node {node} would not finish."
+    if counts["Pending"] or counts["Deleted"]:
+        return f"A drain of node {node} would stop pods that do not start again."
+    return f"Node {node} can be drained."
