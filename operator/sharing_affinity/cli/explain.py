@@ -64,7 +64,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         nargs="*",
         metavar="KIND [NAME]",
         help="a pod, deployment, statefulset, daemonset, replicaset, replicationcontroller, job, cronjob, "
-        "node, or another project's controller, such as rollout; without a name, all pending pods with claims",
+        "node, or another project's controller, such as rollout; without a name, all pending pods with "
+        "claims",
     )
     target.completer = _complete  # type: ignore[attr-defined]
     parser.add_argument(

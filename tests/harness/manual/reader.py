@@ -26,7 +26,7 @@ WARNS = ("sharing-affinity simulate", "kubectl drain")
 FAILURE = re.compile(
     r"pod \S+: (?!(?:Running|AlreadyAllocated) on node \S+$)"
     r"|\d+ pods \(.*\): (?!Running|AlreadyAllocated|Allocatable)"
-    r"|error when evicting|wrong |Do one of these"
+    r"|error when evicting|wrong |Do one of these|A drain of node "
 )
 
 

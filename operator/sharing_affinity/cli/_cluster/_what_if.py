@@ -119,7 +119,9 @@ async def _load(
 async def _controllers(client: Client, stored: Sequence[JSON], options: Options, *, all_pods: bool) -> list[JSON]:
     """The further workloads that the operator may move, or whose pods may have their claims from a webhook.
 
-    New pods can make any device worth emptying. With ``all_pods``, the workloads of all pods with claims count.
+    New pods can make any device worth emptying.
+
+    With ``all_pods``, the workloads of all pods with claims are read.
     """
     pods = valid(parse_pod, (r for r in stored if r["kind"] == "Pod" and r["spec"].get("resourceClaims")))
     spreads = any(

@@ -81,7 +81,7 @@ class Drain(NamedTuple):
 
 
 class _Harm(NamedTuple):
-    """What the evictions of a drain cost. Less is better. The last fields follow kube-scheduler's preemption."""
+    """The cost of a drain's evictions. Less is better. The last fields follow kube-scheduler's preemption."""
 
     pods_of_jobs: int
     awaits_budget: bool
@@ -153,6 +153,8 @@ class DrainSearch:
         self._found: dict[DeviceId, Drain] = {}
         self._targets: set[DeviceId] = set()
         """The devices that replacements or pending pods have got. They are not drained."""
+        self._staying: set[DeviceId] = set()
+        """The devices with a pod that must not be evicted."""
         self._jobs = _JobLosses(plans.state)
         self._tried = self._decisions = 0
         self._is_complete = True
@@ -168,7 +170,7 @@ class DrainSearch:
         return Drains(tuple(self._found.values()), self._is_complete)
 
     def run_for(self, waiting: Sequence[Pod]) -> Drains:
-        """Find the least harmful drains that these pending pods need. The most important pod must be first."""
+        """Find the least harmful drains that these pending pods need. The most important pod comes first."""
         candidates = self._candidates() if waiting else []
         hopeless: set[Hashable] = set()
         with self._state.what_if() as simulation:
@@ -231,7 +233,10 @@ class DrainSearch:
                 continue
             if not self._is_complete:
                 return
-            if one.device.id in self._found or not self._movers(one.lock, one.device):
+            if one.device.id in self._found or one.device.id in self._staying:
+                continue
+            if not self._movers(one.lock, one.device):
+                self._staying.add(one.device.id)
                 continue
             if self._fits_without(pod, [one]):
                 yield [one]
