@@ -54,7 +54,7 @@ def show(content: JSON, *, wide: bool) -> None:
     if content["fittingPods"]:
         print(f"{content['fittingPods']} pending pod(s) fit, and do not count as waiting.")
     if not content["drainsComplete"] and "devicesOnly" not in content:
-        print("The search for drains stopped at its limit; further drains may serve more pods.")
+        print("The search for drains stopped at its limit; further drains may free more devices.")
     print(_LEGEND if len(_LEGEND) <= terminal.width() else _LEGEND.replace("   ", "\n"))
 
 
