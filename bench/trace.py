@@ -31,8 +31,9 @@ warm:       loads, and the time until a pod can work, on two traces with real se
 
 crowding:   the GPU time that pods get on time-sliced GPUs, with `allocationPolicy` Pack and Spread, beside
             models of kube-scheduler and of NVIDIA's device plugin. Pods come and go at their real times.
+moving:     the same with a Deployment for each pod, so that Spread can move pods to take GPUs back.
 
-By default all run, except `crowding`, `live`, `waiting` and `warm`, and `cost` only with --other.
+By default all run, except `crowding`, `live`, `moving`, `waiting` and `warm`, and `cost` only with --other.
 Exit code: 0 if all targets are met, 1 if one is missed, 2 for bad data or a wrong answer.
 """
 
@@ -79,8 +80,10 @@ CASES: Final = {
     "waiting": {"zipf8": Case(settings=8), "zipf64": Case(settings=64)},
     "warm": dict.fromkeys(warm.TITLES, Case(pod_list="")),
     "crowding": dict.fromkeys(crowding.CLUSTERS, Case(pod_list="")),
+    "moving": dict.fromkeys(crowding.MOVING, Case(pod_list="")),
 }
 TIMED: Final = ("waiting", "warm")
+_OF_GPU_TIME: Final = ("crowding", "moving")
 _ON_A_QUARTER: Final = ("cases", "departures", "replicas", "largest", "models", "labels", *TIMED)
 EVERY: Final = dict.fromkeys(_ON_A_QUARTER, 4) | {"live": 10}
 PUBLISHED: Final = {
@@ -170,8 +173,8 @@ class Bench:
     def run(self, experiment: str, cases: Mapping[str, Case]) -> Iterator[tuple[str, Target]]:
         args, leads = self._args, []
         every = args.every or EVERY.get(experiment, 1)
-        if experiment == "crowding":
-            yield from self._crowding(cases)
+        if experiment in _OF_GPU_TIME:
+            yield from (self._crowding if experiment == "crowding" else self._moving)(cases)
             return
         if experiment in TIMED:
             yield from (self._warm if experiment == "warm" else self._waiting)(cases, every)
@@ -240,7 +243,9 @@ class Bench:
         listed, means = crowding.read_jobs(self._args.data), {}
         for name in cases:
             cluster, title = crowding.CLUSTERS[name], f"crowding, {name}"
-            found = means[cluster] = crowding.compare(listed, cluster, self._args.seeds, self._options)
+            found = means[cluster] = crowding.compare(
+                "crowding", listed, cluster, crowding.ROWS, self._args.seeds, self._options
+            )
             plugin, ours = (found[row].served for row in (crowding.PLUGIN, crowding.SPREAD))
             yield title, Target("GPU time without a key", ours, least=plugin - 1)
             large = (row._replace(pods="large pods") for row in (crowding.PLUGIN, crowding.SPREAD))
@@ -249,6 +254,19 @@ class Bench:
         if self._figure:
             self._figure.write_text(crowding.svg(means))
             self._figure = None
+
+    def _moving(self, cases: Mapping[str, Case]) -> Iterator[tuple[str, Target]]:
+        listed = crowding.read_jobs(self._args.data)
+        for name in cases:
+            cluster, rows, title = crowding.CLUSTERS[name], crowding.MOVING[name], f"moving, {name}"
+            found = crowding.compare("moving", listed, cluster, rows, self._args.seeds, self._options)
+            keyless, _, ours = found.values()
+            if name == "8x8-medium":
+                yield title, Target("GPU time", ours.served, least=keyless.served - 1)
+                yield title, Target("moves for 100 pods", ours.moves, most=1)
+            else:
+                yield title, Target("pods waiting", ours.waited, most=0)
+                yield title, Target("moves for 100 pods", ours.moves, most=6)
 
     def _calls(self, large: Workload) -> Iterator[Target]:
         args = self._args
@@ -294,7 +312,9 @@ class Bench:
 def select(args: argparse.Namespace) -> dict[str, dict[str, Case]]:
     """Return the cases of each experiment that the arguments select."""
     usual = [
-        name for name in CASES if name not in ("crowding", "live", *TIMED) and (name != "cost" or args.other)
+        name
+        for name in CASES
+        if name not in ("live", *_OF_GPU_TIME, *TIMED) and (name != "cost" or args.other)
     ]
     selected = {}
     for experiment in args.experiments or usual:
@@ -359,8 +379,8 @@ def parse(argv: Sequence[str]) -> argparse.Namespace:
         parser.error("the experiment cost needs --other")
     if not (selected := select(args)):
         parser.error("these experiments have no such case")
-    if args.figure and not selected.keys() - {"calls", "cost", "labels", "live", "waiting"}:
-        parser.error("calls, cost, labels, live and waiting have no figure")
+    if args.figure and not selected.keys() - {"calls", "cost", "labels", "live", "moving", "waiting"}:
+        parser.error("calls, cost, labels, live, moving and waiting have no figure")
     if args.figure and not args.figure.parent.is_dir():
         parser.error(f"--figure: the folder {args.figure.parent} does not exist")
     return args
@@ -372,7 +392,7 @@ def check_data(data: Path, selected: Mapping[str, Mapping[str, Case]]) -> None:
             if experiment == "warm":
                 warm.draw(data, name, 0, 1)
                 continue
-            if experiment == "crowding":
+            if experiment in _OF_GPU_TIME:
                 crowding.read_jobs(data)
                 continue
             read_nodes(data, models=case.models)

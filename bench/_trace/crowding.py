@@ -2,7 +2,7 @@
 
 Pods are those of the 2023 trace with at most one GPU, at their real times. Each takes one of four shares, and
 asks for the part of a GPU that it has in the trace. A GPU gives at most all its time, and a waiting pod gets
-none. Crowding does not make a pod run longer.
+none. Crowding does not make a pod run longer. Pods are bare, except in the rows of movable pods.
 """
 
 from __future__ import annotations
@@ -14,10 +14,10 @@ from statistics import fmean
 from typing import Final, Literal, NamedTuple
 
 from bench import _figure as figure
-from bench._trace import references, timed_judge, timelines
+from bench._trace import moving_judge, references, timed_judge, timelines
 from bench._trace.judge import Policy
 from bench._trace.neighbours import BEST_EFFORT
-from bench._trace.product import Product
+from bench._trace.product import Deployments, Product
 from bench._trace.timelines import Job, Timeline
 from bench._trace.workload import WHOLE, Case, DataError, Node, Pod, Workload, pod_file, with_settings
 from sharing_affinity.engine import Options
@@ -46,10 +46,13 @@ class Row(NamedTuple):
 
     policy: Literal["kube-scheduler", "device plugin", "Pack", "Spread"]
     pods: Literal["no key", "two tiers", "twelve teams", "large pods"] = "no key"
+    movable: bool = False
+    """Whether each pod is the replica of a Deployment of its own."""
 
     def __str__(self) -> str:
         name = self.policy if self.policy in ("Pack", "Spread") else f"{self.policy} (a model)"
-        return name if self.pods == "no key" else f"{name}, {self.pods}"
+        name = name if self.pods == "no key" else f"{name}, {self.pods}"
+        return f"{name}, movable" if self.movable else name
 
 
 class Outcome(NamedTuple):
@@ -60,6 +63,8 @@ class Outcome(NamedTuple):
     half_busy: float
     """The same if each pod asks for half as much."""
     waited: float
+    moves: float
+    """For 100 pods."""
 
 
 CLUSTERS: Final = {
@@ -71,6 +76,7 @@ CLUSTERS: Final = {
 }
 PLUGIN: Final = Row("device plugin")
 SPREAD: Final = Row("Spread")
+MOVABLE: Final = Row("Spread", movable=True)
 DRAWN: Final = (Row("kube-scheduler"), PLUGIN, Row("Pack", "two tiers"), SPREAD, Row("Spread", "two tiers"))
 """The rows of the figure."""
 ROWS: Final = (
@@ -80,6 +86,11 @@ ROWS: Final = (
     Row("Pack", "large pods"),
     Row("Spread", "large pods"),
 )
+MOVING: Final = {
+    "8x8-medium": (MOVABLE, Row("Spread", "two tiers"), Row("Spread", "two tiers", movable=True)),
+    "8x8-heavy": (MOVABLE, Row("Spread", "twelve teams"), Row("Spread", "twelve teams", movable=True)),
+}
+"""The rows of the experiment `moving`, by cluster."""
 
 
 def read_jobs(data: Path) -> list[Job]:
@@ -115,30 +126,41 @@ def draw(listed: Sequence[Job], cluster: Cluster, row: Row, seed: int) -> tuple[
     return Timeline(nodes, jobs, seed, timelines.WINDOW), times
 
 
-def play(timeline: Timeline, times: Sequence[int], row: Row, options: Options) -> Outcome:
+def _stays(timeline: Timeline, row: Row, options: Options) -> dict[int, list[timed_judge.Stay]]:
     has_key = row.pods in ("two tiers", "twelve teams")
     case = Case(label="required" if has_key else "absent", spreads=row.policy == "Spread")
     workload = Workload(timeline.nodes, [job.pod for job in timeline.jobs], case)
+    if row.movable:
+        return moving_judge.stays(timeline, Deployments(workload, options))
     policy: Policy
     if row.policy in ("Pack", "Spread"):
         policy = Product(workload, options)
     else:
         policy = references.reference(row.policy, workload)
-    stays = timed_judge.stays(timeline, policy)
-    waited = sum(n not in stays or stays[n].began > job.arrival for n, job in enumerate(timeline.jobs))
+    return {number: [stay] for number, stay in timed_judge.stays(timeline, policy).items()}
+
+
+def play(timeline: Timeline, times: Sequence[int], row: Row, options: Options) -> Outcome:
+    stays = _stays(timeline, row, options)
+    moves = sum(len(of_pod) - 1 for of_pod in stays.values())
+    waited = sum(n not in stays or stays[n][0].began > job.arrival for n, job in enumerate(timeline.jobs))
     busy, half_busy = (served(timeline, stays, [time * part for time in times]) for part in (1, 0.5))
-    return Outcome(busy, half_busy, 100 * waited / len(times))
+    return Outcome(busy, half_busy, 100 * waited / len(times), 100 * moves / len(times))
 
 
-def served(timeline: Timeline, stays: Mapping[int, timed_judge.Stay], times: Sequence[float]) -> float:
+def served(
+    timeline: Timeline, stays: Mapping[int, Sequence[timed_judge.Stay]], times: Sequence[float]
+) -> float:
     """Return the percentage that pods get of the GPU time that they ask for, also while they wait."""
-    asked, changes = 0.0, []
+    asked = 0.0
+    changes: list[tuple[tuple[int, int], float, float]] = []
     for number, (job, time) in enumerate(zip(timeline.jobs, times, strict=True)):
         ended = timeline.end
-        if stay := stays.get(number):
-            ended = min(ended, stay.began + job.seconds)
-            for gpu in ((stay.place.node, index) for index in stay.place.gpus):
-                changes += (gpu, stay.began, time), (gpu, ended, -time)
+        if of_pod := stays.get(number):
+            ended = min(ended, of_pod[0].began + job.seconds)
+            for stay, left in zip(of_pod, [*(later.began for later in of_pod[1:]), ended], strict=True):
+                for gpu in ((stay.place.node, index) for index in stay.place.gpus):
+                    changes += (gpu, stay.began, time), (gpu, left, -time)
         asked += (ended - job.arrival) * time * job.pod.gpus
     given, since, load = 0.0, 0.0, 0.0
     for _, when, change in sorted(changes):  # the load is 0 again between two GPUs
@@ -148,16 +170,22 @@ def served(timeline: Timeline, stays: Mapping[int, timed_judge.Stay], times: Seq
 
 
 def compare(
-    listed: Sequence[Job], cluster: Cluster, seeds: Sequence[int], options: Options
+    title: str,
+    listed: Sequence[Job],
+    cluster: Cluster,
+    rows: Sequence[Row],
+    seeds: Sequence[int],
+    options: Options,
 ) -> dict[Row, Outcome]:
     """Print the table of a cluster, and return the means."""
-    print(f"crowding, {cluster}: seeds {' '.join(map(str, seeds))}")
-    print(f"  {'':38}GPU time served  if half as busy  pods waiting", flush=True)
+    print(f"{title}, {cluster}: seeds {' '.join(map(str, seeds))}")
+    print(f"  {'':38}GPU time served  if half as busy  pods waiting  moves for 100 pods", flush=True)
     means = {}
-    for row in ROWS:
+    for row in rows:
         runs = [play(*draw(listed, cluster, row, seed), row, options) for seed in seeds]
         one = means[row] = Outcome(*map(fmean, zip(*runs, strict=True)))
-        print(f"  {row!s:38}{one.served:13.1f} %{one.half_busy:15.1f} %{one.waited:12.1f} %", flush=True)
+        shares = f"{one.served:13.1f} %{one.half_busy:15.1f} %{one.waited:12.1f} %"
+        print(f"  {row!s:38}{shares}{one.moves:20.2f}", flush=True)
     return means
 
 

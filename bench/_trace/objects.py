@@ -17,6 +17,7 @@ JSON = dict[str, Any]
 GPU: Final = "gpu.example.com"
 TOKEN: Final = "token.example.com"
 LABEL: Final = "example.com/tier"
+_HASH: Final = "5d4f8c7b96"
 _DRA: Final = "resource.k8s.io/v1"
 
 
@@ -105,6 +106,16 @@ def replica_set(name: str, replica: Pod, replicas: int) -> JSON:
     template = {"metadata": {"labels": labels}, "spec": made["spec"]}
     spec = {"replicas": replicas, "selector": {"matchLabels": labels}, "template": template}
     return _object("apps/v1", "ReplicaSet", name, spec=spec)
+
+
+def deployment(name: str, replica: Pod) -> tuple[JSON, JSON]:
+    """Describe a Deployment with one replica and the default strategy, and its ReplicaSet."""
+    top, owned = replica_set(name, replica, 1), replica_set(name, replica, 1)
+    top["kind"] = "Deployment"
+    top["spec"]["template"]["metadata"]["labels"] = {"app": name, LABEL: replica.setting}
+    owned["metadata"]["name"] = f"{name}-{_HASH}"
+    owned["spec"]["template"]["metadata"]["labels"] |= {LABEL: replica.setting, "pod-template-hash": _HASH}
+    return top, owned
 
 
 def template(name: str, pod: Pod) -> JSON:

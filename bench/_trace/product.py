@@ -16,13 +16,14 @@ from typing import Final, NamedTuple
 
 from bench._trace import objects, references
 from bench._trace.judge import Place, ReplayError, judge, replay
+from bench._trace.moving_judge import Starts
 from bench._trace.objects import JSON
 from bench._trace.workload import Pod, Workload
 from sharing_affinity.api import parse_pod
 from sharing_affinity.api.reasons import Reason
 from sharing_affinity.cli import simulate as simulate_command
-from sharing_affinity.engine import Applied, Options, Placed
-from sharing_affinity.simulator import controller_manager, offline
+from sharing_affinity.engine import Applied, Gone, Options, Placed
+from sharing_affinity.simulator import controller_manager, offline, repacking
 from sharing_affinity.simulator.files.documents import Document
 
 ROOT: Final = Path(__file__).parents[2]
@@ -43,7 +44,7 @@ def options_of(flags: Sequence[str]) -> Options:
     simulate_command.add_engine(parser)
     options: Options = simulate_command.options_of(parser.parse_args(flags))
     if options.repack:
-        parser.error("a replay moves no pods, so --repack has no effect")
+        parser.error("a replay plays only the moves that need no --repack")
     return options
 
 
@@ -140,6 +141,69 @@ class Product:
     def _scale(self, pod: Pod, change: int) -> None:
         self._replicas[pod] += change
         self._apply(objects.replica_set(self._sets[pod], pod, self._replicas[pod]))
+
+
+class Deployments(Product):
+    """The engine with one Deployment for each pod. It sees the waiting pods, and moves others for them."""
+
+    def __init__(self, workload: Workload, options: Options) -> None:
+        super().__init__(workload, options)
+        self._placed: dict[str, str] = {}
+        """The UID that each pod had when it was last placed. A moved pod keeps its name."""
+        self._starts: list[tuple[int, Place]] = []
+
+    def arrive(self, number: int, pod: Pod, now: float) -> Starts:
+        name = objects.pod_name(number)
+        self._simulation.templates[NAMESPACE, name] = template = objects.template(name, pod)
+        del template["spec"]["spec"]["devices"]["config"]
+        deployment, replica_set = objects.deployment(name, pod)
+        replica_set["metadata"]["ownerReferences"] = [_owner("apps/v1", "Deployment", name)]
+        for raw in (template, deployment, replica_set):
+            self._apply(raw)
+        replica = objects.pod(name, pod, resourceClaimTemplateName=name)
+        replica["metadata"] |= replica_set["spec"]["template"]["metadata"]
+        replica["metadata"]["ownerReferences"] = [
+            _owner("apps/v1", "ReplicaSet", replica_set["metadata"]["name"])
+        ]
+        self._create(replica)
+        return self._play(now)
+
+    def leave(self, number: int, pod: Pod, now: float) -> Starts:
+        name = objects.pod_name(number)
+        for raw in objects.deployment(name, pod):
+            kind, gone = raw["kind"], raw["metadata"]["name"]
+            self._simulation.engine.observe(
+                Gone(kind, NAMESPACE, gone, _uid(kind, gone)), offline.EPOCH + now
+            )
+        self._delete(name, pod)
+        return self._play(now)
+
+    def _play(self, now: float) -> Starts:
+        simulation, self._starts = self._simulation, []
+        simulation.now = offline.EPOCH + now  # the limits of moves count for an hour
+        self._settle(simulation)
+        simulation.engine.take_back.plan_again()
+        repacking.play(simulation, self._settle)
+        for number, place in self._starts:
+            key, node = (NAMESPACE, objects.pod_name(number)), objects.node_name(place.node)
+            bound = replace(
+                simulation.every_pod[key], node_name=node, scheduled=True, ready=True, phase="Running"
+            )
+            simulation.every_pod[key] = bound
+            simulation.engine.take("Pod", bound, simulation.now)
+        return self._starts
+
+    def _settle(self, simulation: offline.Simulation) -> None:
+        """Decide, and note the new places: first that of a moved pod, because it makes the room."""
+        offline.settle(simulation)
+        for key in sorted(simulation.decisions, key=lambda key: key[1] not in self._placed):
+            name, decision, uid = key[1], simulation.decisions[key], simulation.every_pod[key].meta.uid
+            if isinstance(decision, Placed) and self._placed.get(name) != uid:
+                self._placed[name] = uid
+                place = objects.place_of(decision.node, decision.writes[0].allocation)
+                self._starts.append((int(name.removeprefix("pod-")), place))
+            elif name in self._placed and not isinstance(decision, Placed):
+                raise ReplayError(f"{name} was moved, but got no place: {decision}")
 
 
 def _uid(kind: str, name: str) -> str:
