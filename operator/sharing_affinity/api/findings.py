@@ -499,7 +499,7 @@ class Cause(Enum):
         Actor.ADMINISTRATOR,
     )
     SPREAD_OUT = (
-        "replicas use {devices} more device(s) than they need, but repacking cannot free one now{why}",
+        "replicas use {devices} more device(s) than they need, but no move can free one now{why}",
         "`kubectl sharing-affinity capacity` says whether a drain would help; with a lower --spread-devices, "
         "new workloads lock fewer devices",
         Actor.ADMINISTRATOR,

@@ -151,6 +151,10 @@ MOVE_TIMEOUT: Final = 600.0
 TAKE_BACK_PAUSE: Final = 1.0
 TAKE_BACK_RETRY: Final = 10.0
 """The time between two plans to take devices back: while pods may move, and after a plan without moves."""
+TAKE_BACK_PATIENCE: Final = 30.0
+"""A pod waits this long for unsteady workloads that could move for it, before it causes evictions or nodes."""
+MOVE_READ_FRESH: Final = 2.0
+"""The ReplicaSet of an open move is read this often while it has another number of pods than it wanted."""
 FOREIGN_MOVE_DELAY: Final = 10.0
 """The leader takes the next step of another process's move when that step has been due this long."""
 UNFINISHED_MOVE_DELAY: Final = 30.0

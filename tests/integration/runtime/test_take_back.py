@@ -133,6 +133,19 @@ def test_move_whose_new_pod_never_gets_ready_is_undone_and_not_repeated(plane, s
         eventually("the Event", lambda: ("Warning", "MoveFailed") in shop.events("deployment", "chat"))
 
 
+def test_scale_down_during_a_move_only_delays_the_later_tier(plane, shop):
+    with running(plane[1], *FLAGS):
+        spread_out(shop, 6, spec={"strategy": {"rollingUpdate": {"maxSurge": 1}}})
+        shop.stage.starting = False
+        ask_for_a_gpu(shop)
+        eventually("the move", lambda: released(shop) and len(shop.pods("chat")) == 7)
+        shop.kubectl("scale", "deployment/chat", "--replicas=5")
+        eventually("the undo", lambda: not released(shop))
+        shop.stage.starting = True
+        eventually("the later tier", lambda: available(shop, "reports") == 1)
+        assert available(shop, "chat") == 5
+
+
 def test_old_pod_of_a_move_stays_while_a_budget_allows_no_eviction(plane, shop):
     with running(plane[1], *FLAGS) as operator:
         spread_out(shop)

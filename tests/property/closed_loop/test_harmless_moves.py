@@ -102,8 +102,8 @@ def test_after_a_failed_move_the_replacement_gets_its_old_device_before_any_pend
 def test_a_replacement_that_can_return_to_its_old_device_causes_no_further_eviction():
     cluster = pair(mode="evict", priority=100, grace=35, wants=(Want("a", 3),))
     cluster.add_node("a")
-    start(cluster, Ask("batch", (Want("b"),)))
-    start(cluster, WAITER)
+    start(cluster, Ask("batch", (Want("b"),), priority=10))
+    start(cluster, WAITER._replace(priority=100, preempts=False))
     cluster.cordon(TARGET)
     assert (outcome(cluster), len(done(cluster, "evict"))) == ((1, ["waiter"]), 1)
 
@@ -279,6 +279,7 @@ def test_a_pod_keeps_its_place_in_the_queue_while_workloads_are_read():
     cluster.deploy(WAITER._replace(priority=100))
     cluster.deploy(Ask("second", (Want("x"),)))
     refuse_all(cluster)
+    cluster.engine.take_back.spare_time(cluster.now, lambda: True)
     cluster.engine.plan(cluster.now, iter((True, False)).__next__)
     assert cluster.read()
     cluster.run()

@@ -50,7 +50,7 @@ def test_pods_find_a_place_one_by_one_if_another_node_has_room(cli):
 def test_pods_wait_if_the_free_shares_belong_to_another_tier(cli):
     content = answer(cli, *cluster("AA", "b"), code=1)
     assert outcomes(content) == [("Pending", None)] * 2
-    assert "locked to other values" in content["evictions"][0]["message"]
+    assert "with a different value of pod label" in content["evictions"][0]["message"]
 
 
 def test_budget_blocks_the_other_replicas_when_a_replacement_waits(cli):

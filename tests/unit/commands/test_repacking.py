@@ -132,7 +132,7 @@ def test_repacking_respects_a_disruption_budget_in_the_files(cli):
     ("nodes", "cause", "text"),
     [
         (3, "COULD_REPACK", "moving 1 pod(s) would free device n0/eth1"),
-        (2, "SPREAD_OUT", "replicas use 1 more device(s) than they need, but repacking cannot free one"),
+        (2, "SPREAD_OUT", "replicas use 1 more device(s) than they need, but no move can free one"),
     ],
 )
 def test_explain_says_that_spreading_holds_devices_and_whether_repacking_helps(cli, nodes, cause, text):

@@ -116,7 +116,9 @@ async def _load(
     return simulation
 
 
-async def _controllers(client: Client, stored: Sequence[JSON], options: Options, *, all_pods: bool) -> list[JSON]:
+async def _controllers(
+    client: Client, stored: Sequence[JSON], options: Options, *, all_pods: bool
+) -> list[JSON]:
     """The further workloads that the operator may move, or whose pods may have their claims from a webhook.
 
     New pods can make any device worth emptying.

@@ -174,7 +174,11 @@ def _spread_out(state: Handle, planner: Planner, repacker: Repacker) -> Finding 
 
     def why_stays(pods: Collection[Pod]) -> str | None:
         groups = (f"it is in PodGroup {pod.meta.namespace}/{pod.group}" for pod in pods if pod.group)
-        return next(groups, None) or repacker.movers.objection(pods)
+        budgets = filter(None, (Allowance(state).obstacle([pod]) for pod in pods))
+        guards = (
+            f"PodDisruptionBudget {one.meta.namespace}/{one.meta.name} allows no eviction" for one in budgets
+        )
+        return next(groups, None) or repacker.movers.objection(pods) or next(guards, None)
 
     stays = (why_stays(state.evictable_pods(one.id)) for lock in locks for one in lock.emptiable)
     usual = Counter(filter(None, stays)).most_common(1)

@@ -136,7 +136,7 @@ class Moves:
             if not await self._is_placed_soon(old):
                 await new_pod_first.until_placed(owner, old)
         except (FailedError, ApiError, NoAnswerError) as error:
-            await self._give_up(owner, old or move.pod, str(error), only_this=True)
+            await self._give_up(owner, old or move.pod, str(error), is_overdue=False, only_this=True)
             return False
         return True
 
@@ -177,20 +177,22 @@ class Moves:
                 return
             step, reason = MoveStep.UNDO, f"PodDisruptionBudget {due.budget} allows no eviction"
         if step is MoveStep.UNDO:
-            await self._give_up(owner, status.released[0], reason)
+            await self._give_up(owner, status.released[0], reason, is_overdue=owner.now > due.deadline)
         elif step is MoveStep.EVICT:
             for pod in status.released:
                 await owner.evict(pod, pod.meta.resource_version)
                 log.info("moved", pod="/".join(pod.key))
                 self._metrics.moved_pods.inc()
 
-    async def _give_up(self, owner: Owner, pod: Pod, reason: str, *, only_this: bool = False) -> None:
+    async def _give_up(
+        self, owner: Owner, pod: Pod, reason: str, *, is_overdue: bool, only_this: bool = False
+    ) -> None:
         """Undo the open moves of a ReplicaSet, or ``only_this`` one. Its workload is then left alone."""
         has_begun, message = pod.move is not None, f"pod {pod.meta.name} is not moved: {reason}"
         log.info("move given up", pod="/".join(pod.key), reason=reason)
 
         def note_failed(engine: Engine) -> None:
-            engine.take_back.limits.note_failed(owner.workload, self._controller.now(), has_begun=has_begun)
+            engine.take_back.limits.note_failed(owner.workload, self._controller.now(), is_overdue=is_overdue)
             if has_begun:
                 engine.handle.record_failure(owner.workload, NoticeReason.MOVE_FAILED, message)
 

@@ -119,6 +119,8 @@ class UnfinishedMoves:
         view, _ = objects.controller(replica_set, since)
         if view is None:
             return Replicas(deployment, pods, len(pods))
+        if sum(not pod.meta.deleting for pod in pods) != view.replicas:  # it may have been scaled
+            objects.controller(replica_set, now - durations.MOVE_READ_FRESH)
         return Replicas(deployment, pods, view.replicas, view.min_ready)
 
     def _report(self, deployment: Ref, released: list[Pod]) -> None:

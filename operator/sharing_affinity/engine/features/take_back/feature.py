@@ -4,7 +4,7 @@ A plan is made when a new kind of pod is refused, and regularly while pods wait.
 (`take_moves`), begins them, and says when it is done (`end_round`). No plan is made in between.
 
 Moves harm nobody, so they come first. A pod causes no eviction and no new node until a plan has been made for
-it, and none while pods move for it.
+it, and none while pods move for it. If the pods in its way are starting or scaling, it waits a little for them.
 """
 
 from __future__ import annotations
@@ -46,10 +46,11 @@ class _Outlook(Enum):
     NOT_PLANNED = auto()
     MOVES = auto()
     POSTPONED = auto()
+    UNSTEADY = auto()
     NO_MOVES = auto()
 
 
-_HOPEFUL: Final = (_Outlook.NOT_PLANNED, _Outlook.MOVES, _Outlook.POSTPONED)
+_HOPEFUL: Final = (_Outlook.NOT_PLANNED, _Outlook.MOVES, _Outlook.POSTPONED, _Outlook.UNSTEADY)
 
 
 class TakeBack(Feature):
@@ -57,6 +58,7 @@ class TakeBack(Feature):
         self._state, self._lent, self.limits = state, LentDevices(state), Limits(state)
         self.unfinished = UnfinishedMoves(state)
         self._outlooks: dict[Hashable, _Outlook] = {}
+        self._unsteady_since: dict[Hashable, float] = {}
         self._pinned: set[str] = set()
         """The drivers with a device that could be emptied, if its pods could move."""
         self._emptyings: list[Emptying] = []
@@ -260,17 +262,26 @@ class TakeBack(Feature):
         for emptying in before:
             if emptying not in plan.emptyings:
                 self._open(emptying)
+        self._unsteady_since = {like: self._unsteady_since.get(like, self._now) for like in plan.unsteady}
         outlooks = {}
         for group in groups:
             if any(one.like == group.like for one in plan.emptyings):
                 outlooks[group.like] = _Outlook.MOVES
             elif group.like in plan.postponed:
                 outlooks[group.like] = _Outlook.POSTPONED
+            elif self._awaits_steady_workloads(group.like):
+                outlooks[group.like] = _Outlook.UNSTEADY
             else:
                 outlooks[group.like] = _Outlook.NO_MOVES
-        self._moves, self._is_round_open, self._pinned = plan.moves, bool(plan.moves), survey.pinned
+        self._moves, self._is_round_open = plan.moves, bool(plan.moves)
+        self._pinned = survey.pinned | plan.pinned
         self._offset += _GROUPS
         self._end_plan(outlooks)
+
+    def _awaits_steady_workloads(self, like: Hashable) -> bool:
+        """Check whether a group still waits for workloads that may move soon. A simulation cannot wait."""
+        until = self._unsteady_since.get(like, -inf) + durations.TAKE_BACK_PATIENCE
+        return self._state.workload_objects.on_demand and self._now < until
 
     def _end_plan(self, outlooks: dict[Hashable, _Outlook]) -> None:
         """Store the outlooks of a plan, and requeue the pods whose outlook has changed."""

@@ -20,6 +20,7 @@ from sharing_affinity.engine.queue.backoff import Backoff
 
 IN_VAIN: Final = 10
 _DOUBLINGS: Final = 4
+_QUICK_DOUBLINGS: Final = 8
 
 
 class _PastMove(NamedTuple):
@@ -39,10 +40,16 @@ class Limits:
         """Record that a pod has begun to leave these devices for a pending pod."""
         self._past.append(_PastMove(now, workload_of(pod), devices, waiting))
 
-    def note_failed(self, workload: Ref, now: float, *, has_begun: bool) -> None:
-        """Record that a move has failed. If it has not begun, it has cost nothing, and is retried soon."""
-        first = self._state.options.reopen_after if has_begun else durations.TAKE_BACK_RETRY
-        self._backoff.begin(workload, first, _DOUBLINGS, now)
+    def note_failed(self, workload: Ref, now: float, *, is_overdue: bool) -> None:
+        """Record that a move has failed.
+
+        An overdue move has kept the pending pod from other help for long, so the pause is long. Any other
+        failure, such as after a scale-down or a drain, has cost little, and the move is retried soon.
+        """
+        if is_overdue:
+            self._backoff.begin(workload, self._state.options.reopen_after, _DOUBLINGS, now)
+        else:
+            self._backoff.begin(workload, durations.TAKE_BACK_RETRY, _QUICK_DOUBLINGS, now)
 
     def expire(self, now: float) -> None:
         self._backoff.forget(now - durations.REPACK_MOVES_WINDOW)

@@ -45,6 +45,7 @@ from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
 from sharing_affinity.engine.relocation import Mover
 from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.workloads.reader import Stay
 
 _SIMULATED_PODS: Final = 256
 _TRIALS: Final = 200
@@ -52,6 +53,8 @@ _READS: Final = 60
 """The limits of one plan: pending pods to simulate, sets of devices to try, and objects to read."""
 _COMPARED: Final = 8
 """The number of sets of devices to compare, if some of their pods may stay."""
+_PASSING: Final = (Stay.QUOTA, Stay.LACKING, Stay.CHANGING, Stay.ENDING, Stay.OPEN_MOVE)
+"""The reasons against a move that usually end by themselves."""
 
 
 class Group(NamedTuple):
@@ -68,6 +71,10 @@ class TakeBackPlan:
     emptyings: list[Emptying] = field(default_factory=list)
     postponed: set[Hashable] = field(default_factory=set)
     """The groups for which pods may move once the open moves have ended."""
+    unsteady: set[Hashable] = field(default_factory=set)
+    """The groups for which pods may move once their workloads are steady."""
+    pinned: set[str] = field(default_factory=set)
+    """The drivers with a device whose pods were not allowed to move, or have found no place."""
 
 
 class _Option(NamedTuple):
@@ -188,6 +195,7 @@ class Planner:
         for option in self._options(like, pod):
             if self._move_all(option, pod):
                 return option
+            self._plan.pinned.update(device[0] for device in option.devices)
         return None
 
     def _options(self, like: Hashable, pod: Pod) -> Iterator[_Option]:
@@ -260,11 +268,23 @@ class Planner:
                 self._plan.postponed.add(like)
                 postponed = len(pods)
                 continue
+            if not pods:
+                continue
+            if not self._may_move(pods, waiting):
+                self._plan.pinned.update(device[0] for device in devices)
+                continue
+            objection = self._movers.objection(pods)
             # Once a read is needed, the plan is made again anyway. So it only collects further reads.
-            if not pods or not self._may_move(pods, waiting) or workloads.awaited:
+            if workloads.awaited or (objection in _PASSING and like in self._plan.unsteady):
+                continue
+            if objection and objection not in _PASSING:
+                self._plan.pinned.update(device[0] for device in devices)
                 continue
             self._trials += 1
             if not self._fits_without(waiting, node, pods):
+                continue
+            if objection:
+                self._plan.unsteady.add(like)
                 continue
             if may_stay:
                 for pod in list(pods):
@@ -291,8 +311,6 @@ class Planner:
                 return False
             if is_doomed(state, pod) or Allowance(state).obstacle([pod]):
                 return False
-        if self._movers.objection(pods):
-            return False
         down = [pod for pod in pods if not self._can_start_first(pod)]
         return all(state.options.repack and pod.priority <= waiting.priority for pod in down)
 

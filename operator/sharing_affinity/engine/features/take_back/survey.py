@@ -63,7 +63,8 @@ def survey_steps(state: Handle, can_start_first: Callable[[Pod], bool]) -> Steps
             pods = [pod for pod in state.evictable_pods(device.id) if not pod.meta.deleting]
             cost = cost_of(pods, can_start_first) if pods else None
             if cost is not None and (state.options.repack or not cost.has_downtime):
-                survey.sources.append(Source(cost, device.id, device.node, lock, is_emptiable))
+                if any(map(can_start_first, pods)):  # otherwise only repacking can empty the device
+                    survey.sources.append(Source(cost, device.id, device.node, lock, is_emptiable))
             elif is_emptiable and not all(pod.meta.deleting for pod in state.pods_on(device.id)):
                 survey.pinned.add(lock[0])
     survey.sources.sort()

@@ -93,15 +93,40 @@ def test_pods_are_evicted_by_priority_if_they_cannot_move():
     assert [plan.evicts for plan in world.engine.preemption.described()] == [True]
 
 
-def test_workload_is_left_alone_for_a_while_after_a_failed_move():
+def starting_holders():
+    world = Spread("A", "A", lock_preemption=LockPreemption.EVICT)
+    world.engine.state.workload_objects.on_demand = True
+    ready = find(world.dump, "Pod", "online-a-0")
+    starting = deepcopy(ready)
+    starting["status"]["conditions"] = [{"type": "Ready", "status": "False"}]
+    world.show(starting)
+    world.add("late", priority=100)
+    assert (world.moves(), world.engine.preemption.described()) == ([], ())
+    return world, ready
+
+
+def test_no_pod_is_evicted_while_the_pods_that_could_move_are_starting():
+    world, ready = starting_holders()
+    world.show(ready)
+    assert world.moves()
+    assert world.engine.preemption.described() == ()
+
+
+def test_pods_are_evicted_by_priority_if_their_workload_does_not_become_steady():
+    world, _ = starting_holders()
+    assert world.moves(after=durations.TAKE_BACK_PATIENCE) == []
+    assert [plan.evicts for plan in world.engine.preemption.described()] == [True]
+
+
+@pytest.mark.parametrize(("is_overdue", "pause"), [(True, 300), (False, 10)])
+def test_workload_is_left_alone_for_a_while_after_a_failed_move(is_overdue, pause):
     world = Spread("A", "A")
     world.add("late")
     assert world.moves()
-    world.engine.take_back.limits.note_failed(
-        Ref("Deployment", "default", "online-a"), world.now, has_begun=True
-    )
-    assert not world.moves()
-    assert world.moves(after=world.engine.state.options.reopen_after)
+    workload = Ref("Deployment", "default", "online-a")
+    world.engine.take_back.limits.note_failed(workload, world.now, is_overdue=is_overdue)
+    assert not world.moves(after=pause - 1)
+    assert world.moves()
 
 
 def test_tenant_who_keeps_deleting_its_pods_gets_only_a_few_moves_in_an_hour():
