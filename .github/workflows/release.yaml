@@ -31,14 +31,27 @@ jobs:
     defaults:
       run:
         shell: bash
-    env:
-      GH_TOKEN: ${{ github.token }}
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl gh git golang-go make python3 python3-venv qemu-user
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl gh git golang-go make python3 python3-venv qemu-user unzip zstd
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      # Syft's own action would run an installer from a branch.
+      - name: install Syft, which writes the SBOMs
+        env:
+          PACKAGE: syft-1.44.0-hfc2019e_0
+          SHA256: 52dd0df33a38f6c4d226431bba6da36e6af9a7ed85d1f30c6909bb307bca5f90
+        run: |
+          cd "$RUNNER_TEMP"
+          curl --fail --silent --show-error --location --retry 3 --output syft.conda \
+            "https://conda.anaconda.org/conda-forge/linux-64/$PACKAGE.conda"
+          echo "$SHA256  syft.conda" | sha256sum --check
+          unzip -q syft.conda "pkg-$PACKAGE.tar.zst"
+          tar --extract --zstd --file "pkg-$PACKAGE.tar.zst" bin/syft
+          echo "$PWD/bin" >> "$GITHUB_PATH"
       - name: log in to the registry
+        env:
+          GH_TOKEN: ${{ github.token }}
         run: |
           mkdir -p ~/.docker
           auth=$(printf '%s:%s' "$GITHUB_ACTOR" "$GH_TOKEN" | base64 --wrap=0)
@@ -50,14 +63,37 @@ jobs:
           else
             echo "VERSION=$(sed -n 's/^__version__ = "\(.*\)"/\1/p' operator/sharing_affinity/__init__.py)-rc.$GITHUB_RUN_NUMBER"
           fi >> "$GITHUB_ENV"
-      - uses: anchore/sbom-action/download-syft@e22c389904149dbc22b58101806040fa8d37a610 # v0.24.0
       - run: syft version # without it, the release would have no SBOM
       - run: make release VERSION="$VERSION" REGISTRY="ghcr.io/${GITHUB_REPOSITORY,,}" PUSH=1
       - name: sign the provenance of the files, which name the images by digest
         uses: actions/attest@59d89421af93a897026c735860bf21b6eb4f7b26 # v4.1.0
         with:
           subject-checksums: dist/release/SHA256SUMS
+      - name: find the digests of the images
+        id: images
+        run: |
+          echo "registry=ghcr.io/${GITHUB_REPOSITORY,,}" >> "$GITHUB_OUTPUT"
+          for name in operator driver; do
+            digest=$(sha256sum "dist/release/images/$name/index.json")
+            echo "$name=sha256:${digest%% *}" >> "$GITHUB_OUTPUT"
+          done
+      - name: sign the provenance of the operator's image
+        uses: actions/attest@59d89421af93a897026c735860bf21b6eb4f7b26 # v4.1.0
+        with:
+          subject-name: ${{ steps.images.outputs.registry }}/operator
+          subject-digest: ${{ steps.images.outputs.operator }}
+          push-to-registry: true
+          create-storage-record: false
+      - name: sign the provenance of the driver's image
+        uses: actions/attest@59d89421af93a897026c735860bf21b6eb4f7b26 # v4.1.0
+        with:
+          subject-name: ${{ steps.images.outputs.registry }}/driver
+          subject-digest: ${{ steps.images.outputs.driver }}
+          push-to-registry: true
+          create-storage-record: false
       - name: publish the release
+        env:
+          GH_TOKEN: ${{ github.token }}
         run: |
           [[ "$VERSION" == *-* ]] && prerelease=true || prerelease=false
           find dist/release -maxdepth 1 -type f -exec \
