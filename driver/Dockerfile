@@ -20,6 +20,7 @@ ENV PYTHONPATH=/app PYTHONDONTWRITEBYTECODE=1
 COPY --from=dependencies /app /app
 COPY operator/kubernetes_cel /app/kubernetes_cel
 COPY operator/sharing_affinity /app/sharing_affinity
+COPY LICENSE /app/sharing_affinity/LICENSE
 COPY driver/affinity_driver /app/affinity_driver
 COPY driver/entrypoint /usr/local/bin/affinity-driver
 # COPY keeps the modes and line ends of the clone, which may have umask 027 or CRLF.

@@ -19,6 +19,7 @@ ENV PYTHONPATH=/app PYTHONDONTWRITEBYTECODE=1
 COPY --from=dependencies /app /app
 COPY operator/kubernetes_cel /app/kubernetes_cel
 COPY operator/sharing_affinity /app/sharing_affinity
+COPY LICENSE /app/sharing_affinity/LICENSE
 COPY crds /app/sharing_affinity/_crds
 COPY manifests/policies /app/sharing_affinity/_policies
 COPY operator/entrypoint /usr/local/bin/sharing-affinity

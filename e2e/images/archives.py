@@ -32,13 +32,24 @@ ROOT = Path(__file__).parents[2]
 #: Archives of one application that stay in the cache: revisions that are compared, and other clones.
 KEPT = 4
 # Change this if the way of building changes the result.
-RECIPE = "5"
+RECIPE = "6"
 
 BASE_PACKAGES = ("python3", "libstdc++6", "coreutils")
 # Not followed: only maintainer scripts need them, and none is run.
 WITHOUT = frozenset({"debconf", "dpkg", "perl-base", "media-types", "mailcap"})
 USR_MERGE = ("bin", "sbin", "lib", "lib64")
 UNWANTED = ("usr/share/doc", "usr/share/man", "usr/share/locale", "usr/share/lintian", "usr/share/info")
+#: What stays of the documentation: licence notices, and the links by which packages share a folder of them.
+NOTICES = re.compile(r"usr/share/doc/[^/]+(/(copyright|NOTICE[^/]*))?")
+#: Only some files of this package are taken: those by which Trivy knows Debian and Ubuntu, and the licence
+#: texts to which the notices refer.
+BASE_FILES = "base-files"
+FROM_BASE_FILES = (
+    "etc/debian_version",
+    "etc/lsb-release",
+    "usr/share/common-licenses",
+    "usr/share/doc/base-files/copyright",
+)
 APPLICATION = "app"
 USERS = "root:x:0:0:root:/root:/sbin/nologin\nnonroot:x:65532:65532:nonroot:/tmp:/sbin/nologin\n"
 GROUPS = "root:x:0:\nnonroot:x:65532:\n"
@@ -211,24 +222,23 @@ def _base_layer(architecture: str) -> bytes:
         layer.symlink(name, f"usr/{name}")
     with tempfile.TemporaryDirectory() as folder:
         try:
-            packages = debian.fetch(
-                BASE_PACKAGES, Path(folder), foreign, lambda apt: apt.closure(BASE_PACKAGES, WITHOUT)
-            )
+            packages = debian.fetch(BASE_PACKAGES, Path(folder), foreign, _packages)
         except ClusterError as error:
             raise ClusterError(
                 f"cannot make images from this host's packages: {error}\n{OTHER_WAYS}"
             ) from None
         for archive in packages:
+            package = archive.name.partition("_")[0]
             with subprocess.Popen(
                 ["dpkg-deb", "--fsys-tarfile", str(archive)], stdout=subprocess.PIPE
             ) as unpack:
                 assert unpack.stdout is not None
-                layer.merge(unpack.stdout, _place)
+                layer.merge(unpack.stdout, _place_base_file if package == BASE_FILES else _place)
             if unpack.returncode:
                 raise ClusterError(f"dpkg-deb cannot unpack {archive.name}")
-            # Without these two files, an SBOM or a scanner would find no package of the distribution.
+            # Without this file, an SBOM or a scanner would find no package of the distribution.
             fields = subprocess.check_output(["dpkg-deb", "--field", str(archive)])
-            layer.file(f"var/lib/dpkg/status.d/{archive.name.partition('_')[0]}", fields, 0o644)
+            layer.file(f"var/lib/dpkg/status.d/{package}", fields, 0o644)
     layer.file("etc/os-release", debian.OS_RELEASE.read_bytes(), 0o644)
     layer.file("etc/passwd", USERS.encode(), 0o644)
     layer.file("etc/group", GROUPS.encode(), 0o644)
@@ -239,14 +249,22 @@ def _base_layer(architecture: str) -> bytes:
     return layer.content()
 
 
+def _packages(apt: debian.Apt) -> list[str]:
+    return sorted({*apt.closure(BASE_PACKAGES, WITHOUT), BASE_FILES})
+
+
+def _place_base_file(name: str) -> str | None:
+    return name if name.startswith(FROM_BASE_FILES) else None
+
+
 def _place(name: str) -> str | None:
-    """Where a package's file goes: top-level folders are links into usr; documentation stays out."""
+    """Where a package's file goes: top-level folders are links into usr; of documentation, notices stay."""
     top, _, rest = name.partition("/")
     if top in USR_MERGE:
         if not rest:
             return None
         name = f"usr/{name}"
-    return None if name.startswith(UNWANTED) else name
+    return None if name.startswith(UNWANTED) and not NOTICES.fullmatch(name) else name
 
 
 def _requirements(application: Application, root: Path) -> str:
@@ -293,6 +311,7 @@ def _code_layer(application: Application, root: Path, python: str) -> bytes:
     layer = Layer()
     for source, target in application.sources:
         layer.tree(root / source, f"{APPLICATION}/{target}")
+    layer.file(f"{APPLICATION}/sharing_affinity/LICENSE", (ROOT / "LICENSE").read_bytes(), 0o644)
     bytecode.add(layer, python)
     layer.symlink("usr/local/bin/python3", "/usr/bin/python3")  # where the Dockerfiles' base has it
     script = root / application.name / "entrypoint"

@@ -65,7 +65,7 @@ def no_apt() -> str | None:
 
 
 def no_release_tools() -> str | None:
-    """Images consist of apt's packages, and Syft comes from conda-forge."""
+    """Images consist of apt's packages, and Syft and Trivy come from conda-forge."""
     return no_apt() or (None if shutil.which("micromamba") else "no micromamba on PATH")
 
 

@@ -442,6 +442,7 @@ def test_dockerfiles_and_archives_have_the_same_parts(name: str) -> None:
     text = (ROOT / name / "Dockerfile").read_text()
     for source, target in application.sources:
         assert f"COPY {source} /app/{target}\n" in text
+    assert "COPY LICENSE /app/sharing_affinity/LICENSE\n" in text
     assert f"--extra={application.name}" in text
     assert f'ENTRYPOINT ["/usr/local/bin/{application.command}"]' in text
     assert (f"USER {application.user}" in text) == bool(application.user)

@@ -19,6 +19,7 @@ def base(python="3.12", library="libssl3", version="1"):
         library: (version, "", {f"usr/lib/{library}.so": version.encode()}),
         "libstdc++6": ("1", "", {}),
         "coreutils": ("1", "", {}),
+        "base-files": ("1", "", {}),
     }
 
 
@@ -103,3 +104,21 @@ def test_a_distribution_with_an_old_python_is_named_as_the_cause(host):
     mirrors.publish(host.mirror, base(python="3.10"), ["amd64"])
     with pytest.raises(ClusterError, match=r"(?s)ubuntu-22.04 has Python 3.10.* need 3.11.*With Docker"):
         archives._contents(archives.OPERATOR, archives.ROOT, "amd64")
+
+
+def test_notices_and_the_name_of_the_distribution_stay(host: mirrors.Host) -> None:
+    kept = {
+        "coreutils": ["usr/share/doc/coreutils/copyright", "usr/share/doc/coreutils/NOTICE.gz"],
+        "base-files": ["etc/debian_version", "etc/lsb-release", "usr/share/common-licenses/GPL-3"],
+    }
+    dropped = {
+        "coreutils": ["usr/share/doc/coreutils/changelog.gz", "usr/share/man/man1/ls.1.gz"],
+        "base-files": ["etc/issue", "usr/share/base-files/motd"],
+    }
+    packages = {name: ("1", "", dict.fromkeys(kept[name] + dropped[name], b"")) for name in kept}
+    mirrors.publish(host.mirror, base() | packages, ["amd64"])
+    with tarfile.open(fileobj=io.BytesIO(archives._base_layer("amd64"))) as layer:
+        names = set(layer.getnames())
+    for package in packages:
+        assert names >= {*kept[package], f"var/lib/dpkg/status.d/{package}"}
+        assert names.isdisjoint(dropped[package])
