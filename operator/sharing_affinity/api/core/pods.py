@@ -36,7 +36,7 @@ from sharing_affinity.api.core.replicas import NO_REPLICA, Container, Replica, r
 from sharing_affinity.api.core.resources import RESIZE_PENDING, Amounts, PodResources, read_resources
 from sharing_affinity.api.core.storage import NO_STORAGE, SOURCES, PodStorage, read_pod_storage
 from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
-from sharing_affinity.api.parsing.frozen import constructor
+from sharing_affinity.api.parsing.frozen import constructor, copier
 from sharing_affinity.api.parsing.meta import ObjectMeta, read_labels, read_meta
 from sharing_affinity.api.parsing.reader import Fields, Reader, once, parse_time, shared
 from sharing_affinity.api.parsing.selectors import NodeSelector, read_node_selector
@@ -171,6 +171,8 @@ class Pod:
 
 _new_pod: Final = constructor(Pod)
 _new_claim: Final = constructor(PodClaim)
+changed_pod: Final = copier(Pod, _new_pod)
+"""`dataclasses.replace` for a pod, for code that runs for each pod or workload of a cluster."""
 
 
 def parse_pod(raw: object) -> Pod:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import field, fields, make_dataclass
+from operator import attrgetter
 from typing import Any, ParamSpec, TypeVar
 
 P = ParamSpec("P")
@@ -33,3 +34,18 @@ def constructor(frozen: Callable[P, T]) -> Callable[P, T]:
     ]
     twin: Any = make_dataclass(view.__name__, same, namespace={"__post_init__": freeze}, slots=True)
     return twin  # type: ignore[no-any-return]
+
+
+def copier(frozen: type[T], new: Callable[..., T]) -> Callable[..., T]:
+    """Return a faster equivalent of `dataclasses.replace` for a class. ``new`` is its `constructor`."""
+    view: Any = frozen
+    names = [one.name for one in fields(view) if one.init]
+    positions, values_of = {name: index for index, name in enumerate(names)}, attrgetter(*names)
+
+    def changed(original: T, /, **changes: object) -> T:
+        values = list(values_of(original))
+        for name, value in changes.items():
+            values[positions[name]] = value
+        return new(*values)
+
+    return changed

@@ -16,7 +16,7 @@ from typing import Final
 from sharing_affinity.api import Claim, DeviceClass, Pod, names
 from sharing_affinity.api.apps.controllers import Controller
 from sharing_affinity.api.core.affinity import NO_PREFERENCES
-from sharing_affinity.api.core.pods import PodClaim
+from sharing_affinity.api.core.pods import PodClaim, changed_pod
 from sharing_affinity.api.core.resources import Amounts
 from sharing_affinity.api.sharing.extended_resources import Shape, resources_of, shape_of
 
@@ -48,14 +48,14 @@ def from_template(pod: Pod, controller: Controller, classes: Converting, injecte
         claimed.update(controller.replaced_resources(pod))
     asked = _requests(pod, template, as_made=as_made)
     requests = {name: amount for name, amount in asked.items() if name not in claimed}
-    pod = replace(pod, claims=claims, requests=requests, gates=template.gates)
+    pod = changed_pod(pod, claims=claims, requests=requests, gates=template.gates)
     return pod if as_made else _with_rules_of(template, pod)
 
 
 def with_own(pod: Pod, claims: Collection[str]) -> Pod:
     """Return a pod in which these claims are marked as generated, so that a replacement gets new ones."""
     entries = (replace(entry, generated=True) if entry.claim in claims else entry for entry in pod.claims)
-    return replace(pod, claims=tuple(entries)) if claims else pod
+    return changed_pod(pod, claims=tuple(entries)) if claims else pod
 
 
 def _claims(
@@ -93,7 +93,7 @@ def _with_rules_of(template: Pod, pod: Pod) -> Pod:
     for field in _RULES:
         has = getattr(pod, field)
         if more := tuple(rule for rule in getattr(template, field) if rule not in has):
-            pod = replace(pod, **{field: has + more})
+            pod = changed_pod(pod, **{field: has + more})
     images = {(one.name, one.image) for one in pod.replica.containers}
     same_images = all((one.name, one.image) in images for one in template.replica.containers)
     return replace(
@@ -113,13 +113,13 @@ def _with_rules_of(template: Pod, pod: Pod) -> Pod:
 def as_pending(pod: Pod) -> Pod:
     """Return the pod as it was before it got a node."""
     meta = replace(pod.meta, deleting=False)
-    return replace(pod, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending")
+    return changed_pod(pod, meta=meta, node_name="", nominated_node="", scheduled=False, phase="Pending")
 
 
 def as_admitted(pod: Pod) -> Pod:
     """Return the pod without the claim that kube-scheduler has made for its extended resources."""
     claims = tuple(entry for entry in pod.claims if not entry.by_scheduler)
-    return pod if claims == pod.claims else replace(pod, claims=claims)
+    return pod if claims == pod.claims else changed_pod(pod, claims=claims)
 
 
 def converted(pod: Pod, classes: Converting, held: Claim | None) -> Pod:
@@ -137,5 +137,5 @@ def converted(pod: Pod, classes: Converting, held: Claim | None) -> Pod:
         shape = Shape(name, tuple(spec.count for spec in specs if spec.device_class == name) or (total,))
         if total and shape.is_possible:
             entry = PodClaim(shape.name, held.meta.name if held else "", True, template=shape.name)
-            pod = replace(pod, requests=rest, claims=(*pod.claims, entry))
+            pod = changed_pod(pod, requests=rest, claims=(*pod.claims, entry))
     return pod

@@ -17,6 +17,7 @@ from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.allocator import Abort, NodeError
 from sharing_affinity.api import Node
 from sharing_affinity.api.core.affinity import NO_PREFERENCES
+from sharing_affinity.api.core.pods import changed_pod
 from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.engine.features.moves import baseline as rules
 from sharing_affinity.engine.features.moves.baseline import Baseline, Loss, Redundancy
@@ -127,7 +128,7 @@ class Destinations:
             return choose(attempt.without_nodes(is_worse), "")
 
         # The baseline keeps the preferences. In the ranking, they would outweigh the better device.
-        pod = replace(self._mover.pod, preferences=NO_PREFERENCES)
+        pod = changed_pod(self._mover.pod, preferences=NO_PREFERENCES)
         claims = tuple(map(rules.with_its_alternatives, self._mover.claims))
         return self._arrive_once(Mover(pod, claims), place, overlaps=overlaps)
 
@@ -251,4 +252,4 @@ def _renamed(world: WhatIf, mover: Mover) -> Mover:
     meta = replace(pod.meta, name=pod.meta.name + _NEW, uid=pod.meta.uid + _NEW)
     renamed = (replace(one, meta=replace(one.meta, name=one.meta.name + _NEW)) for one in mover.claims)
     claims = tuple(world.invent(claim, claim.meta.uid + _NEW) for claim in renamed)
-    return Mover(replace(pod, meta=meta, claims=entries), claims)
+    return Mover(changed_pod(pod, meta=meta, claims=entries), claims)
