@@ -73,8 +73,9 @@ def findings(
         for old, new in zip(today, proposed, strict=True):
             yield from (*_lost_keys(old, new), _policy(new), *running_pods.apart(after, known, old))
             yield from running_pods.moves(after, controllers, inventory.idle, new.meta.name)
-        unreplaced, lesser = replacements.unreplaceable(inventory, known, today)
-        outlook = _both(outlook, Outlook(tuple(unreplaced)))
+        if running_pods.may_refuse(after, today):
+            unreplaced, lesser = replacements.unreplaceable(inventory, known, today)
+            outlook = _both(outlook, Outlook(tuple(unreplaced)))
     for note in outlook.unconverted:
         yield CheckResult("classes", OK, unconverted(*note))
     owners = {"/".join(pod.key): str(ref) for pod in inventory.pods if (ref := workload_of(pod))}

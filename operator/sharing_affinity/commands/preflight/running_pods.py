@@ -67,6 +67,16 @@ def _without_clean_device(after: Snapshot, today: AffinityDriver) -> Iterator[Ch
         )
 
 
+def may_refuse(after: Snapshot, today: Sequence[AffinityDriver]) -> bool:
+    """Check whether a lock or a limit can refuse a pod, today or after the change. Preferred keys cannot."""
+    drivers = (*after.inventory.drivers.values(), *today)
+    return (
+        any(one.required or one.by_namespace or one.lock_limits or one.accepted_values for one in drivers)
+        or bool(after.metadata)
+        or any(True for _ in after.engine.state.ledger.unreconstructable())
+    )
+
+
 def moves(
     after: Snapshot, controllers: Answers, idle: Sequence[tuple[str, Pod]], name: str
 ) -> Iterator[CheckResult]:
@@ -76,7 +86,8 @@ def moves(
     volumes are not known here.
     """
     after.engine.state.workload_objects.note(controllers, after.now)
-    plan = planner_of(after.engine, after.now, Scope(name, allow_downtime=True, idle_workloads=idle)).plan()
+    scope = Scope(name, allow_downtime=True, idle_workloads=idle)
+    plan = planner_of(after.engine, after.now, scope).plan(explains=False)
     if plan.moves:
         down = sum(not move.overlaps for move in plan.moves)
         found = f"driver {name}: rebalance would move {len(plan.moves)} pod(s)"

@@ -17,6 +17,7 @@ from sharing_affinity.engine.features.moves.destinations import Destinations
 from sharing_affinity.engine.features.moves.movers import Movers, is_doomed
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.relocation import Mover
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.open_moves import deployment_of_released
 from sharing_affinity.engine.workloads.reader import Stay
@@ -97,7 +98,11 @@ class Candidates:
         key = pod.owner_uid, controller.replicas if controller else 0
         if key not in self._scope.redundancy:
             self._scope.redundancy[key] = redundancy_of(self._state, pod)
-        return Destinations(self._state, self._movers.mover(pod), self._scope.redundancy[key], self.now)
+        return Destinations(self._state, self.mover(pod), self._scope.redundancy[key], self.now)
+
+    def mover(self, pod: Pod) -> Mover:
+        """Return a pod with its claims, as its controller would create it again."""
+        return self._movers.mover(pod)
 
 
 def _workload_of(pod: Pod) -> Ref | None:

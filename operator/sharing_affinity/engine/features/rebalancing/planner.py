@@ -24,6 +24,7 @@ from sharing_affinity.engine.features.moves.side_by_side import Move, startable
 from sharing_affinity.engine.features.rebalancing.benefit import Benefit
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
 from sharing_affinity.engine.features.rebalancing.devices import Counts, Devices
+from sharing_affinity.engine.features.rebalancing.emptiest import Emptiest
 from sharing_affinity.engine.features.rebalancing.room import Room
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.features.rebalancing.stays import Stays
@@ -54,13 +55,14 @@ class Planner:
         self._candidates, self._devices = Candidates(state, now, scope), Devices(state, scope.driver)
         self._room = Room(state, now, waiting, scope.idle_workloads)
         self._benefit = Benefit(state, self._devices, self._room)
+        self._emptiest = Emptiest(state, self._candidates, self._devices)
         self._world, self._most = state.what_if(), inf
         self._moves: list[Move] = []
 
-    def plan(self, most: float = inf) -> RebalancePlan:
+    def plan(self, most: float = inf, *, explains: bool = True) -> RebalancePlan:
         """Return a plan with at most ``most`` moves. Call this only once.
 
-        If the plan reaches that limit, it does not list the pods that stay.
+        If the plan reaches that limit, or without ``explains``, it does not list the pods that stay.
         """
         before, self._most = self._devices.counts(), most
         self._evaluated(lambda: self._room.next_pods)
@@ -69,9 +71,9 @@ class Planner:
                 if not (self._separate(only_cheapest=True) or self._separate() or self._level()):
                     break
             stays: dict[PodKey, str] = {}
-            if not self._is_full():
+            if explains and not self._is_full():
                 reasons = Stays(self._state, self._scope, self._candidates, self._devices, self._benefit)
-                stays = reasons.find(self._evaluated)
+                stays = reasons.find(self._evaluated, self._may_level)
             return RebalancePlan(self._moves, stays, before, self._devices.counts())
 
     def side_by_side(self, moves: Sequence[Move]) -> list[Move]:
@@ -188,6 +190,8 @@ class Planner:
         for pod in pods:
             if self._candidates.objection(pod) or self._candidates.downtime(pod):
                 continue
+            if not self._may_level(pod):
+                continue
             alike = pod.owner_uid, self._devices.neighbours(pod), self._devices.requests_of(pod)
             home = self._state.usage.placements().get(pod.key)
             if alike in in_vain or (alike, home) in in_vain:
@@ -200,6 +204,9 @@ class Planner:
                 return True
             in_vain.add((alike, home) if destinations.has_ruled_out_nodes else alike)
         return False
+
+    def _may_level(self, pod: Pod) -> bool:
+        return self._evaluated(partial(self._emptiest.may_be_better, pod))
 
     # --- one move ---
 
@@ -229,4 +236,5 @@ class Planner:
                 arrival.finish(self._world)
                 self._moves.append(move)
                 nodes.add(arrival.node)
+        self._emptiest.forget()
         self._evaluated(partial(self._room.follow, nodes))

@@ -33,11 +33,11 @@ class Stays:
         self._state, self._scope = state, scope
         self._candidates, self._devices, self._benefit = candidates, devices, benefit
 
-    def find(self, evaluated: Evaluated) -> dict[PodKey, str]:
+    def find(self, evaluated: Evaluated, may_level: Callable[[Pod], bool]) -> dict[PodKey, str]:
         """Return the pods that stay on mixed or crowded devices although a move would help, each with why.
 
         Each reason is computed through ``evaluated``, which repeats a call until it no longer raises
-        `NotReady`.
+        `NotReady`. ``may_level`` says whether a search for an emptier device can help a pod.
         """
         found: dict[PodKey, str] = {}
         on_mixed: set[PodKey] = set()
@@ -56,7 +56,9 @@ class Stays:
                 if len(pods) == 1 or pod.key in on_mixed:
                     continue
                 if (alike := (workload_of(pod) or pod.key, len(pods))) not in obstacles:
-                    obstacles[alike] = evaluated(partial(self._on_crowded_device, pod))
+                    obstacles[alike] = (
+                        evaluated(partial(self._on_crowded_device, pod)) if may_level(pod) else ""
+                    )
                 if obstacles[alike]:
                     found[pod.key] = self._candidates.objection(pod) or obstacles[alike]
         return dict(sorted(found.items()))
