@@ -45,7 +45,8 @@ _GLOBAL_FLAGS = ("--kubeconfig", "--context", "--as", "--as-group", "--as-uid", 
 """The global flags of kubectl that commands have. Each has a value."""
 _WITHOUT_CLUSTER = ("completion", "eval", "help", "lint", "version")
 _OUT_OF_MEMORY = -1
-_YOUNG_OBJECTS = 2_000_000
+_REPORTS = ("capacity", "explain", "locks")
+_YOUNG_OBJECTS = 20_000_000
 
 
 class Subcommand(Protocol):
@@ -132,9 +133,16 @@ def make_parser() -> tuple[_Program, dict[str, Subcommand]]:
     return parser, known
 
 
+def _reads_once(args: argparse.Namespace) -> bool:
+    """Check whether a command only reads files or a cluster, answers, and ends."""
+    given = vars(args)
+    is_report = args.command in _REPORTS or (args.command == "rebalance" and given["dry_run"])
+    return bool(given.get("filename") or (is_report and not given.get("watch")))
+
+
 @contextmanager
 def _few_collections() -> Iterator[None]:
-    """Files become millions of objects that stay. Looking for garbage among them took a third of the time."""
+    """Pause the garbage collector. The input becomes millions of objects that stay until the command ends."""
     before = gc.get_threshold()
     gc.set_threshold(_YOUNG_OBJECTS)
     try:
@@ -196,7 +204,7 @@ def _run(argv: Sequence[str] | None) -> int:
         args.target += more
     code = GOOD
     try:
-        with _few_collections() if vars(args).get("filename") else nullcontext():
+        with _few_collections() if _reads_once(args) else nullcontext():
             code = known[args.command].run(args)
         sys.stdout.flush()
     except CommandError as error:

@@ -53,15 +53,19 @@ def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
     from sharing_affinity.kubeconfig.login import Login
     from sharing_affinity.process import logs
 
-    async def run() -> T:
+    # Not the task's result: `asyncio.run` of Python 3.11 formats that twice, and it can be a whole cluster.
+    answers: list[T] = []
+
+    async def run() -> None:
         async with CommandClient(Login(args.kubeconfig, args.context, impersonation(args))) as client:
-            return await work(client)
+            answers.append(await work(client))
 
     logs.configure("text", "error")
     try:
-        return asyncio.run(run())
+        asyncio.run(run())
     except (AccessError, ApiError, NoAnswerError, RestoredError) as error:
         raise CommandError(str(error), NO_ACCESS) from error
+    return answers[0]
 
 
 def require(unseen: Iterable[Kind], needed: Collection[str], role: str = VIEW_ROLE) -> None:

@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from sharing_affinity.api import parse_pod
+from sharing_affinity.api.parsing.raw_objects import valid
 from sharing_affinity.checks.snapshot import settle
 from sharing_affinity.cli._cluster import _access
 from sharing_affinity.cli._flags._engine_options import options_of
@@ -72,11 +73,12 @@ def of_objects(objects: list[dict[str, Any]], options: Options, now: float) -> S
     simulation = Simulation(engine, {}, {}, {}, now=now)
     pods = []
     for raw in objects:
-        problem = engine.observe(Applied(raw), now).problem
-        if problem is not None:
+        pod = next(valid(parse_pod, [raw]), None) if raw["kind"] == "Pod" else None
+        changes = engine.take("Pod", pod, now) if pod else engine.observe(Applied(raw), now)
+        if (problem := changes.problem) is not None:
             print(f"warning: ignored: {problem}", file=sys.stderr)
-        elif raw["kind"] == "Pod":
-            pods.append(pod := parse_pod(raw))
+        elif pod:
+            pods.append(pod)
             conditions = (raw.get("status") or {}).get("conditions") or ()
             if false := {one["type"]: one for one in conditions if one.get("status") == "False"}:
                 simulation.conditions[pod.key] = false
