@@ -21,7 +21,7 @@ from sharing_affinity.api import (
     fence_of,
     names,
 )
-from sharing_affinity.api.apps.controllers import VERSIONS, Ref, parse_controller, workload_of
+from sharing_affinity.api.apps.controllers import VERSIONS, Controller, Ref, parse_controller, workload_of
 from sharing_affinity.api.dra.claim_templates import TEMPLATE, parse_template
 from sharing_affinity.api.parsing.raw_objects import is_custom_workload, valid, values_at
 from sharing_affinity.checks.keys.samples import Samples, collect
@@ -69,7 +69,7 @@ class Snapshot:
         self.slices: Sequence[ResourceSlice] = views["ResourceSlice"]
         self.metadata: Sequence[MetadataSlice] = views[names.SLICE_KIND]
         self.rules: Sequence[TaintRule] = views["DeviceTaintRule"]
-        self.statuses = {one.name: one for one in driver_statuses(engine.state, now)}
+        self.statuses = {one.name: one for one in driver_statuses(engine.state, now, brief=True)}
         self.objects: dict[str, list[Json]] = defaultdict(list)
         for raw in objects:
             if is_custom_workload(raw):
@@ -79,6 +79,8 @@ class Snapshot:
         self.with_affinity = {*self.statuses, *(pool.driver for pool in self.pools if pool.affinity)}
         self.drivers = sorted(self.with_affinity)
         self.operator_namespace = ""
+        self.controllers: Mapping[Ref, Controller] = {}
+        """The views of workloads that the source has parsed already."""
         self.pause: Callable[[], object] = lambda: None
 
     @cached_property
@@ -124,13 +126,18 @@ class Snapshot:
 
     def drivers_of(self, objects: Collection[Ref]) -> set[str]:
         """Name the drivers that these objects declare, publish or may use."""
+        specs = (self.by_ref[ref].get("spec") for ref in objects if ref in self.by_ref)
+        named = {ref.name for ref in objects if ref.kind == names.DRIVER_KIND}
+        named.update(
+            values_at([one for one in specs if isinstance(one, dict) and "driver" in one], "driver", str)
+        )
+        if named.issuperset(self.known_drivers):
+            return named
         used = {*objects, *(one for ref, pod in self.pods if ref in objects for one in claims_of(pod))}
         classes = {ref.name for ref in objects if ref.kind == "DeviceClass"}
         classes.update(*(classes_of(self.claims[ref]).values() for ref in used & self.claims.keys()))
-        return {
-            *(ref.name for ref in objects if ref.kind == names.DRIVER_KIND),
-            *values_at([self.by_ref.get(ref) for ref in objects], "spec.driver", str),
-            *(name for name in self.known_drivers if any(self.may_give(one, name) for one in classes)),
+        return named | {
+            name for name in self.known_drivers if any(self.may_give(one, name) for one in classes)
         }
 
     # --- who asks for devices ---
@@ -145,12 +152,14 @@ class Snapshot:
         every = (raw for kind in WORKLOADS for raw in self.objects[kind])
         return [raw for raw in every if not _is_made_or_over(raw)]
 
+    def _views_of(self, workload: Json) -> Iterable[Controller]:
+        known = self.controllers.get(ref_of(workload))
+        return [known] if known else valid(parse_controller, [workload])
+
     @cached_property
     def pods(self) -> list[tuple[Ref, Pod]]:
         """The pods with claims, and the next pod of each workload. Each comes with its workload."""
-        coming = [
-            (ref_of(raw), one.next_pod()) for raw in self.workloads for one in valid(parse_controller, [raw])
-        ]
+        coming = [(ref_of(raw), one.next_pod()) for raw in self.workloads for one in self._views_of(raw)]
         present = (pod for pod in self.inventory.pods if pod.claims or not pod.node_name)
         found = []
         for ref, pod in (*coming, *((workload_of(pod) or Ref("Pod", *pod.key), pod) for pod in present)):

@@ -35,6 +35,7 @@ def of_simulation(simulation: Simulation, lacks: Collection[str] = ()) -> tuple[
     of_cluster = ["CronJob"] if len(written) < len(simulation.objects) else []
     objects = (one.raw for one in simulation.objects)
     snapshot = Snapshot(simulation.engine, objects, [LIVE, *of_cluster, *lacks], simulation.now)
+    snapshot.controllers = simulation.controllers
     found = _checked(snapshot, written)
     for one in found:
         is_fatal = one.code in _STOP_PODS or (one.code, one.verdict) == ("UnknownDriver", WRONG)

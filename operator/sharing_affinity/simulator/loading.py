@@ -21,7 +21,7 @@ from sharing_affinity.api import (
     parse_class,
     parse_pod,
 )
-from sharing_affinity.api.apps.controllers import parse_controller
+from sharing_affinity.api.apps.controllers import Ref, parse_controller
 from sharing_affinity.api.parsing.raw_objects import is_custom_workload
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.checks.snapshot import WORKLOADS
@@ -38,7 +38,7 @@ from sharing_affinity.simulator import (
     workloads,
 )
 from sharing_affinity.simulator.api_server import budgets, crd_schema, quoting, typos, volumes
-from sharing_affinity.simulator.api_server.inventory import EPOCH, REFUSED, Inventory, identity_of
+from sharing_affinity.simulator.api_server.inventory import EPOCH, REFUSED, Identity, Inventory, identity_of
 from sharing_affinity.simulator.api_server.new_pods import PodDefaults
 from sharing_affinity.simulator.files import claim_templates, kinds
 from sharing_affinity.simulator.files.claim_templates import TEMPLATE
@@ -118,6 +118,8 @@ class _Loader:
         self._manifests = {identity_of(one.raw) for one in inventory.manifests}
         self._claims: list[Claim] = []
         self._pods: list[Pod] = []
+        self._as_written: dict[Identity, Pod] = {}
+        """The pods to which admission adds nothing."""
 
     def load(self, now: float, *, apply: bool) -> Simulation:
         inventory, simulation = self._inventory, self._simulation
@@ -134,7 +136,8 @@ class _Loader:
         self._shift_ends(now)
         self._prepare_preemption(now)
         self._stop_start_times(now)
-        plans = workloads.plans(inventory, self._defaults, self._engine.state.options.kubernetes_version)
+        version = self._engine.state.options.kubernetes_version
+        plans = workloads.plans(inventory, self._defaults, version, self._as_written)
         if inventory.problems:
             raise InputError(dict.fromkeys((*inventory.problems, *inventory.misplaced)))
         self._show_workloads(plans)
@@ -143,6 +146,7 @@ class _Loader:
         implied = volumes.implied([*made, *inventory.objects.values()], inventory.is_cluster)
         for raw in implied:
             self._engine.observe(Applied(raw), EPOCH)
+        self._engine.state.expect_pods(self._claims, self._pods)
         for claim in self._claims:
             self._engine.take("ResourceClaim", claim, EPOCH)
         owned = {(claim.owner_pod, claim.pod_claim_name): claim.meta.name for claim in reversed(self._claims)}
@@ -187,10 +191,12 @@ class _Loader:
                         inventory.objects[key], error.path, f"{error.problem}, so its pods stay"
                     )
                 continue
+            if key in inventory.objects and raw == inventory.objects[key].raw:
+                self._simulation.controllers[Ref(*key)] = view
             if key in inventory.changed and not inventory.changed[key]:
                 # A manifest has no UID, so the pods of a dump belong to it by name.
                 view = replace(view, meta=replace(view.meta, uid=""))
-            self._engine.take(key[0], replace(view, min_ready=0), EPOCH)
+            self._engine.take(key[0], replace(view, min_ready=0) if view.min_ready else view, EPOCH)
 
     def _shift_ends(self, now: float) -> None:
         """Make pods and claims as overdue in the simulation as they are at ``now``."""
@@ -231,6 +237,8 @@ class _Loader:
                 elif identity_of(raw) in self._inventory.changed:
                     raw["spec"] = self._defaults.conversion.repeated(raw["spec"])
             self._pods.append(pod := parse_pod(raw))
+            if raw.get("spec") == document.raw.get("spec"):
+                self._as_written[identity_of(raw)] = pod
             unknown = pod.unsupported
             if not document.origin:
                 simulation.of_cluster.add(pod.key)
@@ -301,7 +309,7 @@ class _Loader:
     def _fence(self) -> None:
         """Act on the SharingAffinityDrivers as the operator does, and note all extractors that it refuses."""
         inventory, engine = self._inventory, self._engine
-        for status in driver_statuses(engine.state, EPOCH):
+        for status in driver_statuses(engine.state, EPOCH, brief=True):
             document = inventory.objects[names.DRIVER_KIND, "", status.name]
             if not status.accepted:
                 self._refuse(document, status.accepted_message)

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.apps.controllers import Controller, Ref
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine import Decision, DeviceState, Engine, Placed, PodKey, Reason
 from sharing_affinity.engine.reports.inventory import classes_and_pools
@@ -122,6 +123,8 @@ class Simulation:
     """The objects of the files as written, if there is no cluster."""
     objects: list[Document] = field(default_factory=list)
     """Those of the files and the cluster, as an API server would have them."""
+    controllers: dict[Ref, Controller] = field(default_factory=dict)
+    """The views of those workloads among the ``objects`` that no controller or autoscaler changes."""
     manifests: set[tuple[str, str, str]] = field(default_factory=set)
     """The objects that are no part of a dump or a cluster."""
     unseen: frozenset[str] = frozenset()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api.apps.added_labels import (
@@ -20,7 +20,7 @@ from sharing_affinity.api.apps.added_labels import TEMPLATE_HASH as TEMPLATE_HAS
 from sharing_affinity.api.apps.jobs import Retries, read_retries, replaces_pods
 from sharing_affinity.api.apps.shares import parse_share
 from sharing_affinity.api.apps.stateful_sets import StatefulUpdate, read_stateful_update
-from sharing_affinity.api.core.pods import Pod, forbids_moves, kind_of, parse_pod
+from sharing_affinity.api.core.pods import Pod, changed_pod, forbids_moves, kind_of, parse_pod
 from sharing_affinity.api.core.replicas import annotated_number, read_replica
 from sharing_affinity.api.kubernetes_version import KubernetesVersion
 from sharing_affinity.api.parsing.errors import BadObject
@@ -101,7 +101,9 @@ class Controller:
             if later:
                 index = first + (index - first - later) % max(self.replicas, 1)
             revision = self.revision[1] if self.revision else revision
-        return replace(self.template, labels={**self.template.labels, **self.added.of_pod(revision, index)})
+        return changed_pod(
+            self.template, labels={**self.template.labels, **self.added.of_pod(revision, index)}
+        )
 
     def replaced_resources(self, pod: Pod) -> set[str]:
         """Name the extended resources of the template that one of its pods lacks."""
@@ -198,7 +200,7 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
         replicas=0 if meta.deleting else replicas,
         template=_pod(spec.obj("template"), meta),
         added=read_added_labels(kind, root),
-        digest=template_digest(spec.obj("template")),
+        digest=_digest(spec.obj("template")),
         revision=_revision(kind, root),
         observed=root.obj("status").integer("observedGeneration", generation) >= generation,
         min_ready=spec.integer("minReadySeconds"),
@@ -216,11 +218,15 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
     )
 
 
-def template_digest(template: Reader) -> str:
+def template_content(template: Reader) -> tuple[object, ...]:
+    """Return the parts in which the pod templates of a Deployment and its current ReplicaSet are equal."""
     metadata = template.obj("metadata")
     labels = {key: value for key, value in metadata.text_map("labels").items() if key != TEMPLATE_HASH}
-    content = labels, metadata.obj("annotations").data, template.obj("spec").data
-    return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()
+    return labels, metadata.obj("annotations").data, template.obj("spec").data
+
+
+def _digest(template: Reader) -> str:
+    return hashlib.sha256(json.dumps(template_content(template), sort_keys=True).encode()).hexdigest()
 
 
 def rolling_bounds(strategy: Reader, replicas: int) -> tuple[int, int]:
@@ -241,7 +247,7 @@ def _pod(template: Reader, meta: ObjectMeta) -> Pod:
     raw = {"metadata": metadata, "spec": template.obj("spec").data}
     stays = forbids_moves(template.obj("metadata").obj("annotations").data)
     try:
-        return replace(parse_pod(raw), stays=stays, replica=read_replica(Reader.document_of(raw, "Pod")))
+        return changed_pod(parse_pod(raw), stays=stays, replica=read_replica(Reader.document_of(raw, "Pod")))
     except BadObject as error:
         raise template.fail(error.path, error.problem) from None
 

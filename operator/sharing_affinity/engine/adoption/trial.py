@@ -8,9 +8,8 @@ from functools import cached_property, partial
 from itertools import count
 from typing import Final, NamedTuple
 
-from sharing_affinity.affinity.holder_labels import labels_by_claim
 from sharing_affinity.api import Claim, Pod, RequestSpec, fence_of, parse_pod, parse_taint_rule
-from sharing_affinity.api.core.pods import PodClaim
+from sharing_affinity.api.core.pods import PodClaim, changed_pod
 from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.engine.evaluations import Evaluations, final_answer
 from sharing_affinity.engine.placement.placer import Placer
@@ -83,8 +82,7 @@ class Trial:
     def take_holders(self, inventory: Inventory) -> None:
         """Add the allocated claims, with the values that they get from their pods."""
         claims = [claim for claim in inventory.claims if claim.allocation]
-        if self.state.pool_cache.key_labels:
-            self.state.holders.pod_labels |= labels_by_claim(claims, inventory.pods)
+        self.state.expect_pods(claims, inventory.pods)
         self.take("ResourceClaim", claims)
 
     def check_time(self) -> None:
@@ -133,7 +131,7 @@ class Trial:
                 bare = replace(claim, owner_pod="", allocation=None, reserved_for=(), record=None)
                 new[name] = replace(bare, meta=meta, annotated=False)
             named.append(replace(entry, claim=name))
-        copy = replace(
+        copy = changed_pod(
             ANY_POD,
             meta=replace(pod.meta, name=tag, uid=tag),
             scheduler=min(self.state.options.scheduler_names, default=""),
@@ -146,7 +144,7 @@ class Trial:
             unsupported=pod.unsupported,
         )
         if whole:
-            copy = replace(copy, preempts=False, **{name: getattr(pod, name) for name in _NEEDS})
+            copy = changed_pod(copy, preempts=False, **{name: getattr(pod, name) for name in _NEEDS})
         with WhatIf(self.state) as world:
             for claim in new.values():
                 world.add("ResourceClaim", claim, _NOW)

@@ -168,13 +168,18 @@ def accepts(state: ClusterState, pool: Pool) -> bool:
     return accept(state, pool.extractors).accepted
 
 
-def driver_statuses(state: ClusterState, now: float) -> tuple[DriverStatus, ...]:
-    """Return the status of each SharingAffinityDriver."""
+def driver_statuses(state: ClusterState, now: float, *, brief: bool = False) -> tuple[DriverStatus, ...]:
+    """Return the status of each SharingAffinityDriver.
+
+    A ``brief`` one lacks ``with_mixed_pods``, which takes a look at each pod.
+    """
     mixed = mixed_devices(state) if state.pool_cache.drivers else ()
-    return tuple(_driver(state, name, now, mixed) for name in sorted(state.pool_cache.drivers))
+    return tuple(_driver(state, name, now, mixed, brief=brief) for name in sorted(state.pool_cache.drivers))
 
 
-def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDevice]) -> DriverStatus:
+def _driver(
+    state: ClusterState, name: str, now: float, mixed: Iterable[MixedDevice], *, brief: bool
+) -> DriverStatus:
     declared = state.pool_cache.drivers[name]
     accepted = accept(state, declared.required, declared=True)
     pools = state.pool_cache.published_by(name)
@@ -183,6 +188,7 @@ def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDev
     declared_pool = next((pool for pool in pools if pool.declared), None)
     rule = state.pool_cache.rules.get(names.fence_rule(name))
     covers = rule is not None and rule.fences(name, "", "")
+    with_mixed_pods = () if brief else (one for pool in pools for one in mixed_in(state, pool))
     return DriverStatus(
         name=name,
         uid=declared.meta.uid,
@@ -204,7 +210,7 @@ def _driver(state: ClusterState, name: str, now: float, mixed: Iterable[MixedDev
         ),
         overridden=tuple(pool.name for pool in pools if pool.affinity and not pool.declared),
         mixed=tuple(f"{found.pool}/{found.device}" for found in mixed if found.driver == name),
-        with_mixed_pods=tuple(sorted("/".join(one[1:]) for pool in pools for one in mixed_in(state, pool))),
+        with_mixed_pods=tuple(sorted("/".join(one[1:]) for one in with_mixed_pods)),
         with_unknown_lock=tuple(sorted("/".join(one[1:]) for one in with_unknown_lock(state, pools))),
     )
 

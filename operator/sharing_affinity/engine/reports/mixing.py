@@ -40,7 +40,8 @@ def mixed_values(state: ClusterState, device: DeviceId) -> tuple[MixedValue, ...
     if not present:
         return ()
     kept = frozenset(f"{one.namespace}/{one.claim}" for one in holds if _keeps_old_value(state, pool, one))
-    return tuple(replace(one, kept=kept & one.claims) for one in sorted(present, key=lambda one: one.key))
+    ordered = sorted(present, key=lambda one: one.key)
+    return tuple(replace(one, kept=kept & one.claims) for one in ordered) if kept else tuple(ordered)
 
 
 def with_unknown_lock(state: ClusterState, pools: Iterable[Pool]) -> list[DeviceId]:
@@ -139,8 +140,9 @@ def _keeps_old_value(state: ClusterState, pool: Pool, hold: Hold) -> bool:
 
     Such a claim outlasts its pods, and so keeps that value.
     """
-    claim, held = state.claims.get((hold.namespace, hold.claim)), _held(state, pool, hold)
+    claim = state.claims.get((hold.namespace, hold.claim))
     if claim is None or claim.owner_pod:
         return False
+    held = _held(state, pool, hold)
     users = (values for _, values in _users(state, pool, hold))
     return any(values.get(key, value) != value for values in users for key, value in held.items())

@@ -179,7 +179,7 @@ class ClaimTracker:
         """
         holders, changes = self._holders, Changes()
         for uid in {claim.meta.uid for claim in claims}:
-            relocked = self._pools.touch(holders.derive(uid)) if uid in holders.pod_labels else ()
+            relocked = self._pools.touch(holders.derive(uid)) if holders.has_other_labels(uid) else ()
             pools = self._pools.affinity_pools(device[:2] for device in holders.ledger.devices_of(uid))
             changes |= Changes(self._pools.freed(relocked), pools)
         return changes

@@ -17,6 +17,7 @@ from math import inf
 from typing import Any
 
 from kubernetes_cel.memory import Memory
+from sharing_affinity.affinity.holder_labels import labels_by_claim
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import (
@@ -376,6 +377,14 @@ class ClusterState:
         if self.versions.is_late(kind, view.meta):
             return Changes()
         return self.routes[kind].apply(view, now)
+
+    def expect_pods(self, claims: Iterable[Claim], pods: Iterable[Pod]) -> None:
+        """Note the labels that allocated claims will get from their pods, before either is applied.
+
+        The keys of each claim are then derived once, instead of again when its pod comes.
+        """
+        if self.pool_cache.key_labels:
+            self.holders.pod_labels |= labels_by_claim((one for one in claims if one.allocation), pods)
 
     def follow(self, version: KubernetesVersion, now: float) -> Changes:
         """Switch to another version of Kubernetes, and recompute the state that depends on the version."""

@@ -13,6 +13,8 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final, NoReturn
 
+import msgspec
+
 from kubernetes_cel.values import well_formed
 from sharing_affinity.simulator.files import limits, scalars
 from sharing_affinity.simulator.files.yaml_values import TOO_DEEP, Builder, Parsed, Repeated, TextError
@@ -22,6 +24,7 @@ _AFTER_PUNCTUATION: Final = re.compile(r"[^\s,:]")
 _JSON_OBJECT: Final = re.compile(r'(\[\s*)?\{\s*["/}]')
 """The start of a JSON object, or of a list of them. A slash begins a comment, for which JSON has the better
 message."""
+_LONG_NUMBER: Final = re.compile(r"[0-9][0-9]{18}")
 _SURROGATE: Final = re.compile(r"\\u[dD][89a-fA-F]")
 
 
@@ -32,16 +35,33 @@ def _no_constant(name: str) -> NoReturn:
 _decode: Final = json.JSONDecoder(
     parse_float=scalars.json_number, parse_int=scalars.json_number, parse_constant=_no_constant
 ).raw_decode
+_decode_line: Final = msgspec.json.Decoder(float_hook=scalars.json_number).decode
 
 
 def documents(text: str, repeated: Repeated) -> Iterator[Parsed]:
     """Yield the documents of a text. Raises :class:`TextError`."""
     end = 0
     while _JSON_OBJECT.match(text, offset := _next(_VISIBLE, text, end)):
-        value, end = _json_value(text, offset)
+        value, end = _json_line(text, offset) or _json_value(text, offset)
         yield Parsed(value, offset)
     if offset < len(text):
         yield from Builder(text, end, repeated).documents()
+
+
+def _json_line(text: str, offset: int) -> tuple[Any, int] | None:
+    """Decode a JSON value that fills a line, as `_json_value` would. Returns None for any unusual text.
+
+    msgspec is faster than `json`, and its documents share their keys, which saves a third of the memory.
+    """
+    if offset and text[offset - 1] != "\n":
+        return None
+    line = text[offset : (end := text.find("\n", offset))]
+    if end < 0 or line.count("{") + line.count("[") > limits.DEPTH or _LONG_NUMBER.search(line):
+        return None
+    try:
+        return _decode_line(line), end
+    except ValueError:
+        return None
 
 
 def _json_value(text: str, offset: int) -> tuple[Any, int]:

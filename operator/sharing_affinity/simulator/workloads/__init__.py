@@ -7,10 +7,11 @@ A new StatefulSet gets all pods at once, because the question is whether all fit
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
 
-from sharing_affinity.api import KubernetesVersion
-from sharing_affinity.simulator.api_server.inventory import Inventory
+from sharing_affinity.api import KubernetesVersion, Pod
+from sharing_affinity.simulator.api_server.inventory import Identity, Inventory
 from sharing_affinity.simulator.api_server.new_pods import PodDefaults
 from sharing_affinity.simulator.files import kinds, limits
 from sharing_affinity.simulator.files.errors import InputError
@@ -20,10 +21,12 @@ from sharing_affinity.simulator.workloads.workload import PodChanges as PodChang
 from sharing_affinity.simulator.workloads.workload import Surroundings, Workload
 
 
-def plans(inventory: Inventory, defaults: PodDefaults, version: KubernetesVersion) -> list[PodChanges]:
+def plans(
+    inventory: Inventory, defaults: PodDefaults, version: KubernetesVersion, parsed: Mapping[Identity, Pod]
+) -> list[PodChanges]:
     """What the controllers would do for the workloads of the files, and for the targets of their autoscalers.
 
-    Problems go to the inventory.
+    Problems go to the inventory. ``parsed`` has the pods that need not be read again.
     """
     scalers = autoscalers.by_target(inventory)
     targets = {target for target, found in scalers.items() if any(one.document.origin for one in found)}
@@ -35,9 +38,12 @@ def plans(inventory: Inventory, defaults: PodDefaults, version: KubernetesVersio
     if not documents:
         return []
     found, total = [], 0
-    surroundings = Surroundings(inventory, defaults, version)
+    surroundings = Surroundings(inventory, defaults, version, parsed)
     for identity, document in documents.items():
         with inventory.checking(document):
+            is_dumped = identity not in inventory.changed and identity not in scalers
+            if is_dumped and surroundings.is_managed(document.raw):
+                continue  # people edit no ReplicaSet of a Deployment, and a dump has many of them
             workload = Workload(document, surroundings, scalers.get(identity, ()))
             if workload.is_idle:
                 for autoscaler in workload.autoscalers:

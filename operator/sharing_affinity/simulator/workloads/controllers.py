@@ -11,14 +11,14 @@ from dataclasses import replace
 from itertools import islice
 from typing import Final
 
-from sharing_affinity.api import Pod, parse_pod, parse_volume_claim
+from sharing_affinity.api import Pod, parse_volume_claim
 from sharing_affinity.api.apps.added_labels import COMPLETION_INDEX, DAEMON_GENERATION
 from sharing_affinity.api.apps.controllers import (
     TEMPLATE_HASH,
     parse_controller,
     read_share,
     rolling_bounds,
-    template_digest,
+    template_content,
 )
 from sharing_affinity.api.apps.jobs import has_ended
 from sharing_affinity.api.apps.stateful_sets import (
@@ -47,9 +47,9 @@ _DAEMON_TOLERATIONS: Final = (
 _REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
 
 
-def _active(objects: Iterable[JSON]) -> list[Pod]:
+def _active(workload: Workload, objects: Iterable[JSON]) -> list[Pod]:
     """The pods that count as replicas, those without a node, then the newest."""
-    pods = [pod for pod in valid(parse_pod, objects) if not pod.finished and not pod.meta.deleting]
+    pods = [pod for pod in workload.surroundings.pods(objects) if not pod.finished and not pod.meta.deleting]
     return sorted(pods, key=lambda pod: (not pod.node_name, pod.meta.created, pod.meta.name), reverse=True)
 
 
@@ -78,7 +78,9 @@ def _replicas(workload: Workload, owner: Owner, labels: dict[str, str], pods: li
 
 def _replica_set(workload: Workload) -> PodChanges:
     objects = workload.owned() + workload.adopted()
-    return replace(_replicas(workload, workload.as_owner, {}, _active(objects)), costs=_costs(objects))
+    return replace(
+        _replicas(workload, workload.as_owner, {}, _active(workload, objects)), costs=_costs(objects)
+    )
 
 
 def _deployment(workload: Workload) -> PodChanges:
@@ -88,7 +90,7 @@ def _deployment(workload: Workload) -> PodChanges:
     }
     objects = [raw for owner in sets for raw in workload.owned(owner=owner)]
     objects += workload.owned() + workload.adopted(TEMPLATE_HASH)
-    pods, paused = _active(objects), workload.spec.flag("paused")
+    pods, paused = _active(workload, objects), workload.spec.flag("paused")
     same = next((owner for owner, raw in sets.items() if _has_template(raw, workload)), None)
     # A manifest with the stored template continues a rollout that is under way.
     earlier = {f"ReplicaSet/{owner.name}" for owner in sets if workload.is_applied and same and owner != same}
@@ -102,11 +104,10 @@ def _deployment(workload: Workload) -> PodChanges:
         ]
     outdated = {pod.key for pod in old}
     current = [pod for pod in pods if pod.key not in outdated]
-    name = f"{workload.name}-{workload.revision}"
     if same is None and current:
         newest = max(current, key=lambda pod: pod.meta.created).meta.name
         same = next(controller_of(raw) for raw in objects if raw["metadata"]["name"] == newest)
-    owner = same or Owner("ReplicaSet", name, naming.uid(f"{workload.uid}/{name}"))
+    owner = same or _new_set(workload)
     labels = workload.added.of_pod(owner.name.rpartition("-")[2])
     plan = replace(_replicas(workload, owner, labels, current), costs=_costs(objects))
     if not paused and (owner not in sets or _has_template(sets[owner], workload)):
@@ -123,6 +124,11 @@ def _deployment(workload: Workload) -> PodChanges:
         plan.old, plan.replaces = old, True
         plan.revisions, plan.barred_nodes = _revisions(sets, old), _barred_nodes(workload, old)
     return plan
+
+
+def _new_set(workload: Workload) -> Owner:
+    name = f"{workload.name}-{workload.revision}"
+    return Owner("ReplicaSet", name, naming.uid(f"{workload.uid}/{name}"))
 
 
 def _revisions(sets: dict[Owner, JSON], pods: list[Pod]) -> dict[str, str]:
@@ -153,7 +159,7 @@ def _current_set(workload: Workload, owner: Owner, labels: dict[str, str]) -> JS
 
 def _has_template(replica_set: JSON, workload: Workload) -> bool:
     template = Reader.document_of(replica_set, "ReplicaSet").obj("spec").obj("template")
-    return template_digest(template) == template_digest(workload.template)
+    return template_content(template) == template_content(workload.template)
 
 
 def _stateful_set(workload: Workload) -> PodChanges:
@@ -163,7 +169,7 @@ def _stateful_set(workload: Workload) -> PodChanges:
     update = read_stateful_update(Reader({**spec, "replicas": wanted}, "spec", workload.spec.document))
     ordinals, rolling = update.ordinals, update.updated
     pods: dict[int, Pod] = {}
-    for pod in valid(parse_pod, workload.owned() + workload.adopted()):
+    for pod in workload.surroundings.pods(workload.owned() + workload.adopted()):
         name, _, ordinal = pod.meta.name.rpartition("-")
         if name == workload.name and re.fullmatch("[0-9]{1,10}", ordinal) and not pod.finished:
             pods[int(ordinal)] = pod
@@ -267,7 +273,7 @@ def _daemon_set(workload: Workload) -> PodChanges:
         ),
     ]
     sample = workload.view({**workload.pod_spec, "tolerations": tolerations})
-    active = _active(workload.owned() + workload.adopted())
+    active = _active(workload, workload.owned() + workload.adopted())
     pods = {_node_of_daemon(pod): pod for pod in active}
     wanted, surplus = [], []
     for node in workload.surroundings.nodes:
@@ -334,8 +340,8 @@ def _node_of_daemon(pod: Pod) -> str:
 def _job(workload: Workload) -> PodChanges:
     spec, status = workload.spec, workload.root.obj("status")
     objects = workload.owned() + workload.adopted()
-    pods = _active(objects)
-    done = [pod for pod in valid(parse_pod, objects) if pod.phase == "Succeeded"]
+    pods = _active(workload, objects)
+    done = [pod for pod in workload.surroundings.pods(objects) if pod.phase == "Succeeded"]
     succeeded, wanted = max(status.integer("succeeded"), len(done)), workload.count("parallelism")
     if spec.has("completions"):
         wanted = min(wanted, max(workload.count("completions") - succeeded, 0))

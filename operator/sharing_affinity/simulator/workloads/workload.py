@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -77,10 +77,19 @@ def controller_of(raw: JSON) -> Owner | None:
 
 
 class Surroundings:
-    """The objects that controllers look at. Owners count by name, because a manifest has no UID."""
+    """The objects that controllers look at. Owners count by name, because a manifest has no UID.
 
-    def __init__(self, inventory: Inventory, defaults: PodDefaults, version: KubernetesVersion) -> None:
-        self.inventory, self.defaults, self.version = inventory, defaults, version
+    ``parsed`` has the views of those pods of the inventory that the caller has read already.
+    """
+
+    def __init__(
+        self,
+        inventory: Inventory,
+        defaults: PodDefaults,
+        version: KubernetesVersion,
+        parsed: Mapping[Identity, Pod],
+    ) -> None:
+        self.inventory, self.defaults, self.version, self._parsed = inventory, defaults, version, parsed
         self.now = inventory.later()
         self.owned: dict[Identity, list[JSON]] = defaultdict(list)
         self.orphans: dict[str, list[JSON]] = defaultdict(list)
@@ -104,6 +113,19 @@ class Surroundings:
                 self.owned["Deployment", namespace, owner.name.rpartition("-")[0]].append(raw)
         elif raw["kind"] == "Pod":
             self.orphans[namespace].append(raw)
+
+    def is_managed(self, raw: JSON) -> bool:
+        """Whether another workload of the inventory controls a workload, and so speaks for it."""
+        owner, namespace = controller_of(raw), raw["metadata"]["namespace"]
+        return owner is not None and (owner.kind, namespace, owner.name) in self.inventory.objects
+
+    def pods(self, objects: Iterable[JSON]) -> Iterator[Pod]:
+        """Yield the views of the valid ones among these pods of the inventory."""
+        for raw in objects:
+            if (pod := self._parsed.get(identity_of(raw))) is not None:
+                yield pod
+            else:
+                yield from valid(parse_pod, [raw])
 
     @cached_property
     def nodes(self) -> list[Node]:
@@ -136,8 +158,11 @@ class Workload:
         self.added = read_added_labels(self.kind, self.root)
         self.pod_spec = surroundings.defaults.spec(document, self.template.obj("spec"))
         self.sample = self.view(self.pod_spec)
-        self.revision = naming.letters(json.dumps(self.template.data, sort_keys=True), 10)
         self._selector = read_label_selector(self.spec.obj("selector"))
+
+    @cached_property
+    def revision(self) -> str:
+        return naming.letters(json.dumps(self.template.data, sort_keys=True), 10)
 
     def note(self, path: str, problem: str, *, fails: bool = False) -> None:
         """Warn of a field of the workload. If that is not in the files, its autoscaler gets the warning."""
@@ -170,9 +195,8 @@ class Workload:
     @property
     def is_idle(self) -> bool:
         """Whether the workload is being deleted, or is a ReplicaSet whose Deployment speaks for it."""
-        owner = controller_of(self.document.raw)
-        managed = owner and (owner.kind, self.namespace, owner.name) in self.surroundings.inventory.objects
-        return self.root.obj("metadata").has("deletionTimestamp") or bool(managed)
+        is_managed = self.surroundings.is_managed(self.document.raw)
+        return is_managed or self.root.obj("metadata").has("deletionTimestamp")
 
     def owned(self, kind: str = "Pod", owner: Owner | None = None) -> list[JSON]:
         """The objects of a kind that this workload controls, or another owner in its namespace."""
@@ -210,7 +234,7 @@ class Workload:
     def _stored_revision(self) -> tuple[str, str]:
         """The label of the pods that a StatefulSet or DaemonSet has already replaced."""
         view = self.stored_view if self.kind in ("StatefulSet", "DaemonSet") else None
-        return (view and view.revision_among(valid(parse_pod, self.owned()))) or ("", "")
+        return (view and view.revision_among(self.surroundings.pods(self.owned()))) or ("", "")
 
     def is_outdated(self, pod: Pod) -> bool:
         """Whether a pod is of an earlier template. Without the stored workload, only its claims show this."""
@@ -251,7 +275,7 @@ class Workload:
     def is_taken(self, name: str) -> bool:
         """Whether a pod of this name exists, and has not finished."""
         found = self.surroundings.inventory.objects.get(("Pod", self.namespace, name))
-        return found is not None and not any(pod.finished for pod in valid(parse_pod, [found.raw]))
+        return found is not None and not any(pod.finished for pod in self.surroundings.pods([found.raw]))
 
     def generated_name(self, prefix: str, index: object) -> str:
         taken, seed = self.surroundings.taken, f"{self.kind}/{self.namespace}/{prefix}/{index}"

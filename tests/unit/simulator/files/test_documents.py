@@ -218,3 +218,11 @@ def test_a_lack_of_memory_is_no_traceback():
         "sharing-affinity simulate: the input is too large for the available memory; leave out objects\n"
     )
     assert (done.returncode, done.stderr) == (2, message)
+
+
+@pytest.mark.parametrize(
+    "field",
+    ["2.0", "1e3", "-0", "0.5", "9223372036854775808", '"\\ud800"', '"\\ud83d\\ude00"', '{"a": 1, "a": 2}'],
+)
+def test_json_on_one_line_has_the_value_of_json_on_several_lines(field):
+    assert repr(value(f'{{"field": {field}}}')) == repr(value(f'{{\n"field": {field}}}'))

@@ -138,6 +138,14 @@ class Holders:
             holds.append(((result.driver, result.pool, result.device), hold))
         return self.ledger.place(uid, holds)
 
+    def has_other_labels(self, uid: str) -> bool:
+        """Check whether a claim takes values from its pod, and that pod has other labels now."""
+        if uid not in self.pod_labels or uid not in self._holding:
+            return False
+        claim = self._holding[uid].claim
+        pod = first_pod(claim, self._users(claim.key))
+        return pod is not None and pod.labels != self.pod_labels[uid]
+
     def derive_unextracted(self) -> frozenset[DeviceId]:
         """Compute the keys of the claims that have waited for CEL results. Returns the changed devices."""
         return frozenset(device for uid in tuple(self.unextracted) for device in self.derive(uid))
