@@ -1,21 +1,27 @@
-"""How the CPU time and memory of `locks` and `doctor` grow with the devices of a cluster.
+"""How the CPU time and memory of commands grow with a cluster.
 
     python -m bench commands [--devices 1000 10000] [--rounds 2]
+    python -m bench commands --dumps [--nodes 100 1000] [--other FOLDER] [--only locks ...] [--served]
 
+Without --dumps, `locks` and `doctor` read a cluster.
 Each size gets a control plane. A node has 8 devices, and four pods on two of them; one is mixed.
 `locks` runs before the installation. Then the operator adopts the driver, and both commands run. They print
 to a terminal of 80 columns, and the least of the rounds counts.
 
 Target: no figure grows by more than the devices do. The start of a command would hide a faster growth. So
 "per device" leaves out the figure for one node, and may be at most 1.5. Exit code 1 when a target is missed.
+
+With --dumps, five commands read the dumps of `bench rebalance`, and no control plane starts. `preflight -f`
+gets the objects from a stand-in for the API server, and with --served all commands do.
+
+Targets: ten times the nodes take at most 12 times the CPU time and memory. Against --other, the large dump
+takes at most half the CPU time, and a dump of one node at most 1.1 times as much, which allows for noise.
 """
 
 from __future__ import annotations
 
 import argparse
 import os
-import subprocess
-import sys
 import uuid
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -24,6 +30,8 @@ from functools import partial
 from harness.builders import objects
 from harness.control_plane.operator import install, running
 
+from bench import _command_runs, _dumps
+from bench._runs import checkout
 from bench.engine import CONTAINERS, DEVICES, claim, device_slice
 from e2e import local, recipe
 from e2e.cluster import Cluster
@@ -33,15 +41,6 @@ LOCKS = ("locks", "--driver", objects.DRIVER, "-L", TIER)
 PER_DEVICE = 1.5
 CLAIMS = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims"
 PODS = "/api/v1/namespaces/default/pods"
-# A child's ru_maxrss starts at the memory of its parent, so the child reads its own peak.
-PROGRAM = """
-import pathlib, sys, time
-from sharing_affinity.cli import main
-sys.stdout.isatty = lambda: True
-code = main()
-peak = pathlib.Path("/proc/self/status").read_text().split("VmHWM:")[1].split()[0]
-print("measured", code, time.process_time(), int(peak) / 1024)
-"""
 
 
 def add_node(cluster: Cluster, number: int) -> None:
@@ -67,12 +66,7 @@ def add_node(cluster: Cluster, number: int) -> None:
 
 def measure(cluster: Cluster, argv: Sequence[str], expected: str) -> tuple[float, float]:
     """Return CPU seconds and MiB of one run. ``expected`` shows that the command has seen all devices."""
-    command = [sys.executable, "-c", PROGRAM, *argv, f"--kubeconfig={cluster.kubeconfig}"]
-    done = subprocess.run(command, env=os.environ | {"COLUMNS": "80"}, capture_output=True, text=True)
-    words = done.stdout.split()
-    if words[-4:-2] not in (["measured", "0"], ["measured", "1"]) or expected not in " ".join(words):
-        raise SystemExit(f'{argv[0]} does not say "{expected}":\n{done.stdout[-4000:]}{done.stderr}')
-    return float(words[-2]), float(words[-1])
+    return _command_runs.measure([*argv, f"--kubeconfig={cluster.kubeconfig}"], expected)
 
 
 def figures(nodes: int, rounds: int) -> dict[str, float]:
@@ -109,7 +103,18 @@ def main(argv: Sequence[str]) -> int:
     )
     parser.add_argument("--devices", type=int, nargs=2, default=(1000, 10_000), metavar=("FEW", "MANY"))
     parser.add_argument("--rounds", type=int, default=2)
+    parser.add_argument("--dumps", action="store_true", help="read dumps instead of a control plane")
+    parser.add_argument("--nodes", type=int, nargs=2, default=(100, 1000), metavar=("FEW", "MANY"))
+    parser.add_argument("--other", type=checkout, metavar="FOLDER", help="compare with this checkout")
+    parser.add_argument("--only", nargs="+", choices=_dumps.COMMANDS, default=_dumps.COMMANDS)
+    parser.add_argument("--served", action="store_true", help="list the dumps from a stand-in for a server")
     args = parser.parse_args(argv)
+    if args.dumps:
+        if not 1 < args.nodes[0] < args.nodes[1] or args.rounds < 1:
+            parser.error("needs one round, at least two nodes, and then more")
+        return _verdict(_dumps.compare(args))
+    if args.other or args.served:
+        parser.error("--other and --served need --dumps")
     few, many = (devices // DEVICES for devices in args.devices)
     if not 1 < few < many or args.rounds < 1:
         parser.error(f"needs one round, at least {2 * DEVICES} devices, and then {DEVICES} more")
@@ -122,5 +127,9 @@ def main(argv: Sequence[str]) -> int:
         print(f"{title:20}{base:8.2f}{small:8.2f}{large:8.2f}{large / small:8.2f}{each:12.2f}")
         if large / small > many / few or each > PER_DEVICE:
             missed.append(title)
+    return _verdict(missed)
+
+
+def _verdict(missed: Sequence[str]) -> int:
     print("missed: " + "; ".join(missed) if missed else "all targets met")
     return 1 if missed else 0
