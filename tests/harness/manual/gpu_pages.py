@@ -19,4 +19,4 @@ def repack(reader, turn_on):
 def assert_nothing_is_left(reader):
     kinds = "deployments,pods,poddisruptionbudgets,resourceclaims,resourceclaimtemplates"
     reader.check(f"kubectl get {kinds} -o name | wc -l", ("0",))
-    reader.check("sharing-affinity locks", ("...", "2 devices: 2 idle, 0 shared."))
+    reader.check("sharing-affinity locks", ("...", "2 devices: 2 clean, 0 shared."))

@@ -52,7 +52,7 @@ def test_commands_answer_before_and_after_the_installation(stage, tmp_path):
     reader.take(next(steps(sections((ROOT / "docs/tasks/files.md").read_text())["Make a dump"])), None)
     table = command(stage.cluster.kubeconfig, *LOCKS, "-f", tmp_path / "dump.yaml").stdout
     assert ROW in table
-    assert "2 devices: 1 idle, 1 shared, 1 mixed. Pods share while a device is idle." in table
+    assert "2 devices: 1 clean, 1 shared, 1 mixed. Pods share while a device is clean." in table
 
     # Without a right for our API group, the server answers 403 instead of 404.
     groups = "", "apps", "policy", "resource.k8s.io", "storage.k8s.io", "scheduling.k8s.io", "node.k8s.io"
@@ -95,7 +95,7 @@ def watch_the_installation(stage, viewer, output):
         # No pod changes, so only the watch of the slices can show this.
         removal = '--patch=[{"op": "remove", "path": "/spec/devices/1"}]'
         stage.cluster.kubectl("patch", "resourceslice", "node-a-gpus", "--type=json", removal)
-        shows("1 device: 0 idle")
+        shows("1 device: 0 clean")
         stage.cluster.kubectl("-n", stage.namespace, "label", "pod/chat-0", "example.com/tier-")
         shows("<none>,offline,online")
         right = [{"op": "add", "path": "/rules/-", "value": reads("sharingaffinity.dev")[0]}]

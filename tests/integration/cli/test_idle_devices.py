@@ -25,11 +25,11 @@ def test_locks_says_whether_an_idle_device_is_a_reserve_or_pods_share_needlessly
     site.declare(allocationPolicy="Spread")
     site.publish(site.node("n1"), ["gpu0", "gpu1", "gpu2"], extractors=[SUBNET])
     assert start(site, "a", "b", "c") == ["gpu0", "gpu1", "gpu0"]
-    assert last_line(site) == "1 stays idle as a reserve for other values."
+    assert last_line(site) == "1 stays clean as a reserve for other values."
     viewer = site.caller("viewer", role="sharing-affinity-view")  # may not list nodes
-    assert last_line(site, viewer) == "Pods share while a device is idle."
+    assert last_line(site, viewer) == "Pods share while a device is clean."
     site.delete_pod("b")
-    eventually("two idle devices", lambda: last_line(site) == "Pods share while a device is idle.")
+    eventually("two idle devices", lambda: last_line(site) == "Pods share while a device is clean.")
 
 
 def test_a_pod_that_waits_for_a_whole_node_gets_it_when_the_jobs_have_ended(site, operator):
@@ -42,7 +42,7 @@ def test_a_pod_that_waits_for_a_whole_node_gets_it_when_the_jobs_have_ended(site
     site.pod("train")
     eventually("the refusal", lambda: site.condition_of("train"))
     assert start(site, "second", restartPolicy="Never") == ["gpu0"]
-    assert last_line(site) == f"3 stay idle for pending pod {site.namespace}/train."
+    assert last_line(site) == f"3 stay clean for pending pod {site.namespace}/train."
     for name in ("job", "second"):
         site.delete_pod(name)
     site.until_bound("train")

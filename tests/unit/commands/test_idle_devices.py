@@ -13,7 +13,7 @@ from sharing_affinity.api.sharing.placeholders import Placeholders
 from sharing_affinity.engine import idle_devices
 from sharing_affinity.engine.state.devices import device_index
 
-SIT_BADLY = "Pods share while a device is idle."
+SIT_BADLY = "Pods share while a device is clean."
 
 
 def locks(cli, w, *flags, without=()):
@@ -35,7 +35,7 @@ def test_locks_distinguishes_a_reserve_from_pods_that_share_needlessly(cli):
     assert reason(cli, w) == SIT_BADLY
     w.start()
     w.release("job-0")
-    assert reason(cli, w) == "1 stays idle as a reserve for other values."
+    assert reason(cli, w) == "1 stays clean as a reserve for other values."
 
 
 @pytest.mark.parametrize("kind", ["Pod", "DeviceClass", "Node"])
@@ -49,7 +49,7 @@ def test_locks_says_that_a_device_is_idle_as_a_reserve_for_whole_device_claims(c
     w = Gpus(1, 8)
     w.start(requests=WHOLE)
     w.start(7)
-    assert reason(cli, w) == "1 stays idle as a reserve for claims of a whole device."
+    assert reason(cli, w) == "1 stays clean as a reserve for claims of a whole device."
 
 
 def test_locks_names_the_pending_pod_for_which_devices_stay_idle(cli):
@@ -58,7 +58,7 @@ def test_locks_names_the_pending_pod_for_which_devices_stay_idle(cli):
     (large,) = w.queue(requests=[o.request(slots="4", count=4)])
     w.turns()
     w.start(2, **JOB)
-    assert reason(cli, w) == f"3 stay idle for pending pod default/{large}."
+    assert reason(cli, w) == f"3 stay clean for pending pod default/{large}."
     w.release(large)
     assert reason(cli, w) == SIT_BADLY
 
@@ -66,7 +66,7 @@ def test_locks_names_the_pending_pod_for_which_devices_stay_idle(cli):
 def test_locks_says_that_devices_are_idle_because_of_a_lock_limit(cli):
     w = Gpus(1, 8, (o.SUBNET,), spec=SPREAD | {"lockLimits": {"default": 2}})
     w.start(3)
-    assert reason(cli, w) == "7 stay idle because of a lock limit."
+    assert reason(cli, w) == "7 stay clean because of a lock limit."
 
 
 def test_locks_explains_idle_devices_on_a_node_being_removed_and_on_an_unselected_node(cli):
@@ -76,8 +76,8 @@ def test_locks_explains_idle_devices_on_a_node_being_removed_and_on_an_unselecte
     w.start(nodeSelector={HOST: "n000"})
     w.start(3, nodeSelector=POOL)
     assert reason(cli, w) == (
-        "1 stays idle on a node that is about to be removed. "
-        "2 stay idle because the sharing pods need or prefer others."
+        "1 stays clean on a node that is about to be removed. "
+        "2 stay clean because the sharing pods need or prefer others."
     )
 
 
@@ -88,7 +88,7 @@ def test_a_partition_that_overlaps_one_in_use_is_not_idle(cli, policy, requests,
     w.start(2, requests=requests)
     w.show(o.affinity_driver([], allocationPolicy=policy))
     out, _ = locks(cli, w)
-    assert f"3 devices: {idle} idle, 1 shared, {overlapped} overlapped." in out
+    assert f"3 devices: {idle} clean, 1 shared, {overlapped} overlapped." in out
     assert (out.count(" Overlapped "), out.endswith(SIT_BADLY)) == (overlapped, bool(idle))
     (driver,) = cli.answer("capacity", "-f", cli.file(*w.objects.values()))["drivers"]
     assert (driver["devices"]["clean"], driver["unusable"]) == (idle, {"Overlapped": overlapped})
@@ -123,4 +123,4 @@ def test_search_for_idle_reasons_ends_after_few_rounds_with_many_devices(cli, mo
 
     monkeypatch.setattr(idle_devices, "idle_reasons", counted)
     monkeypatch.setattr(device_index, "AT_ONCE", 4)
-    assert reason(cli, w) == "6 stay idle because the sharing pods need or prefer others."
+    assert reason(cli, w) == "6 stay clean because the sharing pods need or prefer others."

@@ -51,7 +51,7 @@ def test_locks_shows_the_devices_of_a_driver_without_sharing_affinity(cli):
         "node-a eth1 Mixed ███░ 3/4 offline,online chat (2), reports",
         "node-a eth2 Clean ░░░░ 0/4",
         "For the pods of mixed devices, add `-o wide`.",
-        "2 devices: 1 idle, 1 shared, 1 mixed. Pods share while a device is idle.",
+        "2 devices: 1 clean, 1 shared, 1 mixed. Pods share while a device is clean.",
     ]
     assert shown(cli, BUSY, DRIVER)[1] == "node-a eth1 InUse ███░ 3/4 chat (2), reports"
     wide = shown(cli, BUSY, DRIVER, "-L", TIER, "-o", "wide")
@@ -105,14 +105,14 @@ def test_locks_names_each_used_capacity_and_shows_a_dedicated_device_as_full(cli
 
 def test_tainted_device_counts_as_unusable_not_idle(cli):
     tainted = node(taints=[{"key": "broken", "effect": "NoSchedule"}])
-    assert shown(cli, [*tainted, *BUSY[2:]], DRIVER)[-1] == "2 devices: 0 idle, 1 shared, 2 unusable."
+    assert shown(cli, [*tainted, *BUSY[2:]], DRIVER)[-1] == "2 devices: 0 clean, 1 shared, 2 unusable."
 
 
 def test_node_flag_selects_devices_whose_pool_has_another_name(cli):
     rack = o.device_slice([o.device(fence=False)], pool="rack", nodeName="node-b")
     assert shown(cli, [*BUSY, o.node("node-b"), rack], DRIVER, "--node=node-b")[1:] == [
         "node-b rack/eth1 Clean ░░░░ 0/16",
-        "1 device: 1 idle, 0 shared.",
+        "1 device: 1 clean, 0 shared.",
     ]
 
 

@@ -142,7 +142,7 @@ def test_node_that_is_not_ready_counts_as_down_even_without_a_taint(cli, ready, 
     out = cli.run("locks", "-f", file)[1]
     assert all(
         (text in out) is down
-        for text in ("Clean,NodeDown", "0 idle, 0 shared, 1 unusable", "node node-a is down")
+        for text in ("Clean,NodeDown", "0 clean, 0 shared, 1 unusable", "node node-a is down")
     )
 
 

@@ -26,7 +26,7 @@ _WHY_IDLE: Final = {
     Why.WHOLE_DEVICES: "as a reserve for claims of a whole device",
     Why.LOCK_LIMIT: "because of a lock limit",
     Why.LEAVING_NODE: "on a node that is about to be removed",
-    Why.RESERVATION: "because of a reservation",
+    Why.RESERVATION: "for a restart, a move or a preemption",
     Why.UNSUITABLE: "because the sharing pods need or prefer others",
 }
 
@@ -180,7 +180,7 @@ def _summary(rows: Sequence[Row], why_idle: Mapping[DeviceId, IdleReason], *, by
     shared = sum(len(row.users) > 1 for row in rows)
     mixed = sum(bool(row.lock.mixed) for row in rows)
     unknown = sum(any(user.labels is None for user in row.users) for row in rows) if by_label else 0
-    parts = [f"{len(idle)} idle", f"{shared} shared"]
+    parts = [f"{len(idle)} clean", f"{shared} shared"]
     if mixed or (by_label and not unknown):
         parts.append(f"{mixed} mixed")
     if unknown:
@@ -194,8 +194,8 @@ def _summary(rows: Sequence[Row], why_idle: Mapping[DeviceId, IdleReason], *, by
     if not (idle and shared):
         return text
     if None in idle:
-        return f"{text} Pods share while a device is idle."
+        return f"{text} Pods share while a device is clean."
     for reason, count in sorted(Counter(filter(None, idle)).items()):
         verb = "stays" if count == 1 else "stay"
-        text += f" {count} {verb} idle {_WHY_IDLE[reason.why].format('/'.join(reason.pod))}."
+        text += f" {count} {verb} clean {_WHY_IDLE[reason.why].format('/'.join(reason.pod))}."
     return text
