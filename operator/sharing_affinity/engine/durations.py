@@ -152,7 +152,7 @@ TAKE_BACK_PAUSE: Final = 1.0
 TAKE_BACK_RETRY: Final = 10.0
 """The time between two plans to take devices back: while pods may move, and after a plan without moves."""
 TAKE_BACK_PATIENCE: Final = 30.0
-"""A pod waits this long for unsteady workloads that could move for it, before it causes evictions or nodes."""
+"""A pod waits this long for unsteady workloads that could move for it. Then it may get other help."""
 MOVE_READ_FRESH: Final = 2.0
 """The ReplicaSet of an open move is read this often while it has another number of pods than it wanted."""
 FOREIGN_MOVE_DELAY: Final = 10.0

@@ -18,7 +18,7 @@ from sharing_affinity.engine.types import PodKey
 _NEEDS_DOWNTIME: Final = "so it would be down; that needs --allow-downtime"
 _NOT_WORTH_DOWNTIME: Final = "and a less used device is not worth downtime"
 _NO_OVERLAP: Final = "its replacement does not fit beside it"
-_NO_ROOM: Final = "all devices with its values are full, and no device is clean"
+_NO_ROOM: Final = "no device with its values has room for it, and no clean device is available"
 _AT_LIMIT: Final = "its namespace has reached its lock limit, so its replacement would get no clean device"
 _NOT_ALONE: Final = "its device would stay mixed, because another pod with its values has to stay"
 _NOT_ALL: Final = "its device would stay mixed, because not all pods that have to leave it would get a place"

@@ -4,7 +4,7 @@ A plan is made when a new kind of pod is refused, and regularly while pods wait.
 (`take_moves`), begins them, and says when it is done (`end_round`). No plan is made in between.
 
 Moves harm nobody, so they come first. A pod causes no eviction and no new node until a plan has been made for
-it, and none while pods move for it. If the pods in its way are starting or scaling, it waits a little for them.
+it, and none while pods move for it. It also waits a little for workloads that start or scale.
 """
 
 from __future__ import annotations

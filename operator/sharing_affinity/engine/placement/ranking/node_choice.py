@@ -57,9 +57,10 @@ def _on_fullest_devices(attempt: Attempt, choice: Choice, first: Winner) -> Winn
         if fullness(state.ledger, other) <= fullness(state.ledger, first):
             break
         is_allowed = headroom is None or is_affordable(attempt, headroom, other.solution)
-        if is_allowed and not is_to_avoid(attempt, other.solution):
-            if Contest(attempt, choice).meets_preferences(other, first):
-                return other
+        if not is_allowed or is_to_avoid(attempt, other.solution):
+            continue
+        if Contest(attempt, choice).meets_preferences(other, first):
+            return other
     return first
 
 
