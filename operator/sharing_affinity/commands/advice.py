@@ -29,7 +29,7 @@ class Shortage(NamedTuple):
     is_served: bool
 
 
-def plan_moves(simulation: Simulation) -> None:
+def plan_moves_again(simulation: Simulation) -> None:
     """Plan the operator's moves for all refused pods. The first plan knows only the first of these pods."""
     take_back = simulation.engine.take_back
     if take_back.has_work:

@@ -37,7 +37,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
     listed as waiting or never started.
     """
     engine, now = simulation.engine, simulation.now
-    advice.plan_moves(simulation)
+    advice.plan_moves_again(simulation)
     waiting = [*waiting_pods(engine.state), *_misfits(simulation)]
     listed = waiting
     if namespace:

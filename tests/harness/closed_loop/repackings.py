@@ -27,6 +27,7 @@ def could_repack(cluster, waiter):
         asks = {scene.asks[pod] for pod in pods}
         simple = all(
             is_movable(one)
+            and one.priority <= ask.priority
             and scene.headroom(one.namespace) >= 0
             and not (one.crashes or one.spare == 0 or one.spreads)
             and len(one.wants) == one.wants[0].count == 1

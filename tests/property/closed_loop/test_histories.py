@@ -38,10 +38,6 @@ def test_a_new_node_is_kept_for_its_pod_after_an_equal_pod_got_another_node():
     assert play(Repackings, [817])["add"]
 
 
-def test_a_share_from_an_earlier_restart_does_not_stop_a_move():
-    assert play(Repackings, [368])["move"]
-
-
 def test_no_drain_is_suggested_whose_pod_could_take_a_named_claim_to_another_node():
     assert play(History, [398])
 

@@ -3,7 +3,9 @@
 import pytest
 from harness.closed_loop.cluster import TICK, Cluster
 from harness.closed_loop.repackings import of_simulate
+from harness.closed_loop.restarting import Restarting
 from harness.closed_loop.situations import (
+    ANCHOR,
     ONE_DEVICE,
     WAITER,
     WEB,
@@ -22,13 +24,37 @@ from sharing_affinity.engine import Placed
 
 
 @pytest.mark.parametrize("controller", ["ReplicaSet", "StatefulSet"])
-@pytest.mark.parametrize("priority", [-5, 0, 5])
-def test_a_device_is_emptied_one_replica_at_a_time_whatever_the_priorities(controller, priority):
+@pytest.mark.parametrize("priority", [0, 5])
+def test_a_device_is_emptied_one_replica_at_a_time_for_a_pod_of_equal_or_higher_priority(
+    controller, priority
+):
     cluster = spread(WEB._replace(controller=controller, grace=25))
     start(cluster, WAITER._replace(priority=priority, preempts=False))
     assert len(cluster.ends_at) == 1
     assert outcome(cluster) == (2, [])
     assert cluster.engine.preemption.described() == ()
+
+
+@pytest.mark.parametrize("controller", ["ReplicaSet", "StatefulSet"])
+def test_no_replica_is_taken_down_for_a_pod_of_lower_priority(controller):
+    cluster = spread(WEB._replace(controller=controller))
+    start(cluster, WAITER._replace(priority=-5))
+    assert outcome(cluster) == (0, ["waiter"])
+
+
+def test_a_share_from_an_earlier_restart_does_not_stop_a_move():
+    cluster, web = Restarting(ONE_DEVICE), WEB._replace(controller="StatefulSet", grace=25)
+    cluster.add_node("a")
+    start(cluster, web, 3)
+    cluster.restart({web: web}, lambda _: 10)
+    cluster.run()
+    cluster.scale(web, 1)
+    cluster.wait(TICK)
+    cluster.add_node("b")
+    start(cluster, ANCHOR)
+    start(cluster, WAITER)
+    cluster.wait(4 * TICK)
+    assert (len(done(cluster, "move")), cluster.waiting(), reopened(cluster)) == (1, [], [])
 
 
 def test_nothing_moves_while_no_pod_waits_for_a_lock():

@@ -458,7 +458,7 @@ def test_manifests_use_the_images_that_are_made() -> None:
 def test_merged_packages_follow_the_usr_merge() -> None:
     assert archives._place("lib/x86_64-linux-gnu/libc.so.6") == "usr/lib/x86_64-linux-gnu/libc.so.6"
     assert archives._place("lib") is None
-    assert archives._place("usr/share/doc/x") is None
+    assert archives._place("usr/share/doc/x/README") is None
     assert archives._place("usr/bin/python3") == "usr/bin/python3"
 
 

@@ -420,7 +420,11 @@ def test_no_pod_is_moved_for_a_pending_old_pod_that_the_rollout_will_delete(cli,
 def test_simulated_pods_inherit_do_not_disrupt_from_their_template(cli, kind, annotations, moves):
     web = workload(kind, "web", "a", {"priority": 10})
     web["spec"]["template"]["metadata"]["annotations"] = annotations
-    anchor = o.claim("anchor", "A"), o.pod("anchor", nodeSelector={"kubernetes.io/hostname": "b"})
+    on_b = {"kubernetes.io/hostname": "b"}
+    anchor = (
+        o.claim("anchor", "A"),
+        o.pod("anchor", priority=10, created="2099-01-01T00:00:00Z", nodeSelector=on_b),
+    )
     nodes = *o.equipped("a", "eth1"), *o.equipped("b", "eth1"), o.device_class()
     pending_pod = o.claim("waiter", "W"), o.pod("waiter", priority=10, created="2100-01-01T00:00:00Z")
     file = cli.file(*nodes, web, template("a", anchor[0]["spec"]), *anchor, *pending_pod)

@@ -233,7 +233,7 @@ def test_unreadable_or_on_delete_statefulset_gets_only_conditional_advice(is_kno
     world.fill("a", n1=2)
     assert not world.replica("web-2", "b")
     devices, delete = (
-        "if they stay until a new pod runs, add 1 clean device(s)",
+        "wait if its rollout removes them; if they stay until a new pod runs, add 1 clean device(s)",
         "delete its 2 old pod(s) at once",
     )
     assert remedies(world, "web-2") == [devices, *[down(delete, 3)] * is_known]
@@ -246,7 +246,8 @@ def test_advice_for_an_unreadable_deployment_adds_devices_for_the_whole_rollout(
     world = full(2)
     world.gone("Deployment", "web", "default")
     (remedy,) = remedies(world)
-    assert remedy == f"if they stay until a new pod runs, {annotate('web')}add 1 clean device(s)"
+    condition = "wait if its rollout removes them; if they stay until a new pod runs"
+    assert remedy == f"{condition}, {annotate('web')}add 1 clean device(s)"
 
 
 def test_statefulset_pod_that_is_pending_after_a_rollback_gets_the_advice_to_delete_it():
