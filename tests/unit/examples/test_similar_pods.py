@@ -30,7 +30,7 @@ def placed(namespace, *names):
         ("index-driver", {"default": ["train"]}, [["default/train"], ["default/train"]]),
         ("index-driver", {"default": ["train", "tune"]}, [["default/train", "default/tune"]] * 2),
         ("namespace-driver", {"a": ["chat"], "b": ["chat"]}, [["a/chat"] * 2, ["b/chat"] * 2]),
-        ("namespace-driver", {"a": ["chat", "reports"]}, [["a/chat", "a/chat", "a/reports"]]),
+        ("namespace-driver", {"a": ["chat", "reports"]}, [["a/chat"], ["a/chat", "a/reports"]]),
     ],
 )
 def test_the_pods_on_each_gpu(cli, driver, workloads, expected):
