@@ -34,11 +34,14 @@ markdown_extensions:
   - pymdownx.superfences
 nav:
   - Overview: index.md
-  - quick-start.md
-  - tasks/your-cluster.md
-  - Concepts:
+  - First month with GPUs:
+      - tasks/your-cluster.md
       - concepts.md
-      - limitations.md
+      - tasks/capacity.md
+      - tasks/rebalance.md
+      - tasks/drain.md
+      - troubleshooting.md
+  - quick-start.md
   - Tasks:
       - Set up:
           - tasks/install.md
@@ -59,8 +62,6 @@ nav:
           - tasks/placement.md
           - tasks/files.md
       - Manage capacity:
-          - tasks/capacity.md
-          - tasks/rebalance.md
           - tasks/lock-limits.md
           - tasks/preemption.md
           - tasks/density.md
@@ -69,14 +70,13 @@ nav:
           - tasks/kueue.md
       - Maintain:
           - tasks/monitoring.md
-          - tasks/drain.md
           - tasks/backup.md
           - tasks/upgrade.md
           - tasks/uninstall.md
       - Write a driver:
           - tasks/python-driver.md
-  - troubleshooting.md
   - Reference:
+      - limitations.md
       - reference/commands.md
       - reference/checks.md
       - reference/custom-resources.md
