@@ -129,7 +129,7 @@ def test_pods_with_and_without_a_user_namespace_share_the_mock_fpga(cluster, sta
 
 
 def test_a_renamed_device_stops_only_pods_in_a_user_namespace(cluster, start_driver, tmp_path):
-    """The table of docs/tasks/python-driver.md."""
+    """The list for user namespaces in the docstring of affinity_driver.profiles.base."""
     (tmp_path / "renaming.py").write_text(RENAMING)
     start_driver("renaming.example.com", str(tmp_path / "renaming.py"))
     for device in ("fpga0", "fpga1"):

@@ -17,6 +17,20 @@ The calls, in their order:
   share; `release` for each device without another claim.
 * Every two seconds: `devices`; `fault` for each device.
 
+`configure`, `release`, `prepare_share` and `unprepare_share` never overlap on one device. Different devices
+are served in parallel. Keep the other methods quick, because other devices wait for them. The library does
+not interrupt a method that hangs.
+
+The results of `prepare_share` in a pod with `hostUsers: false`, which runs in a user namespace:
+
+* `DeviceNode(path)`: works. The file keeps the node's owner and mode, so it must be open to all users, as
+  with mode `0666`.
+* `DeviceNode(path, host_path)`: the container does not start, because runc looks for `path` on the node. This
+  also applies to rootless nodes.
+* `Mount` of a file in the node's `/dev`: with CDI 1.1.1, as in containerd 2.4.2, the container does not
+  start: `failed to set MOUNT_ATTR_IDMAP`.
+* `Mount` of another file or folder: works if its file system supports ID-mapped mounts, as ext4 does.
+
 Raise `ConfigError` for a user's wrong config, and `HardwareError` for a broken device. Any other exception,
 or a result of the wrong type, is a mistake. Its effect depends on the method:
 

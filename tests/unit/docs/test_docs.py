@@ -230,7 +230,7 @@ def test_only_the_table_of_releases_names_commits() -> None:
 
 
 def test_rules_are_called_by_name() -> None:
-    """Codes for rules are defined nowhere in this repository; docs/design/index.md has the names."""
+    """Codes for rules are defined nowhere in this repository; sharing_affinity/__init__.py has the names."""
     code = re.compile(r"\bH\d{1,2}\b|settled semantics|\btest_[a-d]\d\d_|\b[A-G]-\d\d\b", re.IGNORECASE)
     files = [
         ROOT / name for name in subprocess.check_output(["git", "ls-files"], cwd=ROOT, text=True).split()
