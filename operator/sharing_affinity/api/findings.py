@@ -636,7 +636,7 @@ class Cause(Enum):
         "wait until other claims release some, or add devices",
         Actor.NOBODY,
     )
-    TOO_LARGE = ("device has less {capacity} than the claim asks for", "ask for less", Actor.OWNER)
+    TOO_LARGE = ("the claim asks for more {capacity} than a device has", "ask for less", Actor.OWNER)
     IN_USE = ("device is in use", "wait until it is released, or add devices", Actor.NOBODY)
     STUCK_HOLDER = (
         "device has a holder that does not end",

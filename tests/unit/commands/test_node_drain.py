@@ -1,7 +1,7 @@
 """``explain node`` predicts what ``kubectl drain`` does to the pods of a node."""
 
 import pytest
-from harness.builders import apps
+from harness.builders import apps, outages
 from harness.builders import objects as o
 from harness.builders.running import TIER, dump, find
 from harness.cli.commands import Cli
@@ -112,7 +112,26 @@ def test_pod_with_devices_of_another_driver_is_not_predicted(cli):
         raw for raw in cluster("AA", "") if raw["kind"] not in ("SharingAffinityDriver", "DeviceTaintRule")
     ]
     code, out, _ = cli.run("explain", "node", "n0", "-f", cli.file(*objects, budget()))
-    assert (code, "2 cannot be predicted" in out) == (0, True)
+    assert (code, "2 cannot be predicted" in out, "can be drained" in out) == (0, True, False)
+
+
+@pytest.mark.parametrize(("retries", "outcome"), [(1, "Deleted"), (2, "Placed")])
+def test_job_is_replaced_only_if_its_backoff_limit_takes_all_evictions(cli, retries, outcome):
+    objects = cluster("AA", "", kinds={"A": "Job"}, specs={"A": {"backoffLimit": retries}})
+    content = answer(cli, *objects, code=int(outcome == "Deleted"))
+    assert [one["outcome"] for one in content["evictions"]] == [outcome] * 2
+
+
+def test_node_that_is_down_cannot_be_drained(cli):
+    objects = cluster("A", "")
+    find(objects, "Node", "n0")["spec"] = {"taints": outages.taints()}
+    code, out, _ = cli.run("explain", "node", "n0", "-f", cli.file(*objects))
+    assert (code, out.startswith("Node n0 cannot be drained now: the node is down")) == (1, True)
+
+
+def test_strict_budget_gets_its_advice_beside_a_pending_pod(cli):
+    file = cli.file(*cluster("AB"), budget(minAvailable=1))
+    assert "Relax the PodDisruptionBudget" in cli.run("explain", "node", "n0", "-f", file)[1]
 
 
 def test_pods_of_manifests_are_started_before_the_drain(cli):

@@ -97,7 +97,7 @@ async def _load(
             unseen.append(kind)
             stored += [marker(kind.kind)] if kind.advisory else []
     if drained or uses_evictions(options) or options.move_pods:
-        stored += await _controllers(client, stored, options, all_pods=bool(drained))
+        stored += await _controllers(client, stored, options, drained)
     unlisted = {kind.kind for kind in unseen}
     simulation = offline.build(documents, options, namespace, stored, client.server_time, unlisted)
     coming = valid(
@@ -110,28 +110,34 @@ async def _load(
         _access.require(unseen, needed, _access.ADMIN_ROLE)
     warn(simulation.warnings)
     _access.warn(_access.as_json(replace(sight, unseen=tuple(k for k in unseen if k.kind not in _MEANS))))
+    outage = leadership.outage(leader)
+    if drained:
+        simulation.outage = outage  # it is a part of the answer
+        return simulation
     warn(dict.fromkeys(f"cannot list {k.resource}: {_MEANS[k.kind]}" for k in unseen if k.kind in _MEANS))
-    if outage := leadership.outage(leader):
+    if outage:
         warn([outage.sentence])
     return simulation
 
 
-async def _controllers(
-    client: Client, stored: Sequence[JSON], options: Options, *, all_pods: bool
-) -> list[JSON]:
+async def _controllers(client: Client, stored: Sequence[JSON], options: Options, drained: str) -> list[JSON]:
     """The further workloads that the operator may move, or whose pods may have their claims from a webhook.
 
     New pods can make any device worth emptying.
 
-    With ``all_pods``, the workloads of all pods with claims are read.
+    If a node is ``drained``, the workloads of its pods and of all pods with claims are read.
     """
-    pods = valid(parse_pod, (r for r in stored if r["kind"] == "Pod" and r["spec"].get("resourceClaims")))
+    raws = (raw for raw in stored if raw["kind"] == "Pod")
+    pods = valid(
+        parse_pod,
+        (r for r in raws if r["spec"].get("resourceClaims") or r["spec"].get("nodeName") == drained),
+    )
     spreads = any(
         raw["kind"] == kinds.DRIVERS.kind and raw["spec"].get("allocationPolicy") == "Spread"
         for raw in stored
     )
     may_move = options.repack or (options.move_pods and spreads)
-    if not all_pods:
+    if not drained:
         pods = (p for p in pods if (may_move and p.owner_uid) or not all(e.generated for e in p.claims))
     refs = {ref for pod in pods for ref in lineage_of(pod) or ()}
     answers = await workloads.read(client, refs.difference(map(identity_of, stored)))

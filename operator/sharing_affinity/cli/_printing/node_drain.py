@@ -25,9 +25,15 @@ def show(content: JSON, *, wide: bool) -> None:
     if not evictions:
         print(f"Node {node} can be drained: it has no pods to evict.")
         return
+    if obstacle := content["obstacle"]:
+        print(
+            terminal.wrap(f"Node {node} cannot be drained now: {obstacle}. The prediction ignores that."),
+            end="\n\n",
+        )
     counts = Counter(one["outcome"] for one in evictions)
     summary = ", ".join(f"{counts[name]} {text}" for name, text in _MEANINGS.items() if counts[name])
-    print(terminal.wrap(f"{_verdict(node, counts)} Of {len(evictions)} pod(s), {summary}."), end="\n\n")
+    verdict = "" if obstacle else f"{_verdict(node, counts)} "
+    print(terminal.wrap(f"{verdict}Of {len(evictions)} pod(s), {summary}."), end="\n\n")
     rows = [
         (f"{one['namespace']}/{one['name']}", one["outcome"], one["newNode"] or "-", one["message"] or "-")
         for one in evictions
@@ -47,7 +53,7 @@ def show(content: JSON, *, wide: bool) -> None:
         advice.show_drains(content["drains"], wide)
     if counts["Pending"] and not (content["newNodes"] or content["drains"]):
         print("To make room, add a node that fits the Pending pods, or scale down other workloads.")
-    if counts["Blocked"] and not counts["Pending"]:
+    if any(one["outcome"] == "Blocked" and not one["awaitsReplacement"] for one in evictions):
         print("Relax the PodDisruptionBudget, or scale up its workload.")
 
 
@@ -56,4 +62,6 @@ def _verdict(node: str, counts: Counter[str]) -> str:
         return f"A drain of node {node} would not finish."
     if counts["Pending"] or counts["Deleted"]:
         return f"A drain of node {node} would stop pods that do not start again."
+    if counts["Unknown"]:
+        return f"No obstacle to a drain of node {node} is known."
     return f"Node {node} can be drained."

@@ -20,6 +20,8 @@ from math import inf
 from typing import Final
 
 from sharing_affinity.api import BadObject, Pod
+from sharing_affinity.api.apps.controllers import Ref, controller_of
+from sharing_affinity.api.apps.jobs import Evicted
 from sharing_affinity.api.core.surroundings import parse_disruption_budget
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.commands import advice
@@ -66,6 +68,8 @@ class _NodeDrain:
         self._replaced: list[PodKey] = []
         self._unknown: set[PodKey] = set()
         """The replacements whose devices kube-scheduler allocates. They count as ready."""
+        self._failing: dict[PodKey, str] = {}
+        """The pods whose eviction can fail their Job, each with the reason."""
 
     def run(self) -> JSON:
         simulation = self._simulation
@@ -74,6 +78,7 @@ class _NodeDrain:
         self._engine.take("Node", replace(self._state.nodes[self._node], unschedulable=True), simulation.now)
         here = (pod for pod in simulation.every_pod.values() if pod.node_name == self._node)
         pods = advice.by_importance(p for p in here if not (p.finished or p.meta.deleting or is_overhead(p)))
+        self._failing, obstacle = self._pods_of_failing_jobs(pods), self._obstacle(pods)
         earlier = [pod for one in advice.shortages(self._engine) for pod in one.pods]
         earlier_moves = len(simulation.moves)
         blocked = self._evict_in_rounds(pods)
@@ -89,13 +94,43 @@ class _NodeDrain:
                 rows.append(self._evicted_row(pod))
         rows.sort(key=lambda row: list(Outcome).index(row["outcome"]))
         moves = [pod_fields((one["namespace"], one["name"])) for one in simulation.moves[earlier_moves:]]
-        is_fine = all(row["outcome"] in (Outcome.PLACED, Outcome.UNKNOWN) for row in rows)
+        is_fine = not obstacle and all(row["outcome"] in (Outcome.PLACED, Outcome.UNKNOWN) for row in rows)
 
         for key in sorted(blocked):
             self._evict(simulation.every_pod[key])
         self._play()
-        answer = {"node": self._node, "drainable": is_fine, "evictions": rows, "moves": moves}
+        answer = {
+            "node": self._node,
+            "drainable": is_fine,
+            "obstacle": obstacle,
+            "evictions": rows,
+            "moves": moves,
+        }
         return {**answer, **self._advice(), "rivals": self._rivals(earlier)}
+
+    def _obstacle(self, pods: list[Pod]) -> str | None:
+        """Return what defeats the drain, wherever the replacements would fit."""
+        if pods and self._node in self._state.down_nodes:
+            return "the node is down, so no kubelet ends its pods"
+        if self._simulation.outage and any(pod.claims for pod in pods):
+            return str(self._simulation.outage)
+        return None
+
+    def _pods_of_failing_jobs(self, pods: list[Pod]) -> dict[PodKey, str]:
+        """Return the pods of the Jobs that cannot take these evictions, each with a message."""
+        by_job: dict[Ref, list[Pod]] = {}
+        for pod in pods:
+            if (job := controller_of(pod)) is not None and job.kind == "Job":
+                by_job.setdefault(job, []).append(pod)
+        failing = {}
+        for job, members in by_job.items():
+            view, _ = self._state.workload_objects.controller(job, -inf)
+            if view is None or view.retries is None:
+                continue
+            retries = replace(view.retries, has_deadline=False)  # such a Job does replace its pods
+            if risk := retries.risk([Evicted(pod.replica.index_failures) for pod in members]):
+                failing |= {pod.key: f"the eviction can fail Job {job.name}: {risk}" for pod in members}
+        return failing
 
     # --- the simulation ---
 
@@ -118,7 +153,7 @@ class _NodeDrain:
             pods = remaining
 
     def _evict(self, pod: Pod) -> None:
-        if pod.controller:
+        if pod.controller and pod.key not in self._failing:
             repacking.recreate(self._simulation, replace(pod, meta=replace(pod.meta, created=_LAST)))
             self._replaced.append(pod.key)
         else:
@@ -181,13 +216,18 @@ class _NodeDrain:
 
     def _blocked_row(self, pod: Pod) -> JSON:
         names = [budget.meta.name for budget in Allowance(self._state).of(pod)]
+        awaits_replacement = len(names) == 1 and self._has_waiting_replacement(pod)
         if len(names) > 1:
             message = f"pod has more than one PodDisruptionBudget: {', '.join(names)}"
-        elif self._has_waiting_replacement(pod):
+        elif awaits_replacement:
             message = f"PodDisruptionBudget {names[0]} waits for a Pending replacement"
         else:
             message = f"PodDisruptionBudget {names[0]} allows no eviction"
-        return {**_row(pod, Outcome.BLOCKED, message), "budgets": names}
+        return {
+            **_row(pod, Outcome.BLOCKED, message),
+            "budgets": names,
+            "awaitsReplacement": awaits_replacement,
+        }
 
     def _has_waiting_replacement(self, blocked: Pod) -> bool:
         """Check whether the budget of a blocked pod also selects a replacement without a node."""
@@ -200,6 +240,8 @@ class _NodeDrain:
         return [key for key in self._replaced if not pods[key].node_name and key not in self._unknown]
 
     def _evicted_row(self, pod: Pod) -> JSON:
+        if pod.key in self._failing:
+            return _row(pod, Outcome.DELETED, self._failing[pod.key])
         if not pod.controller:
             return _row(pod, Outcome.DELETED, "no controller replaces the pod; kubectl drain needs --force")
         if node := self._simulation.every_pod[pod.key].node_name:
