@@ -153,5 +153,6 @@ def test_operator_may_create_pods_only_in_the_placeholder_namespace(cluster):
         user = f"--as=system:serviceaccount:{SYSTEM}:{ACCOUNT}"
         return cluster.kubectl("auth", "can-i", verb, "pods", "-n", namespace, user, check=False).strip()
 
-    assert [may(verb, NAMESPACE) for verb in ("create", "delete", "patch")] == ["yes", "yes", "no"]
+    # A policy limits the right to patch: see `runtime/test_take_back.py`.
+    assert [may(verb, NAMESPACE) for verb in ("create", "delete", "update")] == ["yes", "yes", "no"]
     assert [may("create", namespace) for namespace in ("default", SYSTEM)] == ["no", "no"]
