@@ -207,7 +207,7 @@ def test_status(nic: NodeDriver, capsys: pytest.CaptureFixture[str]) -> None:
     assert cli.main(["status", f"--kubelet-root-dir={nic.options.kubelet_root}"]) == 0
     out = capsys.readouterr().out
     assert f"{nic.namespace}/{claim['metadata']['name']}" in out
-    assert "eth1     subnet=A   1         subnet=A     -" in out
+    assert "eth1    subnet=A  1        subnet=A    -" in out
 
 
 def test_metrics_count_outcomes(nic: NodeDriver) -> None:
