@@ -97,7 +97,7 @@ def run(args: argparse.Namespace) -> int:
         known = [entry["driver"] for entry in content["drivers"] if entry["driver"]]
         if args.driver not in known:
             hint = suggestion(args.driver, known)
-            raise CommandError(f'driver "{args.driver}" has no affinity pools{hint}')
+            raise CommandError(f'driver "{args.driver}" has no devices with sharing affinity{hint}')
         content["drivers"] = [entry for entry in content["drivers"] if entry["driver"] == args.driver]
     if args.output in ("json", "yaml"):
         sys.stdout.write(formats.as_text(content, args.output))

@@ -230,5 +230,6 @@ def _show(view: LockView, engine: Engine, unseen: list[dict[str, Any]], args: ar
         print("no such devices found")
     else:
         flags = " or ".join(f"--driver={name}" for name in _drivers(engine))
-        print(terminal.wrap("no affinity pools found" + (flags and f"; to see other devices, add {flags}")))
+        hint = f"; to see other devices, add {flags}" if flags else ""
+        print(terminal.wrap(f"no devices with sharing affinity found{hint}"))
     sys.stdout.flush()

@@ -175,7 +175,7 @@ def _check(simulation: Simulation, scope: Scope) -> None:
         hint = (
             suggestion(scope.driver, drivers) or "; to try an adoption, run `sharing-affinity preflight -f`"
         )
-        raise CommandError(f"{subject} affinity pools{hint}")
+        raise CommandError(f"{subject} devices with sharing affinity{hint}")
     namespaces = sorted({namespace for namespace, _ in simulation.every_pod})
     if scope.namespace not in ("", *namespaces):
         raise CommandError(

@@ -68,7 +68,7 @@ def test_commands_answer_before_and_after_the_installation(stage, tmp_path):
     for caller in stage.cluster.kubeconfig, viewer:
         for argv, answer in (
             (LOCKS, table),
-            (("capacity",), "no affinity pools found"),
+            (("capacity",), "no devices with sharing affinity found"),
             (("explain", "pod", f"{stage.namespace}/chat-0"), "node-a"),
         ):
             done = command(caller, *argv)

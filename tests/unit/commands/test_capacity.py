@@ -77,7 +77,11 @@ def test_capacity_exits_with_2_for_bad_input_and_3_without_access(cli, crowded):
     assert (code, f'did you mean "{o.DRIVER}"' in err) == (2, True)
     assert cli.run("capacity", "-f", str(cli.folder / "missing.yaml"))[0] == 2
     assert cli.run("capacity", "--kubeconfig", cli.file({"apiVersion": "v1", "kind": "Config"}))[0] == 3
-    assert cli.run("capacity", "-f", cli.file(o.node())) == (0, "no affinity pools found\n", "")
+    assert cli.run("capacity", "-f", cli.file(o.node())) == (
+        0,
+        "no devices with sharing affinity found\n",
+        "",
+    )
 
 
 @pytest.mark.parametrize(

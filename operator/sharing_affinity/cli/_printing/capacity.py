@@ -22,7 +22,7 @@ _LEGEND: Final = "# locked or used   + stranded: free only for the lock's values
 
 def show(content: JSON, *, wide: bool) -> None:
     if not content["drivers"]:
-        print("no affinity pools found")
+        print("no devices with sharing affinity found")
         return
     if namespace := content.get("namespace", ""):
         text = f'Showing namespace "{namespace}". Totals, figures of locks and advice cover all namespaces.'
