@@ -43,7 +43,7 @@ def test_helm_4_upgrades_and_rolls_back_what_helm_3_has_installed(own_control_pl
         return spec["replicas"], spec["template"]["spec"]["containers"][0]["image"].rpartition(":")[2]
 
     manual.run(own_control_plane, INSTALL, programs=[conda.helm_3()])
-    upgrade, rollback = manual.steps("Upgrade the operator")[-1], manual.steps("Undo")[-1]
+    upgrade, rollback = manual.steps("Upgrade the operator")[-1], manual.steps("Undo")[2]
     for script, tag in ((upgrade, "new"), (rollback, "old"), (upgrade, "new")):
         script = script.replace(" --wait", "")  # no pod runs without nodes
         manual.run(own_control_plane, script, programs=[helm.program()], REGISTRY="example.com", TAG="new")

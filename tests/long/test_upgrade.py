@@ -28,6 +28,7 @@ helm install sharing-affinity charts/sharing-affinity --namespace sharing-affini
 IS_SERVED = "sharing-affinity doctor --wait | grep '^ok  *pod webhook'"
 IS_ADOPTED = "kubectl wait --for=condition=Ready sad --all --timeout=2m"
 GATE = "example.com/warm"
+TIER = {"name": "tier", "podLabel": demo.TIER, "default": "none"}
 
 
 @pytest.fixture
@@ -50,7 +51,7 @@ def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
     preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
     upgrade_operator = [preflight, with_kubectl if tool == "kubectl" else with_helm]
     upgrade_driver = manual.steps("Upgrade a driver")
-    undo_driver, undo_operator = manual.steps("Undo")
+    _, undo_driver, undo_operator, _ = manual.steps("Undo")
     if tool == "kubectl":
         undo_operator = f"cd {old}\nTAG={release}\n{with_kubectl}"
 
@@ -87,12 +88,12 @@ def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
 
 @pytest.mark.parametrize("tool", ["kubectl", "helm"])
 def test_upgrade_and_roll_back_with_a_label_spread_and_the_pod_webhook(cluster, tool, tmp_path):
-    release, label = revisions.RELEASES[-1], "example.com/tier"
+    release = revisions.RELEASES[-1]
     old, run = prepare(cluster, release, tmp_path)
     preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
     if tool == "helm":
         install, upgrade = INSTALL.rstrip() + " --set podWebhook.enabled=true", with_helm
-        roll_back = manual.steps("Undo")[1]
+        roll_back = manual.steps("Undo")[2]
     else:
         (turn_on,) = manual.steps("Turn the webhook on", product.ROOT / "docs/tasks/pod-webhook.md")
         install = upgrade = with_kubectl + turn_on
@@ -101,32 +102,23 @@ def test_upgrade_and_roll_back_with_a_label_spread_and_the_pod_webhook(cluster, 
     run(install, manual.steps("Upgrade a driver")[0], checkout=old, TAG=release)
     pods = Pods(cluster, "default")
 
-    def adopt(**fields):
-        adopted = {
-            "apiVersion": "sharingaffinity.dev/v1alpha1",
-            "kind": "SharingAffinityDriver",
-            "metadata": {"name": product.NIC_DRIVER},
-            "spec": {"sharingAffinity": [{"name": "tier", "podLabel": label, "default": "none"}], **fields},
-        }
-        cluster.kubectl("apply", "-f", "-", stdin=json.dumps(adopted))
-
     def start(name, tier, operator):
         """All pods have one subnet, so only the label keeps them apart."""
         until_versions_are(cluster, operator, release)
         run(IS_ADOPTED)
         run(IS_SERVED, PYTHONPATH=str((old if operator == release else product.ROOT) / "operator"))
-        pods.start(name, "a", {label: tier})
+        pods.start(name, "a", {demo.TIER: tier})
         pods.running(name)
         return pods.device(name)
 
-    adopt()
+    declare(cluster, TIER)
     online, offline = start("keep-a", "online", release), start("keep-b", "offline", release)
     before = allocations(pods)
     assert online != offline
 
     run(preflight, upgrade)
     assert start("upgraded", "offline", "new") == offline
-    adopt(allocationPolicy="Spread")
+    declare(cluster, TIER, allocationPolicy="Spread")
     idle = start("spread", "offline", "new")
     assert idle not in (online, offline)
 
@@ -135,7 +127,7 @@ def test_upgrade_and_roll_back_with_a_label_spread_and_the_pod_webhook(cluster, 
     assert second_idle not in (online, offline, idle)
 
     run(preflight, upgrade)
-    adopt()
+    declare(cluster, TIER)
     assert start("packed", "online", "new") in (online, second_idle)
     pods.undisturbed(*pods.names())
     assert allocations(pods) == before
@@ -147,21 +139,16 @@ def test_upgrade_and_roll_back_with_a_killed_rebalance(cluster, tool, tmp_path):
     release, tiers = "2948ed99", {"shop": "online", "billing": "offline"}
     old, run = prepare(cluster, release, tmp_path)
     preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
-    install, upgrade, roll_back = INSTALL, with_helm, manual.steps("Undo")[1]
+    install, upgrade, roll_back = INSTALL, with_helm, manual.steps("Undo")[2]
     if tool == "kubectl":
         install, upgrade, roll_back = with_kubectl, with_kubectl, f"cd {old}\nTAG={release}\n{with_kubectl}"
     make_driver_ordinary(old)
     run(install, manual.steps("Upgrade a driver")[0], checkout=old, TAG=release)
     pods = Pods(cluster, "default")
 
-    def let_pods_get_ready():
-        gate = json.dumps({"status": {"conditions": [{"type": GATE, "status": "True"}]}})
-        run(f"kubectl get pods -o name | xargs kubectl patch --subresource=status -p '{gate}'")
-        run("kubectl wait --for=condition=Ready pods --all --timeout=2m")
-
     cluster.apply(*(gated_deployment(name, tier) for name, tier in tiers.items()))
     wait_for("both pods", lambda: len(pods.names()) == 2)
-    let_pods_get_ready()
+    let_pods_get_ready(run)
     first = pods.names()
     assert {pods.device(name) for name in first} == {"eth1"}
     run("kubectl apply -f examples/prefer-nic-tiers.yaml", IS_ADOPTED)
@@ -189,7 +176,7 @@ def test_upgrade_and_roll_back_with_a_killed_rebalance(cluster, tool, tmp_path):
         if tool == "helm":  # the move is finished by either version of the operator
             run(preflight, upgrade)
             until_versions_are(cluster, "new", release)
-        let_pods_get_ready()
+        let_pods_get_ready(run)
         run("sharing-affinity rebalance")
 
     assert not history.problem
@@ -198,16 +185,92 @@ def test_upgrade_and_roll_back_with_a_killed_rebalance(cluster, tool, tmp_path):
     run("kubectl wait --for=condition=PodsSeparated sad --all --timeout=2m")
 
 
+@pytest.mark.parametrize("tool", ["kubectl", "helm"])
+def test_roll_back_with_an_adoption_that_is_held_back_and_with_an_open_move(cluster, tool, tmp_path):
+    release = revisions.RELEASES[-1]
+    old, run = prepare(cluster, release, tmp_path)
+    preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
+    delete_held_back, _, roll_back, finish_moves = manual.steps("Undo")
+    install, upgrade = INSTALL, with_helm
+    if tool == "kubectl":
+        install, upgrade, roll_back = with_kubectl, with_kubectl, f"cd {old}\nTAG={release}\n{with_kubectl}"
+    make_driver_ordinary(old, devices=2)
+    run(install, manual.steps("Upgrade a driver")[0], checkout=old, TAG=release)
+    pods = Pods(cluster, "default")
+
+    def change_version(operator, *scripts):
+        run(*scripts)
+        until_versions_are(cluster, operator, release)
+
+    def scale_shop(replicas):
+        run(f"kubectl scale deployment/shop --replicas={replicas}")
+        wait_for(f"{replicas} pods", lambda: len(pods.names()) == replicas)
+        pods.running(*pods.names())
+        let_pods_get_ready(run)
+
+    cluster.apply(gated_deployment("shop", "online"))
+    scale_shop(1)
+    change_version("new", preflight, upgrade)
+    declare(cluster, {"name": "team", "podLabel": "example.com/team"})  # shop lacks this label
+    wait_for("the adoption to be held back", lambda: "AdoptionHeldBack" in cluster.kubectl("get", "sad"), 120)
+    change_version(release, delete_held_back, roll_back)
+    run("sharing-affinity doctor --wait", PYTHONPATH=str(old / "operator"))
+    assert not cluster.kubectl("get", "sad,devicetaintrules", "-o=name")
+    scale_shop(2)
+    scale_shop(1)
+
+    change_version("new", preflight, upgrade)
+    declare(cluster, TIER, allocationPolicy="Spread")
+    run(IS_ADOPTED)
+    scale_shop(2)
+    first = pods.names()
+    assert {pods.device(name) for name in first} == {"eth1", "eth2"}
+    with History(cluster.kubeconfig, "default", pods=True) as history:
+        pods.start("waiting", "a", {demo.TIER: "offline"})
+        (new,) = wait_for("a replacement", lambda: {*pods.names()} - {*first, "waiting"})
+        pods.running(new)
+        change_version(release, delete_held_back, roll_back)
+        pods.undisturbed(*first, new)
+        open_gates(run)
+        run(finish_moves)
+        pods.running("waiting")
+
+    assert not history.problem
+    assert fewest_replicas(history, "shop", 2) == 2
+    (stayed,) = {*pods.names()} & {*first}
+    assert pods.device(stayed) == pods.device(new) != pods.device("waiting")
+
+
+def declare(cluster, key, **fields):
+    adopted = {
+        "apiVersion": "sharingaffinity.dev/v1alpha1",
+        "kind": "SharingAffinityDriver",
+        "metadata": {"name": product.NIC_DRIVER},
+        "spec": {"sharingAffinity": [key], **fields},
+    }
+    cluster.kubectl("apply", "-f", "-", stdin=json.dumps(adopted))
+
+
+def open_gates(run):
+    gate = json.dumps({"status": {"conditions": [{"type": GATE, "status": "True"}]}})
+    run(f"kubectl get pods -o name | xargs kubectl patch --subresource=status -p '{gate}'")
+
+
+def let_pods_get_ready(run):
+    open_gates(run)
+    run("kubectl wait --for=condition=Ready pods --all --timeout=2m")
+
+
 def gated_deployment(name, tier):
     labels = {"app": name, demo.TIER: tier}
     spec = demo.pod(name, "nic-a", TEST)["spec"] | {"readinessGates": [{"conditionType": GATE}]}
     return demo.deployment(name, labels, spec)
 
 
-def make_driver_ordinary(tree):
+def make_driver_ordinary(tree, devices=5):
     daemonset = tree / "manifests/driver-nic/daemonset.yaml"
     driver = yaml.safe_load(daemonset.read_text())
-    driver["spec"]["template"]["spec"]["containers"][0]["args"] += ["--no-affinity", "--devices=5"]
+    driver["spec"]["template"]["spec"]["containers"][0]["args"] += ["--no-affinity", f"--devices={devices}"]
     daemonset.write_text(yaml.safe_dump(driver))
 
 
