@@ -38,7 +38,7 @@ spec:
     spec:
       containers:
       - args: [run]
-        image: localhost/sharing-affinity/operator:0.7.0
+        image: localhost/sharing-affinity/operator:0.8.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
@@ -99,7 +99,7 @@ spec:
     spec:
       containers:
       - args: [webhook]
-        image: localhost/sharing-affinity/operator:0.7.0
+        image: localhost/sharing-affinity/operator:0.8.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
