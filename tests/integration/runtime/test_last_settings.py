@@ -122,9 +122,10 @@ def test_commands_use_last_device_settings_only_if_the_user_may_list_pools(pool,
     empty.write_text(json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "none"}}))
 
     for caller, device, known in ((admin, "eth3", True), (limited, "eth1", False)):
-        locks, explained, simulated = (
+        locks = command(caller, "locks", "-o", "json")
+        explained, simulated = (
             command(caller, *argv, "-n", site.namespace, "-o", "json")
-            for argv in (["locks"], ["explain", "pod", "waiting"], ["simulate", "--cluster", "-f", empty])
+            for argv in (["explain", "pod", "waiting"], ["simulate", "--cluster", "-f", empty])
         )
         for done in (locks, simulated):
             assert done.returncode == 0, done.stderr
