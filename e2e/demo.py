@@ -1,8 +1,9 @@
 """`make demo`: the product's main job on a real cluster, as a story for a terminal.
 
 Three acts. On stock Kubernetes, tiers share a NIC, and a pod of another subnet cannot start. Then the
-operator adopts the driver, and `rebalance` moves the running pods apart. At last the driver publishes its own
-extractor. Every step says what should happen and checks the result. If it is wrong, the exit code is 1.
+operator adopts the driver, `rebalance` moves the running pods apart, and the operator takes a NIC back for a
+third tier. At last the driver publishes its own extractor. Every step says what should happen and checks the
+result. If it is wrong, the exit code is 1.
 
 Where this host can run nodes, real kubelets start real containers. Elsewhere the cluster is a control plane
 with a hand-made node, and the demo plays the kubelet: it calls the driver over its socket, and says so.
@@ -18,7 +19,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeVar
 
 import yaml
 
@@ -44,6 +45,8 @@ What to try next:
     make kind-up                     keep a kind cluster with operator and driver
     docs/quick-start.md              run pods of your own on it
     make try FILE=my-manifests.yaml  who would share a device, without a cluster"""
+
+_Result = TypeVar("_Result")
 
 
 class Story:
@@ -133,8 +136,8 @@ class Stage:
         wait = ("-n", "default", "rollout", "status", f"deployment/{name}", "--timeout=100s")
         self.meanwhile(lambda: self.cluster.kubectl(*wait, timeout=110))
 
-    def meanwhile(self, work: Callable[[], str]) -> str:
-        """Return the output of a command, while the kubelet starts and ends the pods of controllers."""
+    def meanwhile(self, work: Callable[[], _Result]) -> _Result:
+        """Return the result of a call, while the kubelet starts and ends the pods of controllers."""
         with ThreadPoolExecutor(1) as pool:
             running = pool.submit(work)
             while not running.done():
@@ -195,9 +198,9 @@ class Stage:
         self.story.show("sharing-affinity locks", command(self.cluster, "locks"))
         return held
 
-    def adopt(self, *, preferred: bool) -> None:
+    def adopt(self) -> None:
         """Apply a SharingAffinityDriver with the key `tier`, and wait until it is in force."""
-        key = {"name": "tier", "podLabel": TIER, "default": "none", "preferred": preferred}
+        key = {"name": "tier", "podLabel": TIER, "default": "none"}
         spec = {"allocationPolicy": "Spread", "sharingAffinity": [key]}
         adoption = {
             "apiVersion": "sharingaffinity.dev/v1alpha1",
@@ -205,8 +208,7 @@ class Stage:
             "metadata": {"name": NIC_DRIVER, "labels": {"app": "demo"}},
             "spec": spec,
         }
-        if preferred:
-            self.story.show("cat tiers.yaml   # shortened", yaml.dump({"spec": spec}, sort_keys=False))
+        self.story.show("cat tiers.yaml   # shortened", yaml.dump({"spec": spec}, sort_keys=False))
         applied = self.cluster.kubectl("apply", "-f", "-", stdin=json.dumps(adoption))
         self.story.show("kubectl apply -f tiers.yaml", applied)
         self.cluster.kubectl("wait", "--for=condition=Ready", ADOPTION, "--timeout=2m", timeout=130)
@@ -292,11 +294,11 @@ def the_problem(stage: Stage) -> None:
     story = stage.story
     story.act("Kubernetes without sharing affinity")
     story.say(
-        f"The driver offers four NICs on {stage.kubelet.node.name}. Up to 16 pods can share one if they need"
+        f"The driver offers three NICs on {stage.kubelet.node.name}. Up to 16 pods can share one if they need"
         " the same subnet. kube-scheduler counts free slots only."
     )
     with story.doing("starting the driver"):
-        stage.product.driver("--no-affinity", "--devices=4")
+        stage.product.driver("--no-affinity", "--devices=3")
     story.step("Start an online and an offline Deployment in subnet-a. All pods get eth1.")
     stage.deployment("chat", "online", 2)
     stage.deployment("reports", "offline", 1)
@@ -311,7 +313,7 @@ def the_problem(stage: Stage) -> None:
     story.show("kubectl events --for pod/stuck-b", message)
     if "another subnet" not in message or "eth1" not in message:
         raise ClusterError(f"the rejection should name the device and the key: {message}")
-    story.bad("stuck-b cannot start, although three NICs are free")
+    story.bad("stuck-b cannot start, although two NICs are free")
     stage.gone("stuck-b")
 
 
@@ -327,21 +329,31 @@ def adoption(stage: Stage) -> None:
     story.step("Install the operator, and adopt the driver. New pods take idle NICs first.")
     with story.doing("starting two replicas of the operator"):
         stage.product.operators(SETTLE, f"--cool-down={SETTLE_SECONDS}")
-    stage.adopt(preferred=True)
+    stage.adopt()
     story.step("Move the running pods apart. Each new pod starts before the old one stops.")
     rebalance = ("rebalance", "--driver", NIC_DRIVER)
     moves = stage.meanwhile(lambda: command(stage.cluster, *rebalance, timeout=300))
     story.show(f"sharing-affinity {' '.join(rebalance)}", moves)
-    story.step("No NIC is mixed now, so remove `preferred`, and require an equal tier.")
-    stage.adopt(preferred=False)
-    expect(
-        "the locks", sorted(one["tier"] for one in stage.locks().values()), ["offline", "online", "online"]
-    )
+    expect("the NICs in use", len({stage.device(name) for name in stage.pods()}), 3)
     expect("the pods that stayed", len(before.intersection(stage.pods())), 1)
     story.good("two pods have moved, and each pod has a NIC of its own")
+
+
+def take_back(stage: Stage) -> None:
+    story = stage.story
+    story.step("Start a third tier. No NIC is clean, so the operator takes one back.")
+    before = set(stage.pods())
+    stage.deployment("notebooks", "research", 1)
+    stage.meanwhile(lambda: wait_for("the moved pod has ended", lambda: len(stage.pods()) == 4))
+    event = wait_for("chat has an Event of the operator", lambda: operator_event(stage, "Deployment", "chat"))
+    story.show("kubectl events --for deployment/chat", event)
+    tiers = sorted(lock["tier"] for lock in stage.locks().values())
+    expect("the tiers of the NICs", tiers, ["offline", "online", "research"])
+    expect("the pods that stayed", len(before.intersection(stage.pods())), 2)
+    story.good("one pod of chat has moved. Its new pod was ready before the old pod stopped")
     story.step("Delete the Deployments, and undo the adoption.")
     names = stage.pods()
-    story.kubectl("-n", "default", "delete", "deployments", "chat", "reports")
+    story.kubectl("-n", "default", "delete", "deployments", "chat", "reports", "notebooks")
     stage.remove(*names)
     story.kubectl("delete", ADOPTION)
 
@@ -393,7 +405,7 @@ def pending(stage: Stage) -> None:
     story = stage.story
     story.step("Create a pod for subnet-c. It waits: both NICs are locked to other subnets.")
     stage.pod("c-1", "subnet-c")
-    message = wait_for("c-1 has an Event of the operator", lambda: operator_event(stage, "c-1"))
+    message = wait_for("c-1 has an Event of the operator", lambda: operator_event(stage, "Pod", "c-1"))
     story.show("kubectl events --for pod/c-1", message)
     expect("no device for c-1", stage.device("c-1"), None)
 
@@ -427,9 +439,9 @@ def joined(stage: Stage) -> bool:
     return any(c["type"] == "Joined" and c["status"] == "True" for c in conditions)
 
 
-def operator_event(stage: Stage, name: str) -> str | None:
-    """The text of the newest Event that the operator wrote on a pod."""
-    query = f"involvedObject.name={name},involvedObject.kind=Pod"
+def operator_event(stage: Stage, kind: str, name: str) -> str | None:
+    """The text of the newest Event that the operator wrote on an object."""
+    query = f"involvedObject.name={name},involvedObject.kind={kind}"
     events = stage.cluster.request("GET", f"/api/v1/namespaces/default/events?fieldSelector={query}")["items"]
     ours = [e for e in events if e.get("reportingComponent") == "sharingaffinity.dev/operator"]
     return f"{ours[-1]['reason']}: {ours[-1]['message']}" if ours else None
@@ -446,6 +458,7 @@ def play(cluster: Cluster, *, keep: bool) -> None:
         stage = Stage(cluster, installation, kubelet, Story(cluster, heartbeat))
         the_problem(stage)
         adoption(stage)
+        take_back(stage)
         sharing(stage)
         pending(stage)
         release(stage)

@@ -40,7 +40,7 @@ class Picture:
     last: str = ""
 
 
-DEMO = (Picture("demo-sharing", "make demo", "Create two pods for subnet-a", "Create a pod for subnet-c"),)
+DEMO = (Picture("demo-take-back", "make demo", "Start a third tier", "Delete the Deployments"),)
 
 
 def main() -> int:
