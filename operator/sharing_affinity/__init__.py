@@ -1,6 +1,6 @@
 """Sharing affinity (KEP-5981) for stock Kubernetes.
 
-This is the map of the code. docs/design/index.md has the components and the decisions.
+This is the map of the code. docs/design/index.md has the components, and CONTRIBUTING.md the decisions.
 
 The way of one pod:
 
