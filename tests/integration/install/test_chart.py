@@ -83,13 +83,43 @@ def test_helm_renders_what_kustomize_renders(helm: str, kubectl: str, home: None
     assert with_monitoring == kustomized(kubectl, "overlays/default") | kustomized(kubectl, "monitoring")
 
 
-@pytest.mark.parametrize(
-    ("value", "folder"), [("webhook.enabled", "webhook"), ("policies.enabled", "policies")]
-)
-def test_a_part_can_be_left_out(helm: str, kubectl: str, home: None, value: str, folder: str) -> None:
-    left_out = kustomized(kubectl, folder).keys()
-    wanted = {k: v for k, v in kustomized(kubectl, "overlays/default").items() if k not in left_out}
-    assert rendered(helm, "--set", f"{value}=false") == wanted
+def without(found: dict[Key, Json], part: dict[Key, Json]) -> dict[Key, Json]:
+    return {key: document for key, document in found.items() if key not in part}
+
+
+@pytest.fixture
+def without_moves(kubectl: str, tmp_path: Path) -> dict[Key, Json]:
+    """The default installation with the component no-moves."""
+    manifests = os.path.relpath(ROOT / "manifests", tmp_path)
+    parts = {
+        "resources": [f"{manifests}/overlays/default"],
+        "components": [f"{manifests}/components/no-moves"],
+    }
+    (tmp_path / "kustomization.yaml").write_text(yaml.safe_dump(parts))
+    return kustomized(kubectl, str(tmp_path))
+
+
+def test_the_webhook_can_be_left_out(helm: str, kubectl: str, home: None) -> None:
+    wanted = without(kustomized(kubectl, "overlays/default"), kustomized(kubectl, "webhook"))
+    assert rendered(helm, "--set", "webhook.enabled=false") == wanted
+
+
+def test_moves_can_be_turned_off_with_their_rights(
+    helm: str, home: None, without_moves: dict[Key, Json]
+) -> None:
+    found = rendered(helm, "--set", "operator.movePods=false")
+    assert found == without_moves
+    assert "--move-pods=false" in pod_of(found, "operator")["spec"]["containers"][0]["args"]
+    rules = found["ClusterRole", "", "sharing-affinity-operator"]["rules"]
+    verbs = {verb for rule in rules if "pods" in rule["resources"] for verb in rule["verbs"]}
+    assert verbs.isdisjoint({"patch", "update", "delete"})
+
+
+def test_leaving_out_the_policies_also_turns_moves_off(
+    helm: str, kubectl: str, home: None, without_moves: dict[Key, Json]
+) -> None:
+    wanted = without(without_moves, kustomized(kubectl, "policies"))
+    assert rendered(helm, "--set", "policies.enabled=false") == wanted
 
 
 @pytest.mark.parametrize("value", ["off", '"off"'])
