@@ -83,7 +83,7 @@ def test_doctor_reports_what_is_missing_at_each_step_of_setting_up_node_groups(o
     cluster.apply(node_pool, deployment("karpenter/controller", env=[setting]))
     cluster.request("POST", GROUPS, node_group(nodeSelector=NICS))
     wrong = found()["wrong"]
-    assert f"consolidates, so it can remove node {node} and strand the pods" in wrong
+    assert node not in wrong  # an annotation of the operator keeps the node
     assert "nics has no status" in wrong
     assert "lack: namespace sharing-affinity-placeholders, PriorityClass" in wrong
 

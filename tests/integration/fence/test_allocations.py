@@ -297,7 +297,16 @@ def test_a_restart_of_the_api_server_opens_no_gap(site, operating):
 def test_the_parameter_goes_with_the_definitions_and_refuses_nothing_then(site, operating):
     with operating():
         adopt(site)
-    site.cluster.kubectl("delete", "-k", str(ROOT / "crds"))
+    delete = ("delete", "-k", str(ROOT / "crds"))
+
+    def is_deletion_allowed():
+        with suppress(ClusterError):
+            return site.cluster.kubectl(*delete, "--dry-run=server")
+
+    assert not is_deletion_allowed()
+    site.cluster.kubectl("delete", "validatingadmissionpolicybinding", "sharing-affinity-in-use")
+    wait_for("the protection of the definitions to end", is_deletion_allowed)
+    site.cluster.kubectl(*delete)
     names = ("get", "deviceclass", "sharing-affinity-fence", "--ignore-not-found")
     wait_for("the parameter to go", lambda: not site.cluster.kubectl(*names))
     wait_for("both policies to end", lambda: may_allocate(site) and may_tolerate(site))
