@@ -19,7 +19,6 @@ from typing import Final, TypeVar
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
-from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.reasons import READY, DriverReason, NoticeReason
 from sharing_affinity.commands.rebalance import old_pod_first, planning
@@ -51,7 +50,10 @@ T = TypeVar("T")
 _PATIENCE: Final = 30.0
 """Seconds to wait for unfinished moves before further moves are planned."""
 _CHANGES: Final = 3
-"""The number of changes between planning and moving after which a run skips a workload."""
+"""A run skips a workload after this many changes between the plan and the move of one of its pods.
+
+The count is for each pod, because a parallel run can be the first to move each of them.
+"""
 
 
 @dataclass(slots=True)
@@ -87,7 +89,7 @@ class Run:
         self._expected = 0
         self._before: Counts | None = None
         self._open: dict[Owner, _Open] = {}
-        self._changes: Counter[Ref] = Counter()
+        self._changes: Counter[str] = Counter()
         self._quotas: dict[str, int] = {}
         """By namespace, the number of additional pods for which the ResourceQuota has room."""
         self._is_down = False
@@ -277,23 +279,23 @@ class Run:
         except ApiError as refused:
             error = FailedError(f"it cannot be given back to its ReplicaSet: {refusal(refused)}")
             self._tell(f"pod {_named(pod)} stays released: {error}")
-        self._learn(owner, error, has_begun=only_this)
+        self._learn(owner, pod, error, has_begun=only_this)
         if pod.move is not None:
             await self._record(owner, NoticeReason.MOVE_FAILED, f"pod {pod.meta.name} is not moved: {error}")
         for new in removed:
             self._tell(f"waiting up to {new.grace + SCHEDULING:.0f}s for pod {_named(new)} to end")
             await owner.until_gone(new)
 
-    def _learn(self, owner: Owner, error: FailedError, *, has_begun: bool = False) -> None:
+    def _learn(self, owner: Owner, pod: Pod, error: FailedError, *, has_begun: bool = False) -> None:
         workload = owner.workload
-        self._changes[workload] += 1
+        self._changes[pod.meta.uid] += 1
         if isinstance(error, OverQuotaError) and workload not in self._scope.over_quota:
             self.begun -= has_begun  # no pod has started
             if others := self._count_open(workload.namespace):
                 self._quotas[workload.namespace] = others
             else:
                 self._scope.over_quota[workload] = str(error)
-        elif not isinstance(error, ChangedError) or self._changes[workload] >= _CHANGES:
+        elif not isinstance(error, ChangedError) or self._changes[pod.meta.uid] >= _CHANGES:
             self._scope.failed[workload] = f"a move of its workload failed: {error}"
 
     async def _undo_all(self) -> None:
@@ -330,7 +332,7 @@ class Run:
         except FailedError as error:
             self._is_down = True
             self._tell(f"pod {_named(old)} was evicted, and {error}; no further pod is moved")
-            self._learn(owner, error)
+            self._learn(owner, old, error)
             await self._record(
                 owner, NoticeReason.MOVE_FAILED, f"pod {old.meta.name} was evicted, and {error}"
             )
