@@ -35,6 +35,8 @@ from e2e.manifests import load_all
 ROOT = Path(__file__).resolve().parent.parent
 CHART = Path("charts/sharing-affinity")
 PREFLIGHT = Path("operator/sharing_affinity/commands/preflight/default_install.yaml")
+_HELM_ONLY = CHART / "templates/uninstall.yaml"
+"""This template is written by hand, because the manifests need no hook."""
 EVICTION = Path("manifests/components/lock-eviction/right.yaml")
 NAMESPACE = "sharing-affinity-system"
 #: Folder to the value that switches it off, if any.
@@ -238,7 +240,7 @@ def differences(kustomize: Kustomize) -> list[str]:
     """What is not as it would be made; empty when the chart is up to date."""
     wanted = _generated(kustomize)
     found = {path.relative_to(ROOT) for path in (ROOT / CHART / "templates").glob("*.yaml")}
-    stale = [f"{path} is not made from anything" for path in sorted(found - set(wanted))]
+    stale = [f"{path} is not made from anything" for path in sorted(found - {*wanted, _HELM_ONLY})]
     for path, text in wanted.items():
         target = ROOT / path
         if not target.exists() or target.read_text() != text:
