@@ -189,7 +189,7 @@ def test_nothing_is_allocated_while_the_resource_slice_watch_is_silent(
     """Only the watch of slices is silent."""
     site.publish(site.node("n1"))
     through = proxy.kubeconfig(kubeconfig, tmp_path / "kubeconfig")
-    with running(through, *FAST, "--watch-silence", "2", "--stale-after", "3") as operator:
+    with running(through, *FAST, "--watch-silence", "5", "--stale-after", "7") as operator:
 
         def blind():
             return re.findall(r"(\w+): last heard", operator.get("/readyz")[1])
@@ -210,7 +210,7 @@ def test_nothing_is_allocated_while_the_resource_slice_watch_is_silent(
         assert site.allocation("a") is None
         status, text = operator.get("/healthz")
         # A restart is due only after three times --stale-after.
-        assert status == 200 or int(re.search(r"ResourceSlice: blind for (\d+) s", text)[1]) >= 9
+        assert status == 200 or int(re.search(r"ResourceSlice: blind for (\d+) s", text)[1]) >= 21
         proxy.clear()
         proxy.drop_all()
         site.until_bound("a")
