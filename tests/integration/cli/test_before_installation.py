@@ -98,6 +98,7 @@ def watch_the_installation(stage, viewer, output):
         shows("1 device: 0 clean")
         stage.cluster.kubectl("-n", stage.namespace, "label", "pod/chat-0", "example.com/tier-")
         shows("<none>,offline,online")
+        stage.cluster.kubectl("-n", stage.namespace, "label", "pod/chat-0", "example.com/tier=online")
         right = [{"op": "add", "path": "/rules/-", "value": reads("sharingaffinity.dev")[0]}]
         stage.cluster.kubectl(
             "patch", f"clusterrole/viewer-{stage.tag}", "--type=json", "-p", json.dumps(right)

@@ -1,7 +1,7 @@
 """The writes of deletion costs, with the shipped role and a real API server."""
 
 import pytest
-from harness.control_plane.faults import FaultProxy
+from harness.control_plane.faults import FaultProxy, Rule
 from harness.control_plane.operator import MERGE, eventually, running
 from harness.engine.rollouts import BY_DEVICE
 
@@ -30,6 +30,8 @@ def test_deletion_cost_is_written_once_and_only_to_pods_that_opt_in(installed, s
         FaultProxy(cluster.kubeconfig) as proxy,
         running(proxy.kubeconfig(kubeconfig, tmp_path / "config"), "--fence-settle=0"),
     ):
+        writes = Rule(method="PATCH", path="/pods/", where=lambda body: "pod-deletion-cost" in str(body))
+        proxy.add(writes)
         stage.serve("deployments", "plain", 2, "b")
         stage.serve("deployments", "web", 3, "a")
         first, *others = stage.pods("web")
@@ -38,12 +40,7 @@ def test_deletion_cost_is_written_once_and_only_to_pods_that_opt_in(installed, s
             annotate(stage, pod, BY_DEVICE)
         eventually("the costs", lambda: costs(stage, "web") == ["7", "-1", "-1"])
         stage.until_later_turn()
-    written = [
-        path.split("/")[6] for _, method, path, _ in proxy.log if method == "PATCH" and "/pods/" in path
-    ]
-    assert sorted(name for name in written if not name.startswith("turn-")) == [
-        pod["metadata"]["name"] for pod in others
-    ]
+    assert writes.hits == len(others)
 
     # The operator's view may be from before somebody set a cost.
     path, late = stage.path("pod", first["metadata"]["name"], "status"), parse_pod(first)

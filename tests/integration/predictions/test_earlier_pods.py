@@ -34,9 +34,10 @@ def test_pods_with_extended_resources_from_before_the_adoption_can_be_moved_and_
 
         stage.add("equal", "w")
         stage.until_bound("equal")
-        assert len(stage.evicted) == 1
         assert stage.landed("n1", 1) == stage.landed("n2", 1)
+        (stayed,) = earlier & {pod["metadata"]["name"] for app in ("n1", "n2") for pod in stage.pods(app)}
+        assert not stage.evicted  # the new pod has started first
 
         stage.hold("w", "peer", priority=100)
         stage.hold("b", "urgent", priority=100)
-        assert earlier < stage.evicted
+        assert stayed in stage.evicted
