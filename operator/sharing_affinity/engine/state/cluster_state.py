@@ -504,6 +504,8 @@ class ClusterState:
         return changes
 
     def _follow_departures(self, before: Pod | None, pod: Pod | None, now: float) -> None:
+        if self.departures and before is not None and _is_running(before) and not (pod and _is_running(pod)):
+            self.departures.note_leaving(before)
         if before is not None and (pod is None or pod.meta.uid != before.meta.uid):
             self._note_departure(before, now)
             self.departures.follow(before, None, (), now)
@@ -608,3 +610,7 @@ def _workload_route(known: objects.WorkloadObjects, kind: str, follow: Callable[
 
 def _by_name(remove: Callable[[str, float], Changes]) -> Callable[[tuple[str, str], float], Changes]:
     return lambda key, now: remove(key[1], now)
+
+
+def _is_running(pod: Pod) -> bool:
+    return bool(pod.node_name) and not (pod.meta.deleting or pod.finished)

@@ -2,7 +2,8 @@
 
 The replacement may return to that device (:mod:`mixed_devices`). A workload's departures are kept while one
 of its pods has no node, and for a short time after one has ended, in which the controller creates the next.
-So a later scale-up does not mix the device again.
+So a later scale-up does not mix the device again. The last old pod of a rollout is forgotten earlier, because
+its replacement came before it left.
 
 Every replica of the operator follows the pods, so a new leader knows the same departures. A new process knows
 only those of pods that are still ending.
@@ -122,12 +123,36 @@ class Departures:
             return
         if before is None and self._is_over(workload, now, apart_from=either):
             del self._records[workload]
+        elif before is None and not either.node_name:
+            running = {one.controller for one in self._pods_of(workload) if not one.meta.deleting}
+            self._forget_rolled(workload, running - {either.controller}, apart_from=either)
         elif pod is None:
             if now < record.until or not either.node_name or either.meta.deleting:
                 record.until = now + _time_to_replace(workload)
         elif pod.node_name and not (before and before.node_name):
             record.until = now + _time_to_replace(workload)
             self._note_replaced(workload, pod, set(devices))
+
+    def note_leaving(self, pod: Pod) -> None:
+        """Forget the pods of earlier rollouts, so that this pod's replacement does not take their place."""
+        workload = workload_of(pod)
+        if workload is not None and workload in self._records:
+            self._forget_rolled(workload, {pod.controller}, apart_from=pod)
+
+    def _forget_rolled(self, workload: Ref, successors: set[str], apart_from: Pod) -> None:
+        """Forget the ended pods of a Deployment for which one of the ReplicaSets ``successors`` took over.
+
+        While a pod has no node, it may still be the replacement of one of them.
+        """
+        pods = [pod for pod in self._pods_of(workload) if pod.meta.uid != apart_from.meta.uid]
+        if workload.kind != "Deployment" or not all(pod.node_name for pod in pods):
+            return
+        record, present = self._records[workload], {pod.meta.uid for pod in pods}
+        for key, departure in list(record.departures.items()):
+            if departure.pod.meta.uid not in present and successors - {departure.pod.controller}:
+                del record.departures[key]
+        if not record.departures:
+            del self._records[workload]
 
     def _note_replaced(self, workload: Ref, pod: Pod, devices: set[DeviceId]) -> None:
         """Mark one pod that has left a mixed device as replaced by the newly bound ``pod``.

@@ -112,6 +112,36 @@ def test_later_scale_up_does_not_mix_a_device_that_the_workload_has_left():
     assert not world.replica("chat-1")
 
 
+def web(world, name, revision):
+    labels = {LABEL: "web", "pod-template-hash": revision}
+    return world.start(name, None, owner=f"ReplicaSet/web-{revision}", labels=labels)
+
+
+def rolled_off_a_mixed_device():
+    """The new pod of `web` has gpu1, which is full. Its old pod has left gpu0."""
+    world = Mixed(devices=("gpu0", "gpu1"))
+    assert web(world, "web-a", "1") == world.replica("batch-0") == ["gpu0"]
+    world.require()
+    assert web(world, "web-b", "2") == ["gpu1"]
+    assert world.start("filler", None, labels={LABEL: "web"}) == ["gpu1"]
+    world.delete("web-a")
+    return world
+
+
+def test_next_rollout_does_not_mix_the_device_that_the_last_rollout_has_left():
+    assert not web(rolled_off_a_mixed_device(), "web-c", "3")
+
+
+def test_replacement_does_not_mix_the_device_that_the_last_rollout_has_left():
+    world = rolled_off_a_mixed_device()
+    world.change(("default", "web-b"), "metadata", deletionTimestamp=o.EPOCH)
+    assert not web(world, "web-c", "2")
+
+
+def test_further_new_pod_of_a_rollout_gets_the_mixed_device_that_an_old_pod_has_left():
+    assert web(rolled_off_a_mixed_device(), "web-c", "2") == ["gpu0"]
+
+
 def test_surge_pod_joins_the_mixed_device_of_its_workload_but_another_workload_cannot():
     world = shared(slots="4")
     assert not world.replica("other-0", "chat")
