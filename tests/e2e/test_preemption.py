@@ -129,11 +129,12 @@ def test_a_pod_of_equal_priority_gets_a_nic_by_repacking(scene):
     (other,) = {"eth1", "eth2"} - {device}
     assert programmed(scene, device) == {"subnet": "c"}
     assert scene.locks() == {device: ("Locked", {"subnet": "c"}, 1), other: ("Locked", {"subnet": "a"}, 4)}
-    wait_for("each victim has an Event", lambda: len(pods_with_event(scene, "EvictedFromDevice")) == 2)
+    assert pods_with_event(scene, "EvictedFromDevice") == set()
+    wait_for("the Deployment has an Event", lambda: pods_with_event(scene, "MovingPod") == {"web"})
     history = scene.cluster.kubectl(
         "get", "--raw", f"{budgets}?watch=1&resourceVersion={since}&timeoutSeconds=1"
     )
-    assert min(json.loads(line)["object"]["status"]["currentHealthy"] for line in history.splitlines()) == 3
+    assert min(json.loads(line)["object"]["status"]["currentHealthy"] for line in history.splitlines()) == 4
     assert pods_with_event(scene, "FailedPrepareDynamicResources") == set()
     assert "claim refused" not in in_driver(scene, "logs")
 

@@ -95,6 +95,7 @@ def test_later_tier_gets_gpus_while_the_first_keeps_all_replicas(plane, shop):
             ask_for_a_gpu(shop, 5)
             eventually("the later tier", lambda: available(shop, "reports") == 5, process=operator)
         assert len(before - set(shop.pods("chat"))) == operator.metric("moved_pods_total") == 2
+        eventually("the freed GPUs", lambda: operator.metric("repacked_devices_total") == 2)
         assert shop.events("deployment", "chat") == [("Normal", "MovingPod")] * 2
         assert not released(shop)
 

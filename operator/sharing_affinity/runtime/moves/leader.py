@@ -83,7 +83,8 @@ class Moves:
                 if controller.obstacles():
                     seen = latest if not self._lead.leading else UNSEEN
                     continue
-                moves, due, is_idle = await controller.ask_later(self._review)
+                moves, due, freed, is_idle = await controller.ask_later(self._review)
+                self._metrics.count_moves(devices=freed)
                 if moves:
                     tasks.create_task(self._begin_all(moves))
                 for step in due:
@@ -94,10 +95,10 @@ class Moves:
                 if is_idle:
                     seen = latest
 
-    def _review(self, engine: Engine) -> tuple[list[tuple[Move, Pod]], list[DueStep], bool]:
+    def _review(self, engine: Engine) -> tuple[list[tuple[Move, Pod]], list[DueStep], int, bool]:
         due = engine.take_back.unfinished.review(self._controller.now())
         is_idle = not (engine.take_back.unfinished.has_open_moves or engine.take_back.has_work)
-        return engine.take_back.take_moves(), due, is_idle
+        return engine.take_back.take_moves(), due, engine.take_back.take_freed(), is_idle
 
     # --- beginning ---
 
@@ -182,7 +183,7 @@ class Moves:
             for pod in status.released:
                 await owner.evict(pod, pod.meta.resource_version)
                 log.info("moved", pod="/".join(pod.key))
-                self._metrics.moved_pods.inc()
+                self._metrics.count_moves(pods=1)
 
     async def _give_up(
         self, owner: Owner, pod: Pod, reason: str, *, is_overdue: bool, only_this: bool = False

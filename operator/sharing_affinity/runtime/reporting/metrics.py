@@ -99,12 +99,12 @@ class Metrics:
         self.evictions = self._counter(
             "evictions", "Requests to evict a holder, by outcome: evicted, refused or failed.", "outcome"
         )
-        self.moved_pods = self._counter("moved_pods", "Pods that the operator has moved for waiting pods.")
+        self._moved_pods = self._counter("moved_pods", "Pods that the operator has moved for waiting pods.")
         self._repacked_devices = self._counter(
-            "repacked_devices", "Devices that waiting pods got by repacking."
+            "repacked_devices", "Devices that the operator's moves have freed for waiting pods."
         )
         self.repacked = 0, 0
-        """The number of devices that repacking has freed, and the number of pods that it has moved."""
+        """The number of devices that moves have freed, and the number of moved pods."""
         waits = self._histogram(
             "pod_wait_seconds",
             "Time from a pod's creationTimestamp until the allocations of its claims are written.",
@@ -252,12 +252,16 @@ class Metrics:
         """Update the preemption and repacking metrics from a review of the plans."""
         self.closed_devices.set(review.closed)
         self.closings.inc(review.closings)
-        self.moved_pods.inc(review.moved)
-        self._repacked_devices.inc(review.repacked)
-        self.repacked = self.repacked[0] + review.repacked, self.repacked[1] + review.moved
+        self.count_moves(devices=review.repacked, pods=review.moved)
         for ending in review.endings:
             self.reopenings.labels(ending.value).inc()
         self.count_errors(Planner.PREEMPTION, len(review.errors))
+
+    def count_moves(self, *, devices: int = 0, pods: int = 0) -> None:
+        """Count the devices that moves have freed, and the moved pods."""
+        self._repacked_devices.inc(devices)
+        self._moved_pods.inc(pods)
+        self.repacked = self.repacked[0] + devices, self.repacked[1] + pods
 
     def count_errors(self, planner: Planner, errors: int = 1) -> None:
         """Count the exceptions of a planner. Any thread may call this."""

@@ -69,7 +69,7 @@ class TakeBack(Feature):
         self._planning: Steps[None] | None = None
         self._is_awaiting = False
         """Whether the plan that is being made waits for reads or CEL evaluations."""
-        self._offset = 0
+        self._offset = self._freed = 0
         self._now = -inf
         """The time of the present step of planning."""
 
@@ -291,6 +291,9 @@ class TakeBack(Feature):
         self._state.note(Changes(frozenset(map(hints.moves_planned, changed))))
 
     def _open(self, emptying: Emptying) -> None:
+        remaining = (self._state.pods.get(pod.key) for pod in emptying.leaving)
+        if all(pod is None or pod.finished for pod in remaining):
+            self._freed += len(emptying.devices)
         self._emptyings.remove(emptying)
         self._state.reservations.remove(emptying)
         self._state.note(Changes(self._state.freed(emptying.devices)))
@@ -301,6 +304,11 @@ class TakeBack(Feature):
         """Return the moves to begin, in order, each with the pending pod that it serves."""
         moves, self._moves = self._moves, []
         return moves
+
+    def take_freed(self) -> int:
+        """Return the number of devices that moves have emptied since the last call."""
+        freed, self._freed = self._freed, 0
+        return freed
 
     def note_begun(self, move: Move, waiting: Pod, now: float) -> None:
         """Record that a move has begun, and tell the owner of the moved pod why."""
