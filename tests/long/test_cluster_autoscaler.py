@@ -71,21 +71,22 @@ def explained(fleet):
     return " ".join(done.stdout.split())
 
 
-def test_preflight_fails_and_with_its_node_group_no_pod_is_stranded(fleet, tmp_path):
+def test_preflight_warns_and_with_its_node_group_no_pod_is_stranded(fleet, tmp_path):
     fleet.add_node()
     fleet.run("a")
     fleet.until_running()
     kind = {"apiVersion": "sharingaffinity.dev/v1alpha1", "kind": "SharingAffinityDriver"}
     driver = {**kind, "metadata": {"name": fleet.site.driver}, "spec": {"sharingAffinity": [SUBNET]}}
     (file := tmp_path / "driver.yaml").write_text(yaml.safe_dump(driver))
-    failed = command(fleet.cluster.kubeconfig, "preflight", "-f", file)
-    print(failed.stdout, failed.stderr)
-    assert failed.returncode == 1
-    assert "strand the pods" in " ".join(failed.stdout.split())
-    fleet.cluster.apply(yaml.safe_load(failed.stdout.partition("\n---\n")[2]))
+    warned = command(fleet.cluster.kubeconfig, "preflight", "-f", file)
+    print(warned.stdout, warned.stderr)
+    assert warned.returncode == 0
+    assert "adds no node" in " ".join(warned.stdout.split())
+    fleet.cluster.apply(yaml.safe_load(warned.stdout.partition("\n---\n")[2]))
     fleet.until("a ready group", lambda: fleet.condition("Ready") == ("True", "Active"))
     passed = command(fleet.cluster.kubeconfig, "preflight", "-f", file)
     assert passed.returncode == 0, passed.stdout
+    assert "adds no node" not in " ".join(passed.stdout.split())
 
     fleet.adopt()
     fleet.cluster.kubectl("wait", "--for=condition=Ready", "--timeout=120s", "-f", str(file))
@@ -98,12 +99,14 @@ def test_preflight_fails_and_with_its_node_group_no_pod_is_stranded(fleet, tmp_p
     assert (len(fleet.running()), fleet.evictions) == (5, 0)
 
 
-def test_a_plain_adoption_strands_a_pod_and_explain_has_the_remedy(fleet):
+def test_without_a_node_group_nodes_with_locks_stay_and_explain_says_how_to_get_more(fleet):
     fleet.adopt()
     five_settings_on_two_nodes(fleet)
-    fleet.scale_down()
-    stays_at(fleet, 1)
-    assert (len(fleet.running()), fleet.evictions) == (4, 1)
+    fleet.until("both nodes to be kept", lambda: fleet.kept_nodes() == fleet.nodes())
+    stays_at(fleet, 2)
+    assert (len(fleet.running()), fleet.evictions) == (5, 0)
+    fleet.run("fghi")
+    fleet.until_running(8)
     assert f"no node group has DeviceClass {fleet.site.device_class}" in explained(fleet)
     fleet.declare()
     fleet.until("the request", lambda: fleet.status()["askedNodes"])

@@ -1,5 +1,4 @@
-"""The controls: Karpenter and the operator without a node group. They show that the harness can see what the
-other tests rule out."""
+"""Karpenter and the operator without a node group: no node comes for a lock, and none with a lock goes."""
 
 from __future__ import annotations
 
@@ -39,13 +38,14 @@ def test_karpenter_adds_and_removes_nodes_for_plain_pods_but_not_for_locks(clust
         print(fleet.report())
 
 
-def test_karpenter_strands_a_pod_if_it_reads_claims(cluster):
+def test_karpenter_that_reads_claims_removes_a_node_only_when_its_locks_have_ended(cluster):
     with karpenter(cluster, "--ignore-dra-requests=false") as machines:
         fleet = lock_three_of_four_devices(machines)
+        fleet.until("both nodes to be kept", lambda: fleet.kept_nodes() == fleet.nodes())
         fleet.end("plain")
-        fleet.until("a node to be removed", lambda: len(fleet.nodes()) == 1)
-        fleet.until_running(2)
-        fleet.stays("a pod is stranded", lambda: len(fleet.waiting()) == 1, 30)
-        assert fleet.created == 2
-        assert fleet.evictions > 0
+        fleet.until_running(3)
+        fleet.stays(
+            "all pods run on both nodes", lambda: len(fleet.running()) == 3 and len(fleet.nodes()) == 2, 60
+        )
+        assert fleet.finish() == (2, 0)
         print(fleet.report())

@@ -16,6 +16,7 @@ from harness.control_plane.adopted import rule
 from harness.control_plane.operator import MERGE, ROOT, SUBNET, Site, command, eventually
 from harness.scaling.machines import POOL, Machine, Machines, Pool
 from sharing_affinity.api.sharing.placeholders import ASK, BLOCK, KEEP, NAMESPACE, ROLE_LABEL
+from sharing_affinity.api.stored import scale_down
 
 Json = dict[str, Any]
 
@@ -188,6 +189,13 @@ class Fleet:
     def used(self) -> set[str]:
         """The nodes with a running pod of a ReplicaSet."""
         return {pod["spec"]["nodeName"] for pod in self.running()}
+
+    def kept_nodes(self) -> set[str]:
+        """The nodes with a pod that the operator has annotated against a scale-down."""
+        pods = (
+            pod for pod in self.running() if scale_down.ANNOTATION in pod["metadata"].get("annotations", ())
+        )
+        return {pod["spec"]["nodeName"] for pod in pods}
 
     def placeholders(self) -> list[Json]:
         return self.pods(ASK) + self.pods(KEEP) + self.pods(BLOCK)
