@@ -122,7 +122,7 @@ class _NodeDrain:
         for pod in pods:
             if (job := controller_of(pod)) is not None and job.kind == "Job":
                 by_job.setdefault(job, []).append(pod)
-        failing = {}
+        failing: dict[PodKey, str] = {}
         for job, members in by_job.items():
             view, _ = self._state.workload_objects.controller(job, -inf)
             if view is None or view.retries is None:
