@@ -80,8 +80,8 @@ def test_gpu_is_taken_back_for_a_later_tier_while_a_service_keeps_its_endpoints(
     reader.check("kubectl apply --server-side -k manifests/overlays/default; sharing-affinity doctor --wait")
     cluster.apply(*recipes.objects("gpu-tiers", "SharingAffinityDriver"))
     reader.check("kubectl wait --for=condition=Ready sad --all --timeout=2m")
-    reader.write("first.yaml", yaml.safe_dump_all([template, chat]))
-    reader.write("later.yaml", yaml.safe_dump(reports))
+    reader.write("first.yaml", yaml.safe_dump_all([template, chat], sort_keys=False))
+    reader.write("later.yaml", yaml.safe_dump(reports, sort_keys=False))
     reader.check("kubectl apply -f first.yaml; kubectl rollout status deployment/chat --timeout=2m")
     assert len({gpu(node, name) for name in node.pods() if name.startswith("chat")}) == 2
     service = "kubernetes.io/service-name=chat"
