@@ -75,8 +75,8 @@ def test_make_release_refuses(make_release, capsys, variable, message):
 
 def test_release_notes_link_to_the_manual_of_their_tag(monkeypatch, tmp_path):
     monkeypatch.setattr(release, "_foreign", lambda _: "")
-    notes = release._notes("0.3.0", "ghcr.io/team/name", {}, tmp_path)
-    assert "](https://github.com/team/name/blob/v0.3.0/docs/tasks/upgrade.md" in notes
+    notes = release._notes(__version__, "ghcr.io/team/name", {}, tmp_path)
+    assert f"](https://github.com/team/name/blob/v{__version__}/docs/tasks/upgrade.md" in notes
     assert "](docs/" not in notes
 
 

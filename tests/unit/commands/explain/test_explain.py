@@ -108,7 +108,7 @@ def config(**fields: Any) -> Json:
         ([config(kind="NICConfig", subnetID="")], ['field "subnetID" is empty']),
         ([config(kind="NICConfig", subnetID=7)], ["is not a string", "in quotes", "(pod owner)"]),
         ([o.claim("p", "A", requests=[o.request(count=5)])], ["asks for 5 devices, and 2 match"]),
-        ([o.claim("p", "A", requests=[o.request(slots="17")])], ["device has less", "ask for less"]),
+        ([o.claim("p", "A", requests=[o.request(slots="17")])], ["than a device has", "ask for less"]),
         (
             [o.metadata_slice(count=3), o.claim("p", "A", requests=[o.request(allocationMode="All")])],
             ["asks for all devices, but pool node-a is not usable (2 of 3", "(driver)"],
