@@ -100,6 +100,15 @@ class TakeBack(Feature):
             self._lent.follow(before, pod, now)
         else:
             self._lent.forget_all()
+        if before is not None and before.move and (pod is None or pod.meta.deleting):
+            self._count_freed(before)
+
+    def _count_freed(self, moved: Pod) -> None:
+        """Count the devices of which a moved pod, which now ends, was the last running pod."""
+        emptyings = (one for one in self._emptyings if any(pod.key == moved.key for pod in one.leaving))
+        for device in {device for one in emptyings for device in one.devices}:
+            if all(pod.meta.deleting or pod.finished for pod in self._state.pods_on(device)):
+                self._freed += 1
 
     def claim_releasing(self, claim: Claim, now: float) -> None:
         self._lent.changed_devices(self._state.ledger.devices_of(claim.meta.uid))
@@ -232,11 +241,7 @@ class TakeBack(Feature):
     def _plan(self, movers: Movers, survey: Survey, groups: Sequence[Group]) -> TakeBackPlan:
         state, released = self._state, self._state.workload_objects.open_moves.released
         waiting = {group.like: group.pods for group in groups}
-        going_on = [
-            one
-            for one in self._emptyings
-            if one.like in waiting and not released.keys().isdisjoint(one.workloads)
-        ]
+        going_on = [one for one in self._emptyings if one.like in waiting and self._is_going_on(one)]
         for emptying in going_on:
             emptying.waiting = {pod.key for pod in waiting[emptying.like]}
         if not (survey.sources or released or self._emptyings):
@@ -252,6 +257,15 @@ class TakeBack(Feature):
         )
         plan.emptyings += going_on
         return plan
+
+    def _is_going_on(self, emptying: Emptying) -> bool:
+        """Check whether a move of an emptying is open, or its moved pods have only to end."""
+        state = self._state
+        if not state.workload_objects.open_moves.released.keys().isdisjoint(emptying.workloads):
+            return True
+        remaining = [pod for device in emptying.devices for pod in state.pods_on(device)]
+        are_ending = all(pod.meta.deleting and not state.is_stuck(pod, self._now) for pod in remaining)
+        return bool(remaining) and are_ending
 
     def _apply(self, plan: TakeBackPlan, survey: Survey, groups: Sequence[Group]) -> None:
         state, before = self._state, list(self._emptyings)
@@ -291,9 +305,6 @@ class TakeBack(Feature):
         self._state.note(Changes(frozenset(map(hints.moves_planned, changed))))
 
     def _open(self, emptying: Emptying) -> None:
-        remaining = (self._state.pods.get(pod.key) for pod in emptying.leaving)
-        if all(pod is None or pod.finished for pod in remaining):
-            self._freed += len(emptying.devices)
         self._emptyings.remove(emptying)
         self._state.reservations.remove(emptying)
         self._state.note(Changes(self._state.freed(emptying.devices)))

@@ -4,11 +4,12 @@ from copy import deepcopy
 
 import pytest
 from harness.builders import objects as o
-from harness.builders.running import LABEL, TIER, dump, find
+from harness.builders.running import LABEL, TIER, dump, find, release
 from harness.engine.spreading import JOB, Gpus
 from harness.engine.worlds import World, devices
 
 from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import Placed, durations
 from sharing_affinity.engine.features.take_back.limits import IN_VAIN
 from sharing_affinity.engine.types import LockPreemption
@@ -59,6 +60,22 @@ def test_job_takes_the_last_idle_device_if_another_device_can_be_taken_back():
 
 def test_pod_keeps_the_reserve_if_moves_are_off():
     assert Spread("A", "", move_pods=False).scale_up("online-a-0") == ["gpu0"]
+
+
+def test_device_stays_closed_and_counts_as_freed_while_its_moved_pod_ends():
+    world = Spread("A", "BBBB", "CCC")
+    world.add("late")
+    ((move, _),) = world.moves()
+    release(world.dump, move.pod.meta.name, move.destination.node, "gpu2")
+    old = find(world.dump, "Pod", move.pod.meta.name)
+    world.show(old)
+    assert world.engine.take_back.take_freed() == 0
+    ending = {"deletionTimestamp": format_time(world.now + 60), "deletionGracePeriodSeconds": 60}
+    world.show({**old, "metadata": old["metadata"] | ending})
+    assert world.moves() == []
+    assert world.engine.take_back.take_freed() == 1
+    assert world.scale_up("online-c-0") == ["gpu2"]
+    assert world.engine.take_back.moves_pods_for(("default", "late"))
 
 
 def test_device_that_is_being_emptied_takes_no_further_pod():
