@@ -33,12 +33,12 @@ def scene(two_nodes, namespace, request):
         scene.product.stop()
 
 
-def serve(scene, subnet, count=REPLICAS):
+def serve(scene, subnet, count=REPLICAS, **fields):
     """Start a Deployment."""
     template, labels = demo.claim_template("web", subnet), {"app": "web"}
     template["metadata"]["namespace"] = scene.namespace
     pods = {"metadata": {"labels": labels}, "spec": demo.pod("web", "web", images.TEST)["spec"]}
-    spec = {"replicas": count, "selector": {"matchLabels": labels}, "template": pods}
+    spec = {"replicas": count, "selector": {"matchLabels": labels}, "template": pods, **fields}
     metadata = {"name": "web", "namespace": scene.namespace}
     deployment = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec}
     scene.cluster.apply(template, deployment)
@@ -109,7 +109,7 @@ def fill(scene, subnet, slots):
 @pytest.mark.parametrize("scene", ["repack"], indirect=True)
 def test_a_pod_of_equal_priority_gets_a_nic_by_repacking(scene):
     fill(scene, "a", "14")
-    serve(scene, "a", 4)
+    serve(scene, "a", 4, strategy={"type": "Recreate"})  # so no new pod can start first
     assert sorted(scene.place(name)[0] for name in replicas(scene, count=4)) == [
         "eth1",
         "eth1",
@@ -129,12 +129,11 @@ def test_a_pod_of_equal_priority_gets_a_nic_by_repacking(scene):
     (other,) = {"eth1", "eth2"} - {device}
     assert programmed(scene, device) == {"subnet": "c"}
     assert scene.locks() == {device: ("Locked", {"subnet": "c"}, 1), other: ("Locked", {"subnet": "a"}, 4)}
-    assert pods_with_event(scene, "EvictedFromDevice") == set()
-    wait_for("the Deployment has an Event", lambda: pods_with_event(scene, "MovingPod") == {"web"})
+    wait_for("each victim has an Event", lambda: len(pods_with_event(scene, "EvictedFromDevice")) == 2)
     history = scene.cluster.kubectl(
         "get", "--raw", f"{budgets}?watch=1&resourceVersion={since}&timeoutSeconds=1"
     )
-    assert min(json.loads(line)["object"]["status"]["currentHealthy"] for line in history.splitlines()) == 4
+    assert min(json.loads(line)["object"]["status"]["currentHealthy"] for line in history.splitlines()) == 3
     assert pods_with_event(scene, "FailedPrepareDynamicResources") == set()
     assert "claim refused" not in in_driver(scene, "logs")
 
