@@ -124,8 +124,8 @@ class Departures:
         if before is None and self._is_over(workload, now, apart_from=either):
             del self._records[workload]
         elif before is None and not either.node_name:
-            running = {one.controller for one in self._pods_of(workload) if not one.meta.deleting}
-            self._forget_rolled(workload, running - {either.controller}, apart_from=either)
+            in_use = {one.controller for one in self._pods_of(workload) if not one.meta.deleting}
+            self._forget_rolled(workload, in_use - {either.controller}, apart_from=either)
         elif pod is None:
             if now < record.until or not either.node_name or either.meta.deleting:
                 record.until = now + _time_to_replace(workload)

@@ -69,7 +69,9 @@ class TakeBack(Feature):
         self._planning: Steps[None] | None = None
         self._is_awaiting = False
         """Whether the plan that is being made waits for reads or CEL evaluations."""
-        self._offset = self._freed = 0
+        self._offset = 0
+        self._freed = 0
+        """The number of emptied devices that `take_freed` has not returned yet."""
         self._now = -inf
         """The time of the present step of planning."""
 
@@ -104,7 +106,7 @@ class TakeBack(Feature):
             self._count_freed(before)
 
     def _count_freed(self, moved: Pod) -> None:
-        """Count the devices of which a moved pod, which now ends, was the last running pod."""
+        """Count the devices on which no pod runs any more, now that this moved pod is deleted."""
         emptyings = (one for one in self._emptyings if any(pod.key == moved.key for pod in one.leaving))
         for device in {device for one in emptyings for device in one.devices}:
             if all(pod.meta.deleting or pod.finished for pod in self._state.pods_on(device)):
@@ -259,7 +261,7 @@ class TakeBack(Feature):
         return plan
 
     def _is_going_on(self, emptying: Emptying) -> bool:
-        """Check whether a move of an emptying is open, or its moved pods have only to end."""
+        """Check whether a move off these devices is open, or all pods on them are terminating."""
         state = self._state
         if not state.workload_objects.open_moves.released.keys().isdisjoint(emptying.workloads):
             return True
