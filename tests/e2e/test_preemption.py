@@ -107,9 +107,10 @@ def fill(scene, subnet, slots):
 
 
 @pytest.mark.parametrize("scene", ["repack"], indirect=True)
-def test_a_pod_of_equal_priority_gets_a_nic_by_repacking(scene):
+@pytest.mark.parametrize(("strategy", "evicted"), [("Recreate", 2), ("RollingUpdate", 0)])
+def test_a_pod_of_equal_priority_gets_a_nic_by_repacking(scene, strategy, evicted):
     fill(scene, "a", "14")
-    serve(scene, "a", 4, strategy={"type": "Recreate"})  # so no new pod can start first
+    serve(scene, "a", 4, strategy={"type": strategy})
     assert sorted(scene.place(name)[0] for name in replicas(scene, count=4)) == [
         "eth1",
         "eth1",
@@ -129,11 +130,12 @@ def test_a_pod_of_equal_priority_gets_a_nic_by_repacking(scene):
     (other,) = {"eth1", "eth2"} - {device}
     assert programmed(scene, device) == {"subnet": "c"}
     assert scene.locks() == {device: ("Locked", {"subnet": "c"}, 1), other: ("Locked", {"subnet": "a"}, 4)}
-    wait_for("each victim has an Event", lambda: len(pods_with_event(scene, "EvictedFromDevice")) == 2)
+    wait_for("each victim has an Event", lambda: len(pods_with_event(scene, "EvictedFromDevice")) == evicted)
     history = scene.cluster.kubectl(
         "get", "--raw", f"{budgets}?watch=1&resourceVersion={since}&timeoutSeconds=1"
     )
-    assert min(json.loads(line)["object"]["status"]["currentHealthy"] for line in history.splitlines()) == 3
+    healthy = [json.loads(line)["object"]["status"]["currentHealthy"] for line in history.splitlines()]
+    assert min(healthy) == (3 if evicted else 4)
     assert pods_with_event(scene, "FailedPrepareDynamicResources") == set()
     assert "claim refused" not in in_driver(scene, "logs")
 

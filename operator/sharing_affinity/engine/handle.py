@@ -77,6 +77,7 @@ class Handle:
 
         # Claims and devices
         self.users_of, self.live_pods, self.tied_to = state.users_of, state.live_pods, state.tied_to
+        self.pods_of_claim: Mapping[tuple[str, str], Collection[PodKey]] = state.pods_of_claim
         self.ledger, self.pods_on, self.devices_of = state.ledger, state.pods_on, state.devices_of
         self.allocations, self.idle, self.withdrawals = state.allocations, state.idle, state.withdrawals
         self.extended_claims, self.mixed_values = partial(for_resources, state), partial(mixed_values, state)

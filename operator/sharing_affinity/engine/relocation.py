@@ -109,7 +109,7 @@ def evictable_pods(state: ClusterState, device: DeviceId) -> list[Pod]:
     pods = {}
     for hold in state.ledger.occupancy(device).holds:
         claim = state.claims.get((hold.namespace, hold.claim))
-        if claim is None or claim.key not in state.pods_of_claim:
+        if claim is None or not (claim.owner_pod or claim.key in state.pods_of_claim):
             return []
         if not claim.owner_pod and not all(may_own(state, pod, claim) for pod in state.users_of(claim.key)):
             return []

@@ -27,6 +27,7 @@ from sharing_affinity.engine.features.moves.movers import Movers
 from sharing_affinity.engine.features.moves.side_by_side import Move
 from sharing_affinity.engine.features.moves.unfinished import UnfinishedMoves
 from sharing_affinity.engine.features.take_back.emptying import Emptying
+from sharing_affinity.engine.features.take_back.leaving import has_left_overs
 from sharing_affinity.engine.features.take_back.lent_devices import LentDevices
 from sharing_affinity.engine.features.take_back.limits import Limits
 from sharing_affinity.engine.features.take_back.planner import Group, Planner, TakeBackPlan
@@ -261,13 +262,14 @@ class TakeBack(Feature):
         return plan
 
     def _is_going_on(self, emptying: Emptying) -> bool:
-        """Check whether a move off these devices is open, or all pods on them are terminating."""
+        """Check whether a move off these devices is open, or all pods on them are terminating or gone."""
         state = self._state
         if not state.workload_objects.open_moves.released.keys().isdisjoint(emptying.workloads):
             return True
         remaining = [pod for device in emptying.devices for pod in state.pods_on(device)]
         are_ending = all(pod.meta.deleting and not state.is_stuck(pod, self._now) for pod in remaining)
-        return bool(remaining) and are_ending
+        is_held = bool(remaining) or any(has_left_overs(state, device) for device in emptying.devices)
+        return is_held and are_ending
 
     def _apply(self, plan: TakeBackPlan, survey: Survey, groups: Sequence[Group]) -> None:
         state, before = self._state, list(self._emptyings)

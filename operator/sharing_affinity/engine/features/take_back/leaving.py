@@ -12,6 +12,7 @@ from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.take_back.emptying import Emptying
 from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.state.assumptions import ClaimKey
 from sharing_affinity.engine.state.what_if import WhatIf
 
 
@@ -33,10 +34,23 @@ def take_away_leaving(
         leaving |= {pod.key: state.pods[pod.key] for pod in emptying.leaving if pod.key in state.pods}
     for pod in leaving.values():
         world.leave(*state.mover_of(pod))
-    for claim in [state.claims[key] for key in state.idle]:
-        if claim.owner_pod and not state.live_pods(claim):
-            world.hold(claim.meta.uid, ())
+    without_pods = state.claims.keys() - state.pods_of_claim.keys()
+    for key in sorted(without_pods.union(state.idle)):
+        if _is_left_over(state, key):
+            world.hold(state.claims[key].meta.uid, ())
     return released
+
+
+def has_left_overs(state: Handle, device: DeviceId) -> bool:
+    """Check whether a claim on a device has outlived its pod."""
+    holds = state.ledger.occupancy(device).holds
+    return any(_is_left_over(state, (hold.namespace, hold.claim)) for hold in holds)
+
+
+def _is_left_over(state: Handle, key: ClaimKey) -> bool:
+    """Check whether the pod that owns a claim has ended. Kubernetes deallocates such a claim in a moment."""
+    claim = state.claims.get(key)
+    return claim is not None and bool(claim.owner_pod) and not state.live_pods(claim)
 
 
 def _ends_soon(state: Handle, pod: Pod, now: float) -> bool:

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.engine.evaluations import Steps
+from sharing_affinity.engine.features.take_back.leaving import has_left_overs
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.relocation import loose_among
 from sharing_affinity.engine.reports.capacity import DeviceUse, by_lock
@@ -58,7 +59,7 @@ def survey_steps(state: Handle, can_start_first: Callable[[Pod], bool]) -> Steps
             yield
     survey = Survey()
     for lock, devices in by_lock(uses).items():
-        for device, is_emptiable in _with_room_elsewhere(devices):
+        for device, is_emptiable in _with_room_elsewhere(state, devices):
             yield
             pods = [pod for pod in state.evictable_pods(device.id) if not pod.meta.deleting]
             cost = cost_of(pods, can_start_first) if pods else None
@@ -71,16 +72,23 @@ def survey_steps(state: Handle, can_start_first: Callable[[Pod], bool]) -> Steps
     return survey
 
 
-def _with_room_elsewhere(devices: list[DeviceUse]) -> Iterator[tuple[DeviceUse, bool]]:
+def _with_room_elsewhere(state: Handle, devices: list[DeviceUse]) -> Iterator[tuple[DeviceUse, bool]]:
     """Yield the devices of one lock that are worth trying, each with whether all its pods may fit elsewhere.
 
     A device that keeps some pods helps only a pod with the same lock, and only if it has some room already.
+    The sums count pods that are leaving anyway, so a device with such pods is tried whatever they say.
     """
     emptiable = {device.id for lock in loose_among(devices) for device in lock.emptiable}
     with_room = {device.id for device in devices if _has_room(device)}
     for device in devices:
-        if device.id in emptiable or (device.id in with_room and len(with_room) > 1):
+        if with_room and device.id not in emptiable and _has_leaving_pods(state, device.id):
+            yield device, True
+        elif device.id in emptiable or (device.id in with_room and len(with_room) > 1):
             yield device, device.id in emptiable
+
+
+def _has_leaving_pods(state: Handle, device: DeviceId) -> bool:
+    return has_left_overs(state, device) or any(pod.meta.deleting for pod in state.pods_on(device))
 
 
 def _has_room(device: DeviceUse) -> bool:

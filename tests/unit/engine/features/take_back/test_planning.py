@@ -78,6 +78,31 @@ def test_device_stays_closed_and_counts_as_freed_while_its_moved_pod_ends():
     assert world.engine.take_back.moves_pods_for(("default", "late"))
 
 
+def test_device_stays_closed_until_the_claim_of_its_moved_pod_is_deallocated():
+    world = Spread("A", "BBBB", "CCC")
+    world.add("late")
+    ((move, _),) = world.moves()
+    world.gone("Pod", move.pod.meta.name, "default")
+    assert world.moves() == []
+    assert world.scale_up("online-c-0") == ["gpu2"]
+    assert world.engine.take_back.moves_pods_for(("default", "late"))
+
+
+@pytest.mark.parametrize("others", ["J", "JJJ"], ids=["much-room", "one-free-share"])
+@pytest.mark.parametrize("is_gone", [False, True], ids=["terminating", "only-its-claim-is-left"])
+def test_next_pod_moves_while_the_moved_pod_of_its_device_ends(is_gone, others):
+    world = Spread("AB", others, kinds={"J": "Job"})
+    release(world.dump, "online-a-0", "n0", "gpu1")
+    old = find(world.dump, "Pod", "online-a-0")
+    world.show(old)
+    ending = {"deletionTimestamp": format_time(world.now + 60), "deletionGracePeriodSeconds": 60}
+    world.show({**old, "metadata": old["metadata"] | ending})
+    if is_gone:
+        world.gone("Pod", "online-a-0", "default")
+    world.add("late")
+    assert [move.pod.meta.name for move, _ in world.moves()] == ["online-b-0"]
+
+
 def test_device_that_is_being_emptied_takes_no_further_pod():
     world = Spread("A", "BBB")
     world.add("late")
