@@ -66,7 +66,7 @@ def _kubernetes(version: str) -> Component:
 
 
 KUBERNETES = {
-    "1.37": _kubernetes("1.37.2"),
+    "1.37": _kubernetes("1.37.3"),
     "1.36": _kubernetes("1.36.3"),
     "1.38": _kubernetes("1.38.0-rc.0"),
 }
