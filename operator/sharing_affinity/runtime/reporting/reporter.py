@@ -46,7 +46,7 @@ from sharing_affinity.runtime.reporting.views import Restorer
 from sharing_affinity.runtime.reporting.waits import WaitingCount, Waits
 
 VIEWS: Final = 0.5
-"""Seconds from the last update of pool and slice status, and from the last placement, to the next update."""
+"""Seconds before an update of pool and slice status: since the last one, and the last placement or bind."""
 BUSY_VIEWS: Final = 60.0
 """Seconds between two updates of pool and slice status while pods are being placed or allocations written.
 
@@ -148,6 +148,8 @@ class Reporting:
         self._waits, self._count = Waits(), WaitingCount(clock)
         self._looked_at = self._counted_at = 0.0
         self._fed_at = self._placed_at = float("-inf")
+        self._unbound: set[PodKey] = set()
+        """The placed pods that kube-scheduler has not bound yet."""
         self._leads = False
         self._unreported: deque[tuple[float, Notice]] = deque(maxlen=1000)
 
@@ -170,6 +172,7 @@ class Reporting:
                 if kind is PODS:
                     self._conditions.observed((meta["namespace"], meta["name"]), change.raw)
                     self._waits.observed((meta["namespace"], meta["name"]), change.raw)
+                    self._note_bind((meta["namespace"], meta["name"]), change.raw)
                 else:
                     status = change.raw.get("status") or {}
                     self._stored[meta["name"]] = (meta["uid"], meta.get("generation", 0), status)
@@ -178,10 +181,17 @@ class Reporting:
             elif kind is PODS:
                 self._conditions.gone((change.namespace, change.name))
                 self._waits.gone((change.namespace, change.name))
+                self._unbound.discard((change.namespace, change.name))
             else:
                 self._stored.pop(change.name, None)
                 self._views.forget_slice(change.uid)
                 self._note_failing(change.name, {})
+
+    def _note_bind(self, pod: PodKey, raw: Mapping[str, Any]) -> None:
+        """Postpone status updates after the bind of a placed pod. In a burst, binds lag seconds behind."""
+        if pod in self._unbound and (raw.get("spec") or {}).get("nodeName"):
+            self._unbound.remove(pod)
+            self._placed_at = self._clock()
 
     def _note_cordon(self, change: Upsert | Removal) -> None:
         """Queue a node's pools for an update of their metrics, if it was cordoned or uncordoned."""
@@ -218,6 +228,7 @@ class Reporting:
         assert isinstance(placed, Placed)
         self._recorder.withdraw(placed.pod_uid)
         self._waits.placed(placed.pod)
+        self._unbound.add(placed.pod)
         self._placed_at = self._clock()
         self._metrics.decisions.labels("placed").inc()
         self._metrics.count_excluded(placed.excluded)

@@ -15,7 +15,7 @@ from structlog.testing import capture_logs
 
 from sharing_affinity.engine import Applied, Changes, Decided, Engine, Options
 from sharing_affinity.engine.reports.lock_table import affinity_pools, lock_table
-from sharing_affinity.kube.kinds import FEEDS, METADATA
+from sharing_affinity.kube.kinds import FEEDS, METADATA, PODS
 from sharing_affinity.kube.reflector import Removal, Upsert
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.reporter import Shown
@@ -136,3 +136,19 @@ async def test_pool_status_is_updated_when_placements_pause_and_at_least_every_m
             reporting.show(wanted.look_up(world.engine, float("inf")))
             shown_at += [now] * bool(wanted.pools)
     assert shown_at == [60, 70.5]
+
+
+def test_pool_status_waits_for_the_bind_of_a_placed_pod_but_not_for_its_later_changes() -> None:
+    world, reporting, shown_at = nics(), controller().reporting, []
+    world.add("p", "A")
+    reporting._clock = lambda: 1.0
+    reporting.placed(Decided(("default", "p"), world.decide("p"), {}))
+    for now in (step / 4 for step in range(5, 9)):
+        reporting._clock = lambda now=now: now
+        reporting.observed(PODS, [Upsert(o.pod("p", nodeName="node-a"))])
+        if not shown_at:
+            reporting.changed(Changes(pools=frozenset(affinity_pools(world.engine.state))))
+        if wanted := reporting.due(busy=False):
+            reporting.show(wanted.look_up(world.engine, float("inf")))
+            shown_at += [now] * bool(wanted.pools)
+    assert shown_at == [1.75]
