@@ -15,7 +15,7 @@ from sharing_affinity.checks.snapshot import ALL_LABELS, KUEUE, LIVE, LOCKS, WOR
 
 
 class Check(NamedTuple):
-    """``needs`` are the kinds besides slices, SharingAffinityDrivers and claims, which each snapshot has."""
+    """``needs`` are the kinds besides slices, SharingAffinityDrivers and claims."""
 
     code: str
     find: Callable[[Snapshot], Iterable[CheckResult]]

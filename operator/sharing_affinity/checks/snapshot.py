@@ -194,6 +194,8 @@ class Snapshot:
     @cached_property
     def samples(self) -> list[Samples]:
         """The inputs of the keys of each SharingAffinityDriver whose keys count."""
+        if "ResourceClaim" in self.lacks:
+            return []
         return [self.samples_of(one) for one in self.declared if not self.is_overridden(one.meta.name)]
 
 

@@ -92,17 +92,18 @@ def add_engine(parser: argparse.ArgumentParser) -> None:
 
 
 def load_files(args: argparse.Namespace, options: Any, *, places: bool = True) -> Any:
-    """The simulation of the files that the flags name. ``places``: the command places their pods."""
-    from sharing_affinity.checks.snapshot import LOCKS
+    """Load the files that the flags name, for a report. ``places``: the command places their pods."""
     from sharing_affinity.simulator import findings
     from sharing_affinity.simulator.files.documents import warn
 
-    simulation = _load(args, options, places=places)
-    warn(map(str, findings.of_simulation(simulation, [LOCKS])[1]))
+    simulation = _load(args, options, places=places, trusts_dumps=True)
+    warn(map(str, findings.for_report(simulation)))
     return simulation
 
 
-def _load(args: argparse.Namespace, options: Any, *, places: bool = True) -> Simulation:
+def _load(
+    args: argparse.Namespace, options: Any, *, places: bool = True, trusts_dumps: bool = False
+) -> Simulation:
     from sharing_affinity.simulator import missing_objects, offline
     from sharing_affinity.simulator.files.documents import warn
 
@@ -111,7 +112,7 @@ def _load(args: argparse.Namespace, options: Any, *, places: bool = True) -> Sim
         "namespace": args.namespace or "",
         "version": args.kubernetes_version,
     }
-    simulation = offline.load(args.filename, options, **given)
+    simulation = offline.load(args.filename, options, trusts_dumps=trusts_dumps, **given)
     warn(missing_objects.warnings(simulation) if places else ())
     warn(missing_objects.claims_of_running_pods(simulation))
     return simulation

@@ -10,14 +10,16 @@ from sharing_affinity.api import names
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.checks.catalog import mistakes
 from sharing_affinity.checks.findings import WRONG, CheckResult, title
-from sharing_affinity.checks.snapshot import LIVE, Snapshot, load, ref_of
+from sharing_affinity.checks.snapshot import LIVE, LOCKS, WORKLOADS, Snapshot, load, ref_of
 from sharing_affinity.engine import Options
 from sharing_affinity.simulator.api_server.applying import without_nulls
+from sharing_affinity.simulator.api_server.claim_rules import is_generated
 from sharing_affinity.simulator.files import naming
 from sharing_affinity.simulator.files.documents import NAMESPACED, Document
 from sharing_affinity.simulator.simulation import Simulation
 
 _STOP_PODS: Final = ("IneffectiveConfig", "UnknownRequest")
+_MANY: Final = ("ResourceClaim", "ResourceClaimTemplate", "Pod", *WORKLOADS)
 
 
 def of_documents(documents: Iterable[Document]) -> list[CheckResult]:
@@ -42,6 +44,17 @@ def of_simulation(simulation: Simulation, lacks: Collection[str] = ()) -> tuple[
         if is_fatal and one.subject in simulation.manifests and title(one.subject) not in simulation.failed:
             simulation.failed.append(title(one.subject))
     return snapshot, found
+
+
+def for_report(simulation: Simulation) -> list[CheckResult]:
+    """Run the checks for a command that only reports, such as `locks`.
+
+    In a dump of a running cluster without any manifest, the many claims, pods and workloads are left out.
+    `lint` and `simulate` check them.
+    """
+    documents = simulation.documents
+    is_dump = all(one.is_dumped for one in documents) and any(is_generated(one.raw) for one in documents)
+    return of_simulation(simulation, [LOCKS, *_MANY] if is_dump else [LOCKS])[1]
 
 
 def identified(documents: Iterable[Document], namespace: str) -> Iterator[Document]:

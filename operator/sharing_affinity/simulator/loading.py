@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from sharing_affinity.api import (
@@ -21,7 +22,7 @@ from sharing_affinity.api import (
     parse_class,
     parse_pod,
 )
-from sharing_affinity.api.apps.controllers import Ref, parse_controller
+from sharing_affinity.api.apps.controllers import Controller, Ref, parse_controller
 from sharing_affinity.api.parsing.raw_objects import is_custom_workload
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.checks.snapshot import WORKLOADS
@@ -55,6 +56,9 @@ _SCHEMAS = {names.NODE_GROUP_KIND: ("",), names.DRIVER_KIND: ("spec.lockLimits",
 """By kind, the fields whose invalid values only the schema finds."""
 _NOT_FOR_THE_ENGINE: Final = (*kinds.WORKLOADS, "HorizontalPodAutoscaler", "PriorityClass", "RuntimeClass")
 
+_DEFERRED: Final = ("Deployment", "ReplicaSet")
+"""The kinds that the engine only looks up. It acts on the arrival of others."""
+
 
 def load(
     files: Iterable[str],
@@ -63,6 +67,7 @@ def load(
     recursive: bool = False,
     namespace: str = "",
     version: KubernetesVersion | None = None,
+    trusts_dumps: bool = False,
 ) -> Simulation:
     """Read files into an engine, and print the warnings. Raises :class:`InputError` with all problems.
 
@@ -70,7 +75,9 @@ def load(
     """
     documents = read(files, recursive)
     version = version or kinds.kubernetes_version(documents, options.kubernetes_version)
-    simulation = build(documents, replace(options, kubernetes_version=version), namespace)
+    simulation = build(
+        documents, replace(options, kubernetes_version=version), namespace, trusts_dumps=trusts_dumps
+    )
     simulation.documents = documents
     warn(simulation.warnings if documents else ["the input has no objects"])
     return simulation
@@ -83,6 +90,8 @@ def build(
     stored: Iterable[JSON] | None = None,
     now: float = 0.0,
     unlisted: Collection[str] = (),
+    *,
+    trusts_dumps: bool = False,
 ) -> Simulation:
     """Create an engine with the objects of an `Inventory`, and the pods and claims that controllers add.
 
@@ -90,7 +99,14 @@ def build(
     ``unlisted`` are the kinds that the caller may not list there.
     """
     documents = list(documents)
-    inventory = Inventory(documents, namespace or "default", stored, unlisted, options.kubernetes_version)
+    inventory = Inventory(
+        documents,
+        namespace or "default",
+        stored,
+        unlisted,
+        options.kubernetes_version,
+        trusts_dumps=trusts_dumps,
+    )
     if inventory.refused:
         try:  # what cannot even be read is bad input
             _Loader(Inventory(inventory.refused), options).load(now, apply=False)
@@ -108,6 +124,14 @@ def build(
 def extract_all(engine: Engine) -> None:
     while engine.extract(1000):
         pass
+
+
+def _without_min_ready(view: Controller) -> Controller:
+    return replace(view, min_ready=0) if view.min_ready else view
+
+
+def _parsed_later(raw: JSON) -> Controller:
+    return _without_min_ready(parse_controller(raw))
 
 
 class _Loader:
@@ -183,6 +207,9 @@ class _Loader:
             raw = found[key := identity_of(plan.workload.raw)]
             found[key] = {**raw, "spec": {**raw["spec"], "replicas": plan.wanted}}
         for key, raw in found.items():
+            if inventory.trusts_dumps and key[0] in _DEFERRED and key not in inventory.changed:
+                self._engine.state.workload_objects.views.defer(Ref(*key), partial(_parsed_later, raw))
+                continue
             try:
                 view = parse_controller(raw)
             except BadObject as error:
@@ -196,7 +223,7 @@ class _Loader:
             if key in inventory.changed and not inventory.changed[key]:
                 # A manifest has no UID, so the pods of a dump belong to it by name.
                 view = replace(view, meta=replace(view.meta, uid=""))
-            self._engine.take(key[0], replace(view, min_ready=0) if view.min_ready else view, EPOCH)
+            self._engine.take(key[0], _without_min_ready(view), EPOCH)
 
     def _shift_ends(self, now: float) -> None:
         """Make pods and claims as overdue in the simulation as they are at ``now``."""
@@ -224,21 +251,22 @@ class _Loader:
     def _take(self, document: Document) -> None:
         """Check an object, and hand it to the engine or keep it for later. Raises `BadObject`."""
         raw, simulation = document.raw, self._simulation
-        kind, key = raw["kind"], identity_of(raw)[1:]
+        identity = identity_of(raw)
+        kind, key = identity[0], identity[1:]
         unknown: Iterable[str] = ()
         if kind == "Pod":
             if document.origin:
                 spec = Reader.document_of(raw, kind).obj("spec")
                 raw = {**raw, "spec": self._defaults.spec(document, spec)}
-                if identity_of(raw) in self._inventory.new_pods:
+                if identity in self._inventory.new_pods:
                     if self._is_refused(document, spec):
                         return
                     raw["spec"] = self._defaults.admitted(raw["metadata"], raw["spec"])
-                elif identity_of(raw) in self._inventory.changed:
+                elif identity in self._inventory.changed:
                     raw["spec"] = self._defaults.conversion.repeated(raw["spec"])
             self._pods.append(pod := parse_pod(raw))
             if raw.get("spec") == document.raw.get("spec"):
-                self._as_written[identity_of(raw)] = pod
+                self._as_written[identity] = pod
             unknown = pod.unsupported
             if not document.origin:
                 simulation.of_cluster.add(pod.key)
@@ -268,11 +296,10 @@ class _Loader:
             self._note_fields(document, unknown)
 
     def _note_fields(self, document: Document, unsupported: Iterable[str]) -> None:
-        notes = self._inventory.notes
-        for path, text in crd_schema.unknown_fields(document.raw):
-            notes.add(document, path, text, fails=self._is_new(document))
-        for path, text in typos.find(document.raw):
-            notes.add(document, path, text, fails=self._is_new(document))
+        notes, is_new = self._inventory.notes, self._is_new(document)
+        misspelt = typos.find(document.raw) if is_new or not self._inventory.trusts_dumps else ()
+        for path, text in (*crd_schema.unknown_fields(document.raw), *misspelt):
+            notes.add(document, path, text, fails=is_new)
         for path in unsupported:
             if not notes.has(document, path, other_than=_UNKNOWN_FIELD):
                 notes.add(document, path, _UNKNOWN_FIELD)

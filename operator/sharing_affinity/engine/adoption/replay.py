@@ -99,7 +99,7 @@ def replay(
 def known_objects(templates: Iterable[Claim], controllers: Answers | None) -> WorkloadObjects:
     known = WorkloadObjects({})
     known.note(controllers or Answers({}, {}), 0.0)
-    known.views |= {Ref(TEMPLATE, *one.key): one for one in templates}
+    known.views.update({Ref(TEMPLATE, *one.key): one for one in templates})
     return known
 
 

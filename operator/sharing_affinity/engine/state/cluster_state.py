@@ -73,6 +73,7 @@ from sharing_affinity.engine.types import Applied, Changes, Event, Gone, Notice,
 from sharing_affinity.engine.workloads import objects
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.reader import Workloads
+from sharing_affinity.engine.workloads.views import View
 from sharing_affinity.nodes.callbacks import weakly
 from sharing_affinity.nodes.population import Population
 
@@ -595,7 +596,7 @@ def _as_user(pod: Pod | None) -> object:
 
 
 def _workload_route(known: objects.WorkloadObjects, kind: str, follow: Callable[[float], Changes]) -> Route:
-    def apply(view: objects.View, now: float) -> Changes:
+    def apply(view: View, now: float) -> Changes:
         known.views[ref := Ref(kind, *view.meta.key)] = view
         known.owners.found([ref], known.views.get)
         known.job_owners.found([view], now)

@@ -17,7 +17,7 @@ from itertools import islice
 from math import inf
 from typing import Any, Final, NamedTuple
 
-from sharing_affinity.api import BadObject, Claim, Pod
+from sharing_affinity.api import BadObject, Pod
 from sharing_affinity.api.apps.controllers import (
     REVISION_HASH,
     VERSIONS,
@@ -35,6 +35,7 @@ from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.job_owners import JobOwners
 from sharing_affinity.engine.workloads.open_moves import OpenMoves
 from sharing_affinity.engine.workloads.owners import Owners
+from sharing_affinity.engine.workloads.views import LazyViews, View
 
 KINDS: Final = (*VERSIONS, TEMPLATE)
 BY_UID: Final = "*"
@@ -44,7 +45,6 @@ _SERVICES: Final = ("ReplicaSet/", "StatefulSet/", "DaemonSet/", "ReplicationCon
 _NO_WORKLOADS: Final = ("Node/", "Pod/", "Deployment/")
 """A Deployment controls only released pods, which it does not replace."""
 
-View = Controller | Claim
 Revision = tuple[str, str | None]
 
 
@@ -76,7 +76,7 @@ class WorkloadObjects:
         self._revisions: dict[Ref, Counter[Revision]] = {}
         self.rolling: dict[str, set[Ref]] = {}
         """The workloads with pods of more than one revision, by namespace."""
-        self.views: dict[Ref, View] = {}
+        self.views = LazyViews()
         self.owners = Owners(pods, self.views)
         self.open_moves = OpenMoves()
         self.job_owners = JobOwners(self.views, partial(WorkloadObjects._job, weakref.proxy(self)))

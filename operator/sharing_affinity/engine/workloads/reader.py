@@ -30,7 +30,8 @@ from sharing_affinity.api.sharing.extended_resources import converting, opts_out
 from sharing_affinity.api.stored.marks import without_guard
 from sharing_affinity.engine.workloads import successors
 from sharing_affinity.engine.workloads.held_labels import HeldLabel, held_labels
-from sharing_affinity.engine.workloads.objects import BY_UID, View, WorkloadObjects
+from sharing_affinity.engine.workloads.objects import BY_UID, WorkloadObjects
+from sharing_affinity.engine.workloads.views import View
 
 _GROUP_LABEL: Final = "leaderworkerset.sigs.k8s.io/name"
 

@@ -47,7 +47,7 @@ def too_long(objects: Sequence[JSON]) -> set[tuple[str, str]]:
     """Find the claims and templates, by kind and name, whose selectors are above the operator's limit, alone
     or with the others of a pod. Compiling these could take minutes."""
     texts: dict[tuple[str, str], set[str]] = {}
-    for raw in (raw for raw in objects if raw["kind"] in SPECS):
+    for raw in (raw for raw in objects if raw["kind"] in SPECS and not is_generated(raw)):
         for way in ("exactly", "firstAvailable"):
             path = f"{SPECS[raw['kind']]}.devices.requests.{way}.selectors.cel.expression"
             texts.setdefault(identity(raw), set()).update(values_at(raw, path, str))
@@ -59,6 +59,12 @@ def too_long(objects: Sequence[JSON]) -> set[tuple[str, str]]:
         return set()
     groups = chain(([one] for one in texts), map(_used_by, objects))
     return {one for claims in groups if is_above(claims) for one in claims}
+
+
+def is_generated(raw: JSON) -> bool:
+    """Check whether a controller has made an object of a dump. People do not edit these."""
+    metadata = raw.get("metadata")
+    return isinstance(metadata, dict) and bool(metadata.get("uid") and metadata.get("ownerReferences"))
 
 
 def identity(raw: JSON) -> tuple[str, str]:

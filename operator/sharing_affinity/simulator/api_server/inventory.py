@@ -33,6 +33,7 @@ class Inventory:
     ``unlisted`` are the kinds that ``stored`` lacks, because the caller may not list them.
     With the ``version`` of the API server, each manifest that it would refuse gets a warning. Such a manifest
     is left out if it has a misplaced field or a wrong reference, because the result would mislead.
+    With ``trusts_dumps``, an object with a UID counts as accepted, like one that is ``stored``.
     """
 
     def __init__(
@@ -42,6 +43,8 @@ class Inventory:
         stored: Iterable[JSON] | None = None,
         unlisted: Collection[str] = (),
         version: KubernetesVersion | None = None,
+        *,
+        trusts_dumps: bool = False,
     ) -> None:
         self.objects: dict[Identity, Document] = {}
         self.changed: dict[Identity, JSON | None] = {}
@@ -59,7 +62,7 @@ class Inventory:
         self.notes = Notes()
         self.is_cluster = stored is not None
         self.unlisted = unlisted
-        self._namespace, self._version = namespace, version
+        self._namespace, self._version, self.trusts_dumps = namespace, version, trusts_dumps
         documents, stored = list(documents), list(stored or ())
         self._too_long = claim_rules.too_long([*(document.raw for document in documents), *stored])
         # Only a status has last settings, and applying a file does not change a status.
@@ -162,7 +165,7 @@ class Inventory:
 
     def _is_refused(self, document: Document, applied: JSON | None) -> bool:
         """Note what the API server says about an object. Returns whether it is left out."""
-        if self._version is None:
+        if self._version is None or (self.trusts_dumps and document.is_dumped):
             return False
         verdict = validation.judge(document, self._version, applied, self._too_long)
         for problem in verdict.doubts:

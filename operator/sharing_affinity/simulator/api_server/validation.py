@@ -57,8 +57,7 @@ def judge(
     """
     raw = document.raw
     dumped = document.is_dumped
-    # People edit no pod or claim that a controller has made, and a dump has many of them.
-    if not is_checked(raw) or (dumped and raw["metadata"].get("ownerReferences")):
+    if claim_rules.is_generated(raw) or not is_checked(raw):
         return Verdict()
     raw, applied = without_nulls(raw), without_nulls(applied)
     found = list(fields.problems(raw))

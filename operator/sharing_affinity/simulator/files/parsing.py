@@ -24,7 +24,8 @@ _AFTER_PUNCTUATION: Final = re.compile(r"[^\s,:]")
 _JSON_OBJECT: Final = re.compile(r'(\[\s*)?\{\s*["/}]')
 """The start of a JSON object, or of a list of them. A slash begins a comment, for which JSON has the better
 message."""
-_LONG_NUMBER: Final = re.compile(r"[0-9][0-9]{18}")
+_DIGITS_TO_ZEROS: Final = bytes.maketrans(b"123456789", b"000000000")
+_LONG_NUMBER: Final = b"0" * 19
 _SURROGATE: Final = re.compile(r"\\u[dD][89a-fA-F]")
 
 
@@ -55,8 +56,10 @@ def _json_line(text: str, offset: int) -> tuple[Any, int] | None:
     """
     if offset and text[offset - 1] != "\n":
         return None
-    line = text[offset : (end := text.find("\n", offset))]
-    if end < 0 or line.count("{") + line.count("[") > limits.DEPTH or _LONG_NUMBER.search(line):
+    line = text[offset : (end := text.find("\n", offset))].encode(errors="surrogatepass")
+    if end < 0 or line.count(b"{") + line.count(b"[") > limits.DEPTH:
+        return None
+    if _LONG_NUMBER in line.translate(_DIGITS_TO_ZEROS):  # a regular expression takes four times as long
         return None
     try:
         return _decode_line(line), end

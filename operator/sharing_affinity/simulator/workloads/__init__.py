@@ -44,6 +44,8 @@ def plans(
             is_dumped = identity not in inventory.changed and identity not in scalers
             if is_dumped and surroundings.is_managed(document.raw):
                 continue  # people edit no ReplicaSet of a Deployment, and a dump has many of them
+            if is_dumped and surroundings.is_complete(document.raw):
+                continue
             workload = Workload(document, surroundings, scalers.get(identity, ()))
             if workload.is_idle:
                 for autoscaler in workload.autoscalers:

@@ -119,6 +119,19 @@ class Surroundings:
         owner, namespace = controller_of(raw), raw["metadata"]["namespace"]
         return owner is not None and (owner.kind, namespace, owner.name) in self.inventory.objects
 
+    def is_complete(self, raw: JSON) -> bool:
+        """Whether a workload is a Deployment whose replicas are all bound, and of one revision."""
+        if raw["kind"] != "Deployment":
+            return False
+        owned = self.owned.get(identity_of(raw), ())
+        in_use = [one for one in owned if one["kind"] == "Pod" or identity_of(one) in self.owned]
+        if len(in_use) != 1 or in_use[0]["kind"] != "ReplicaSet":
+            return False
+        pods = list(self.pods(self.owned[identity_of(in_use[0])]))
+        wanted = {(one.get("spec") or {}).get("replicas", 1) == len(pods) for one in (raw, in_use[0])}
+        are_bound = all(pod.node_name and not pod.finished and not pod.meta.deleting for pod in pods)
+        return are_bound and all(wanted)
+
     def pods(self, objects: Iterable[JSON]) -> Iterator[Pod]:
         """Yield the views of the valid ones among these pods of the inventory."""
         for raw in objects:
