@@ -68,22 +68,45 @@ FLAG_SETS = {
         }
     ),
 }
-#: Commands and groups of flags that the manifests set up. Their flags have only their default here.
-SELDOM_SET = frozenset({"sharing-affinity webhook", "leader election", "API server", "node groups"})
-#: Fields and commands that another page explains: how many sentences stand here, and that page.
+#: Commands that the manifests set up, or that authors of extractors use. Their flags have only their default.
+SELDOM_RUN = frozenset(
+    f"sharing-affinity {name}" for name in ("eval", "extractors apply", "lint", "verify", "webhook")
+)
+#: The same for groups of flags, each with its name on the page.
+SELDOM_SET = {
+    "leader election": "leader election",
+    "API server": "API server",
+    "decisions": "timer",
+    "preemption of locks": "timer",
+    "node groups": "node group",
+}
+#: Kinds, fields, Helm values and commands that another page explains: how many sentences stand here, and that
+#: page.
 EXPLAINED = {
+    "SharingAffinityDriver": (1, "tasks/drivers.md"),
+    "SharingAffinityNodeGroup": (1, "tasks/autoscaling.md"),
+    "SharingAffinitySlice": (1, "reference/driver-contract.md#what-to-publish"),
+    "operator.extractorErrors": (1, "tasks/configure.md#when-an-extractor-fails"),
+    "operator.lockPreemption": (1, "tasks/preemption.md#choose-a-mode"),
     "spec.acceptedValues": (1, "tasks/lock-limits.md#accept-only-some-values"),
     "spec.allocationPolicy": (2, "tasks/idle-gpus.md"),
     "spec.configPrecedence": (1, "tasks/cel.md#defaults-and-several-configurations"),
+    "spec.consolidate": (1, "tasks/autoscaling.md#remove-little-used-nodes"),
     "spec.keepsSetting": (1, "tasks/warm-devices.md"),
     "spec.lockLimits": (1, "tasks/lock-limits.md"),
     "spec.shareWithin": (1, "tasks/similar-pods.md#keep-namespaces-apart"),
+    "spec.sharingAffinity[].default": (1, "tasks/cel.md#defaults-and-several-configurations"),
     "spec.sharingAffinity[].expression": (2, "tasks/cel.md#try-an-expression"),
     "spec.sharingAffinity[].field": (1, "tasks/cel.md#fields"),
     "spec.sharingAffinity[].podLabel": (1, "tasks/similar-pods.md#pod-labels"),
     "spec.sharingAffinity[].preferred": (1, "tasks/cel.md#preferred-keys"),
     "sharing-affinity cleanup": (3, "tasks/uninstall.md"),
+    "sharing-affinity cordon": (1, "tasks/drain.md#keep-new-pods-away"),
+    "sharing-affinity doctor": (1, "troubleshooting.md#check-the-installation"),
+    "sharing-affinity drain": (1, "tasks/drain.md"),
     "sharing-affinity explain": (2, "troubleshooting.md#a-pod-stays-pending"),
+    "sharing-affinity locks": (1, "tasks/your-cluster.md#look-at-the-cluster"),
+    "sharing-affinity rebalance": (1, "tasks/rebalance.md"),
     "sharing-affinity verify": (2, "tasks/drivers.md#test-it-with-pods"),
 }
 #: Parts of help texts that the top of the page says once for all commands.
@@ -151,7 +174,8 @@ def custom_resources() -> Iterator[str]:
         spec = yaml.safe_load(path.read_text())["spec"]
         schema, kind = spec["versions"][0]["schema"]["openAPIV3Schema"], spec["names"]["kind"]
         names = ", ".join(f"`{name}`" for name in spec["names"]["shortNames"])
-        yield from ("", f"## {kind}", "", _line(schema["description"]), "", f"Short name: {names}.", "")
+        summary = _summary(kind, _line(schema["description"]))
+        yield from ("", f"## {kind}", "", summary, "", f"Short name: {names}.", "")
         rows, named = [], []
         for field, form, description in _fields(schema, ""):
             if field.startswith("status.") and field not in DESCRIBED_STATUS:
@@ -267,13 +291,15 @@ def _command(
         operands = []
     tables = {"option": [*operands, *options._group_actions]}
     for group in groups:
-        title = str(group.title) if group.title in SELDOM_SET else "option"
+        title = SELDOM_SET.get(str(group.title), "option")
         tables.setdefault(title, []).extend(group._group_actions)
     for title, actions in tables.items():
         own = {a: row for a in actions for row in _options([a], name) if row not in shared}
-        if own and SELDOM_SET.intersection((name, title)):
-            listed = ", ".join(_long_flags(a, _default(meaning)) for a, (_, meaning) in own.items())
-            subject = "these flags" if title == "option" else f"the {title.removesuffix('s')} flags"
+        if own and (name in SELDOM_RUN or title != "option"):
+            listed = ", ".join(
+                _short_flags(a) + _long_flags(a, _default(meaning)) for a, (_, meaning) in own.items()
+            )
+            subject = "these flags" if title == "option" else f"the {title} flags"
             yield from ("", f"`--help` explains {subject}. Defaults are in brackets: {listed}.")
         elif own:
             yield from ("", *_table((title, "meaning"), own.values()))
@@ -284,6 +310,10 @@ def _command(
         yield from ("", f"[Shared flags](#{name.partition(' ')[0]}): {listed}.")
     for word, below in _commands_of(parser).items():
         yield from _command(below, f"{name} {word}", level + 1, shared)
+
+
+def _short_flags(action: argparse.Action) -> str:
+    return "".join(f"`{option}` or " for option in action.option_strings if not option.startswith("--"))
 
 
 def _long_flags(action: argparse.Action, default: str = "") -> str:
@@ -334,7 +364,8 @@ def helm_values(text: str) -> Iterator[str]:
         elif found:
             parents[len(found[1]) // 2 :] = [found[2]]
             if found[3]:
-                rows.append((f"`{'.'.join(parents)}`", f"`{found[3]}`", " ".join(comment)))
+                value = ".".join(parents)
+                rows.append((f"`{value}`", f"`{found[3]}`", _summary(value, " ".join(comment))))
                 comment = []
         else:
             comment = []
