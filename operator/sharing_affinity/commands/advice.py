@@ -1,4 +1,4 @@
-"""Says what would make room for waiting pods: the operator's own moves, drains of devices, or new nodes.
+"""Says what would make room for waiting pods: the operator's moves, an uncordon, drains, or new nodes.
 
 ``capacity`` and ``explain node`` share this advice. `docs/schemas/capacity.schema.json` has the fields.
 """
@@ -10,7 +10,8 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from sharing_affinity.api import Pod
-from sharing_affinity.engine import Engine, PodKey
+from sharing_affinity.api.findings import Finding
+from sharing_affinity.engine import Engine, PodKey, Unplaced
 from sharing_affinity.engine.features.drains import Drain
 from sharing_affinity.engine.features.node_groups.group_nodes import own_pools
 from sharing_affinity.engine.features.node_groups.scale_up import NewNode
@@ -53,6 +54,22 @@ def shortages(engine: Engine) -> list[Shortage]:
             is_served = state.awaits_moves(group.pod) or any(map(state.reservations.awaits_victims, pods))
             found.append(Shortage(group.driver, pods, is_served))
     return found
+
+
+def uncordons(engine: Engine, driver: str) -> list[JSON]:
+    """List the cordons that keep pods of a driver waiting, each with the most important of these pods."""
+    state, cordons = engine.handle, dict[PodKey, Finding]()
+    drivers = {one.pod: one.driver for one in waiting_pods(engine.state)}
+    for answer, keys, _ in state.pending.refused():
+        if isinstance(answer, Unplaced) and answer.diagnosis.cordon and drivers.get(min(keys)) == driver:
+            cordons |= dict.fromkeys(keys, answer.diagnosis.cordon)
+    first_pods: dict[Finding, PodKey] = {}
+    for pod in by_importance(state.pods[key] for key in cordons):
+        first_pods.setdefault(cordons[pod.key], pod.key)
+    return [
+        {"example": pod_fields(key), "reason": str(cordon), "advice": cordon.advice}
+        for cordon, key in first_pods.items()
+    ]
 
 
 def by_importance(pods: Iterable[Pod]) -> list[Pod]:

@@ -71,6 +71,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
                 "waiting": _waiting(simulation, (group for group in listed if group.driver == name)),
                 **_not_shareable(group for group in waiting if group.driver == name),
                 **_served_by_operator(one for one in shortages if one.driver == name),
+                **_cordons(simulation, name),
                 "scaleUp": {
                     "nodes": plan.nodes[name],
                     "pods": served[name],
@@ -102,6 +103,11 @@ def devices_only(simulation: Simulation, devices: Sequence[DeviceUse], namespace
 def _served_by_operator(shortages: Iterable[advice.Shortage]) -> JSON:
     pods = advice.by_importance(pod for one in shortages if one.is_served for pod in one.pods)
     return {"servedByOperator": [pod_fields(pod.key) for pod in pods]} if pods else {}
+
+
+def _cordons(simulation: Simulation, driver: str) -> JSON:
+    found = advice.uncordons(simulation.engine, driver)
+    return {"cordons": found} if found else {}
 
 
 def _kinds(simulation: Simulation, plan: ScaleUp, driver: str) -> JSON:

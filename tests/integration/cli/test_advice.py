@@ -136,6 +136,18 @@ def test_one_suggested_drain_starts_the_waiting_pods_and_spares_the_job(farm):
     assert [pod["metadata"]["uid"] for pod in farm.pods("train")] == [job["metadata"]["uid"]]
 
 
+def test_suggested_uncordon_starts_the_waiting_pod(farm):
+    farm.fill(("web", "a", 1), ("api", "a", 2))
+    farm.kubectl("cordon", spare := farm.add_node("spare"))
+    farm.start("late", "b", 1)
+    (cordon,) = eventually("the advice", lambda: farm.capacity().get("cordons"))
+
+    farm.kubectl(*cordon["advice"].split("`")[1].split()[1:])
+    farm.until_running("late", 1)
+    assert farm.nodes_of("late") == [spare]
+    assert not farm.stage.evicted
+
+
 def test_waiting_pod_starts_without_a_drain_if_the_operator_makes_room(farm):
     farm.fill(("web", "a", 1), ("api", "a", 2))
     farm.spread()

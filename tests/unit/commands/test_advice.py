@@ -58,6 +58,22 @@ def test_only_as_many_drains_are_suggested_as_the_waiting_pods_need(cli, pods, s
     assert [len(names) for names in found.values()] == served
 
 
+def test_forgotten_cordon_is_named_before_drains_and_new_nodes(cli):
+    objects = dump("A", "B", "", per_node=2, keys=[TIER])
+    find(objects, "Node", "n1")["spec"] = {"unschedulable": True}
+    objects += [*waiter("plain"), *waiter("urgent", "other", priority=10)]
+    (cordon,) = report(cli, *objects)["cordons"]
+    assert cordon["example"]["name"] == "urgent"
+    text = cli.run("capacity", "-f", cli.file(*objects))[1]
+    assert text.index("kubectl uncordon n1") < text.index("more node(s)") < text.index("Drains would serve")
+
+
+def test_cordon_is_not_named_if_its_node_would_serve_no_waiting_pod(cli):
+    objects = dump("A", "B", "CCCC", per_node=2, keys=[TIER])
+    find(objects, "Node", "n1")["spec"] = {"unschedulable": True}
+    assert "cordons" not in report(cli, *objects, *waiter("w"))
+
+
 def test_device_without_jobs_is_drained_although_it_has_more_pods(cli):
     objects = dump("J", "J", "AA", keys=[TIER], kinds={"J": "Job"})
     assert drains(cli, *objects, *waiter("w")) == {"n0/gpu2": ["w"]}

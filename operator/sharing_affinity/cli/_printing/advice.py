@@ -23,6 +23,12 @@ def show_served(pods: Sequence[JSON], wide: bool) -> None:
         print(terminal.wrap(text), end="\n\n")
 
 
+def show_cordons(cordons: Sequence[JSON]) -> None:
+    for one in cordons:
+        text = f"For {names([one['example']], wide=True)}: {one['reason']}. First {one['advice']}."
+        print(terminal.wrap(text), end="\n\n")
+
+
 def show_node_kinds(kinds: Sequence[JSON]) -> None:
     for kind in kinds:
         models = f" ({', '.join(kind['models'])})" if kind["models"] else ""
