@@ -63,6 +63,8 @@ class Snapshot:
     ) -> None:
         self.engine, self.lacks, self.now = engine, frozenset(lacks), now
         self.inventory = inventory(engine.state)
+        if "ResourceClaim" in self.lacks:
+            self.inventory = replace(self.inventory, claims=(), pods=())
         classes, self.pools = classes_and_pools(engine.state)
         self.classes = {one.meta.name: one for one in classes}
         views: dict[str, Any] = dict(self.inventory.setting)
@@ -194,8 +196,6 @@ class Snapshot:
     @cached_property
     def samples(self) -> list[Samples]:
         """The inputs of the keys of each SharingAffinityDriver whose keys count."""
-        if "ResourceClaim" in self.lacks:
-            return []
         return [self.samples_of(one) for one in self.declared if not self.is_overridden(one.meta.name)]
 
 

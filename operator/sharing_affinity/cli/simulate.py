@@ -98,7 +98,17 @@ def load_files(args: argparse.Namespace, options: Any, *, places: bool = True) -
 
     simulation = _load(args, options, places=places, trusts_dumps=True)
     warn(map(str, findings.for_report(simulation)))
+    _leave_to_the_system(simulation)
     return simulation
+
+
+def _leave_to_the_system(objects: object) -> None:
+    """Keep objects until the process ends. Freeing a large dump object by object takes half a second.
+
+    Only the garbage collector frees a cycle, and it is paused while a command reads files.
+    """
+    cycle = [objects]
+    cycle.append(cycle)
 
 
 def _load(

@@ -154,8 +154,7 @@ class Gone:
 Event = Applied | Gone
 
 
-@dataclass(frozen=True, slots=True)
-class Changes:
+class Changes(NamedTuple):
     """What an event has changed in the engine's state.
 
     ``hints`` requeue the refused pods that it may help. ``pools`` have another lock state. ``slices`` are

@@ -33,9 +33,10 @@ def of_documents(documents: Iterable[Document]) -> list[CheckResult]:
 
 def of_simulation(simulation: Simulation, lacks: Collection[str] = ()) -> tuple[Snapshot, list[CheckResult]]:
     """Check the drivers that the files have to do with. Notes the manifests that would not work."""
-    written = {ref_of(one.raw): one for one in simulation.objects if one.origin}
-    of_cluster = ["CronJob"] if len(written) < len(simulation.objects) else []
-    objects = (one.raw for one in simulation.objects)
+    documents = [one for one in simulation.objects if one.raw["kind"] not in lacks]
+    written = {ref_of(one.raw): one for one in documents if one.origin}
+    of_cluster = ["CronJob"] if len(written) < len(documents) else []
+    objects = (one.raw for one in documents)
     snapshot = Snapshot(simulation.engine, objects, [LIVE, *of_cluster, *lacks], simulation.now)
     snapshot.controllers = simulation.controllers
     found = _checked(snapshot, written)

@@ -543,12 +543,12 @@ class ClusterState:
             stub = parse_held_claim(event.raw)
             if stub is None or self.versions.is_late(kind, stub.meta):
                 return Changes(problems=(problem,))
-            return replace(self._store_claim(stub.key, stub, now), problems=(problem,))
+            return self._store_claim(stub.key, stub, now)._replace(problems=(problem,))
         known = self.versions.known(kind, problem.namespace, problem.name)
         if not known:
             return Changes(problems=(problem,))
         changes = self._remove(kind, problem.namespace, problem.name, now)
-        return replace(changes, problems=(problem,))
+        return changes._replace(problems=(problem,))
 
     def _gone(self, event: Gone, now: float) -> Changes:
         if not self.versions.delete(event):

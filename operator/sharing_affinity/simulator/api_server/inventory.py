@@ -3,7 +3,7 @@ UID."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import Final
@@ -109,15 +109,15 @@ class Inventory:
     def _in_namespace(self, document: Document) -> Document:
         raw = document.raw
         metadata = raw.get("metadata")
-        if not isinstance(metadata, Mapping) or metadata.get("name") in (None, ""):
+        if not isinstance(metadata, dict) or metadata.get("name") in (None, ""):
             raise InputError([f"{document.locate('metadata')}: {raw['kind']}: metadata.name is missing"])
         root = Reader.document_of(raw, raw["kind"])
         given = root.obj("metadata")
         # Objects look at these fields of each other before their own check.
         given.text("name"), given.text("uid"), root.obj("spec")
-        filled = {
-            key: value for key, value in metadata.items() if key not in ("resourceVersion", "namespace")
-        }
+        filled = dict(metadata)
+        for field in ("resourceVersion", "namespace"):
+            filled.pop(field, None)
         if raw["kind"] in NAMESPACED:
             filled["namespace"] = given.text("namespace") or self._namespace
         return Document({**raw, "metadata": filled}, document.origin, document.path)
