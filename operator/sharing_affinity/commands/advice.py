@@ -57,19 +57,16 @@ def shortages(engine: Engine) -> list[Shortage]:
 
 
 def uncordons(engine: Engine, driver: str) -> list[JSON]:
-    """List the cordons that keep pods of a driver waiting, each with the most important of these pods."""
+    """List the cordons that keep pods of a driver waiting, each with its pods, the most important first."""
     state, cordons = engine.handle, dict[PodKey, Finding]()
     drivers = {one.pod: one.driver for one in waiting_pods(engine.state)}
     for answer, keys, _ in state.pending.refused():
         if isinstance(answer, Unplaced) and answer.diagnosis.cordon and drivers.get(min(keys)) == driver:
             cordons |= dict.fromkeys(keys, answer.diagnosis.cordon)
-    first_pods: dict[Finding, PodKey] = {}
+    waiting: dict[Finding, list[JSON]] = {}
     for pod in by_importance(state.pods[key] for key in cordons):
-        first_pods.setdefault(cordons[pod.key], pod.key)
-    return [
-        {"example": pod_fields(key), "reason": str(cordon), "advice": cordon.advice}
-        for cordon, key in first_pods.items()
-    ]
+        waiting.setdefault(cordons[pod.key], []).append(pod_fields(pod.key))
+    return [{"for": pods, "reason": str(cordon), "advice": cordon.advice} for cordon, pods in waiting.items()]
 
 
 def by_importance(pods: Iterable[Pod]) -> list[Pod]:

@@ -63,7 +63,7 @@ def test_forgotten_cordon_is_named_before_drains_and_new_nodes(cli):
     find(objects, "Node", "n1")["spec"] = {"unschedulable": True}
     objects += [*waiter("plain"), *waiter("urgent", "other", priority=10)]
     (cordon,) = report(cli, *objects)["cordons"]
-    assert cordon["example"]["name"] == "urgent"
+    assert [pod["name"] for pod in cordon["for"]] == ["urgent", "plain"]
     text = cli.run("capacity", "-f", cli.file(*objects))[1]
     assert text.index("kubectl uncordon n1") < text.index("more node(s)") < text.index("Drains would serve")
 

@@ -23,9 +23,9 @@ def show_served(pods: Sequence[JSON], wide: bool) -> None:
         print(terminal.wrap(text), end="\n\n")
 
 
-def show_cordons(cordons: Sequence[JSON]) -> None:
+def show_cordons(cordons: Sequence[JSON], wide: bool) -> None:
     for one in cordons:
-        text = f"For {names([one['example']], wide=True)}: {one['reason']}. First {one['advice']}."
+        text = f"For {names(one['for'], wide)}: {one['reason']}. First {one['advice']}."
         print(terminal.wrap(text), end="\n\n")
 
 
