@@ -160,6 +160,11 @@ def controller_of(pod: Pod) -> Ref | None:
     return Ref(kind, pod.meta.namespace, name) if kind else None
 
 
+def is_released(pod: Pod) -> bool:
+    """Check whether a pod was taken from its ReplicaSet for a move. That stays true while it terminates."""
+    return pod.controller.startswith("Deployment/")
+
+
 def top_of(pod: Pod) -> Ref | None:
     """Name the topmost controller that is known. It can be above the StatefulSet of `workload_of`."""
     kind, _, name = pod.top.partition("/")

@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import Pod
-from sharing_affinity.api.apps.controllers import Ref, workload_of
+from sharing_affinity.api.apps.controllers import Ref, is_released, workload_of
 from sharing_affinity.api.extractors import LabelExtractor
 from sharing_affinity.api.keys import NAMESPACE_KEY
 from sharing_affinity.engine import durations
@@ -89,7 +89,7 @@ class Departures:
         Such pods are among the current ``holders``, or have just left too.
         """
         workload = workload_of(pod)
-        if workload is None or pod.owner.startswith("Deployment/"):  # a moved pod is replaced already
+        if workload is None or is_released(pod):  # a moved pod is replaced already
             return
         self._expire(now)
         others = list(holders)

@@ -8,6 +8,7 @@ from math import inf
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
+from sharing_affinity.api.apps.controllers import is_released
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.take_back.emptying import Emptying
@@ -56,5 +57,4 @@ def _is_left_over(state: Handle, key: ClaimKey) -> bool:
 def _ends_soon(state: Handle, pod: Pod, now: float) -> bool:
     if not (pod.claims and pod.meta.deleting) or state.is_stuck(pod, now):
         return False
-    was_moved = pod.owner.startswith("Deployment/")
-    return was_moved or (parse_time(pod.meta.deletion_time) or inf) <= now + state.options.reopen_after
+    return is_released(pod) or (parse_time(pod.meta.deletion_time) or inf) <= now + state.options.reopen_after

@@ -3,7 +3,7 @@
 A key from a pod label, or `shareWithin`, can be required while pods with different values share a device. If
 that device took no pod, each of their workloads would lose a replica at its next restart. So a pod may get it
 
-1. if a pod of its workload with equal values is on it; or
+1. if a pod of its workload with equal values is on it, and is not being moved away; or
 2. if such a pod has left it and has no replacement yet, and no value has come to the device since.
 
 Either way, no values meet that have not shared the device before. Keys from configs are compared as always,
@@ -17,7 +17,7 @@ from dataclasses import replace
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Pod
-from sharing_affinity.api.apps.controllers import workload_of
+from sharing_affinity.api.apps.controllers import is_released, workload_of
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.departures import Departure, values_of
@@ -46,7 +46,8 @@ def devices_to_return_to(state: ClusterState, view: View) -> dict[DeviceId, str]
     found = {}
     for device in state.ledger.with_several_values():
         for other in state.pods_on(device):
-            if other.node_name and workload_of(other) == workload and _are_alike(state, device, pod, other):
+            is_sibling = other.node_name and workload_of(other) == workload and not is_released(other)
+            if is_sibling and _are_alike(state, device, pod, other):
                 found[device] = other.node_name
     for departure in state.departures.of(workload):
         if _are_alike(state, departure.device, pod, departure.pod) and _was_mixed_alike(state, departure):
