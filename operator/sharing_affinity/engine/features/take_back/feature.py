@@ -152,6 +152,8 @@ class TakeBack(Feature):
         may_evict = self._state.options.lock_preemption == LockPreemption.EVICT
         if outlook is not _Outlook.NO_MOVES or may_evict or refusal.outlook or not refusal.needs_clean_device:
             return None
+        if refusal.diagnosis.cordon is not None:
+            return None  # an uncordon is the better remedy
         drivers = {device.driver for node in refusal.diagnosis.nodes for device in node.devices}
         return Cause.PODS_CANNOT_MOVE() if drivers & self._pinned else None
 

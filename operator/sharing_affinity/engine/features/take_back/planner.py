@@ -84,6 +84,8 @@ class _Option(NamedTuple):
     node: Node
     devices: tuple[DeviceId, ...]
     pods: list[Pod]
+    leaves_pods: bool
+    """Whether other pods stay on the devices."""
 
 
 class Planner:
@@ -99,6 +101,7 @@ class Planner:
         self._open = sum(len(one.leaving) for one in emptyings)
         self._closed = {device for one in emptyings for device in one.devices}
         """The devices that are being emptied."""
+        self._emptiable = {source.id for source in survey.sources if source.is_emptiable}
         self._filled: set[DeviceId] = set()
         """The devices that planned moves go to."""
         self._moving: set[Ref | None] = {workload for one in emptyings for workload in one.workloads}
@@ -192,11 +195,18 @@ class Planner:
 
     def _move_for(self, like: Hashable, pod: Pod) -> _Option | None:
         """Simulate the cheapest moves that make room for a pending pod, and return them, or None."""
-        for option in self._options(like, pod):
+        options = self._options(like, pod)
+        while (option := next(options, None)) is not None:
+            known = len(self._without_place)
             if self._move_all(option, pod):
                 return option
-            self._plan.pinned.update(device[0] for device in option.devices)
+            self._note_pinned(option.devices)
+            if option.leaves_pods and len(self._without_place) > known:
+                options = self._options(like, pod)  # another pod of these devices may have a place
         return None
+
+    def _note_pinned(self, devices: Iterable[DeviceId]) -> None:
+        self._plan.pinned.update(device[0] for device in devices if device in self._emptiable)
 
     def _options(self, like: Hashable, pod: Pod) -> Iterator[_Option]:
         """Yield the sets of pods without which a pending pod would fit, the cheapest first."""
@@ -259,7 +269,9 @@ class Planner:
         workloads, postponed = self._movers.workloads, None
         for node, sources in sets:
             devices = tuple(source.id for source in sources)
-            pods = self._pods_on(devices)
+            pods = holders = self._pods_on(devices)
+            if may_stay:
+                pods = [pod for pod in holders if self._alike(pod) not in self._without_place]
             if self._trials >= _TRIALS or len(workloads.awaited) >= _READS:
                 return
             if postponed is not None and len(pods) > postponed:
@@ -270,15 +282,17 @@ class Planner:
                 continue
             if not pods:
                 continue
-            if not self._may_move(pods, waiting):
-                self._plan.pinned.update(device[0] for device in devices)
+            if not self._may_move(pods):
+                self._note_pinned(devices)
                 continue
             objection = self._movers.objection(pods)
             # Once a read is needed, the plan is made again anyway. So it only collects further reads.
             if workloads.awaited or (objection in _PASSING and like in self._plan.unsteady):
                 continue
-            if objection and objection not in _PASSING:
-                self._plan.pinned.update(device[0] for device in devices)
+            # Only now the Deployments are known, which say whether a move has downtime.
+            has_downtime = objection is not Stay.OPEN_MOVE and not self._allows_downtime(pods, waiting)
+            if has_downtime or (objection and objection not in _PASSING):
+                self._note_pinned(devices)
                 continue
             self._trials += 1
             if not self._fits_without(waiting, node, pods):
@@ -294,7 +308,8 @@ class Planner:
                 held = {device for pod in pods for device in self._state.devices_of(pod)}
                 devices = tuple(device for device in devices if device in held)
             if any(map(self._can_start_first, pods)):
-                yield _Option(cost_of(pods, self._can_start_first), node, devices, pods)
+                cost = cost_of(pods, self._can_start_first)
+                yield _Option(cost, node, devices, pods, leaves_pods=len(pods) < len(holders))
 
     def _pods_on(self, devices: Iterable[DeviceId]) -> list[Pod]:
         """List the pods that would have to leave these devices, or nothing if a device cannot be emptied."""
@@ -304,15 +319,19 @@ class Planner:
     def _can_start_first(self, pod: Pod) -> bool:
         return not overlap.downtime(self._state, pod)
 
-    def _may_move(self, pods: Collection[Pod], waiting: Pod) -> bool:
+    def _may_move(self, pods: Collection[Pod]) -> bool:
         state = self._state
         for pod in pods:
             if self._limits.is_left_alone(pod, self._now) or self._alike(pod) in self._without_place:
                 return False
             if is_doomed(state, pod) or Allowance(state).obstacle([pod]):
                 return False
+        return True
+
+    def _allows_downtime(self, pods: Collection[Pod], waiting: Pod) -> bool:
+        """Check whether those pods that cannot start first may be evicted for the pending pod."""
         down = [pod for pod in pods if not self._can_start_first(pod)]
-        return all(state.options.repack and pod.priority <= waiting.priority for pod in down)
+        return all(self._state.options.repack and pod.priority <= waiting.priority for pod in down)
 
     def _fits_without(self, waiting: Pod, node: Node, pods: Iterable[Pod]) -> bool:
         with self._state.what_if() as world:

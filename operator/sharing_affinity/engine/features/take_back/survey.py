@@ -75,7 +75,7 @@ def survey_steps(state: Handle, can_start_first: Callable[[Pod], bool]) -> Steps
 def _with_room_elsewhere(state: Handle, devices: list[DeviceUse]) -> Iterator[tuple[DeviceUse, bool]]:
     """Yield the devices of one lock that are worth trying, each with whether all its pods may fit elsewhere.
 
-    A device that keeps some pods helps only a pod with the same lock, and only if it has some room already.
+    A device that keeps some pods helps only a pod with the same lock, such as one that needs its model.
     The sums count pods that are leaving anyway, so a device with such pods is tried whatever they say.
     """
     emptiable = {device.id for lock in loose_among(devices) for device in lock.emptiable}
@@ -83,7 +83,7 @@ def _with_room_elsewhere(state: Handle, devices: list[DeviceUse]) -> Iterator[tu
     for device in devices:
         if with_room and device.id not in emptiable and _has_leaving_pods(state, device.id):
             yield device, True
-        elif device.id in emptiable or (device.id in with_room and len(with_room) > 1):
+        elif device.id in emptiable or any(other != device.id for other in with_room):
             yield device, device.id in emptiable
 
 

@@ -13,13 +13,14 @@ from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import Placed, durations
 from sharing_affinity.engine.features.take_back.limits import IN_VAIN
 from sharing_affinity.engine.types import LockPreemption
+from sharing_affinity.engine.workloads.objects import Answers
 
 
 class Spread(World):
     """A cluster in use. Its moves are planned, but nobody carries them out."""
 
-    def __init__(self, *gpus, kinds=None, **options):
-        self.dump = dump(*gpus, policy="Spread", keys=[TIER], kinds=kinds)
+    def __init__(self, *gpus, kinds=None, pods=None, per_node=8, **options):
+        self.dump = dump(*gpus, policy="Spread", keys=[TIER], kinds=kinds, pods=pods, per_node=per_node)
         super().__init__(*self.dump, scoring=True, **options)
 
     def add(self, name, tier="late", namespace="default", **spec):
@@ -101,6 +102,58 @@ def test_next_pod_moves_while_the_moved_pod_of_its_device_ends(is_gone, others):
         world.gone("Pod", "online-a-0", "default")
     world.add("late")
     assert [move.pod.meta.name for move, _ in world.moves()] == ["online-b-0"]
+
+
+def test_pods_move_although_their_deployment_is_not_cached():
+    world = Spread("A", "BBB")
+    objects = world.engine.state.workload_objects
+    stored = {Ref(raw["kind"], "default", raw["metadata"]["name"]): raw for raw in world.dump}
+    world.engine.take_back.lent_devices()
+    objects.on_demand = True
+    objects.views.clear()
+    world.add("late")
+    moves = []
+    for _ in range(3):
+        world.turns()
+        world.engine.take_back.spare_time(world.now, lambda: True)
+        objects.note(Answers({ref: stored[ref] for ref in objects.wanted}, {}), world.now)
+        moves += world.engine.take_back.take_moves()
+    assert [move.pod.meta.name for move, _ in moves] == ["online-a-0"]
+
+
+@pytest.mark.parametrize("gpu", ["AAAB", "BCCC"])
+def test_pod_that_can_use_any_node_leaves_a_full_device_to_a_pod_of_its_tier_that_cannot(gpu):
+    tied = {"nodeSelector": {"kubernetes.io/hostname": "n0"}}
+    world = Spread(gpu, "DDD", per_node=1, pods={"A": tied, "C": tied})
+    world.add("late", "online", **tied)
+    assert [(move.pod.meta.name, move.destination.node) for move, _ in world.moves()] == [
+        ("online-b-0", "n1")
+    ]
+
+
+def test_moved_pod_with_a_long_grace_period_causes_no_further_move():
+    world = Spread("A", "B", "CCC")
+    release(world.dump, "online-a-0", "n0", "gpu2")
+    old = find(world.dump, "Pod", "online-a-0")
+    world.show(old)
+    ending = {"deletionTimestamp": format_time(world.now + 3600), "deletionGracePeriodSeconds": 3600}
+    world.show({**old, "metadata": old["metadata"] | ending})
+    world.add("late")
+    assert world.moves() == []
+
+
+@pytest.mark.parametrize("is_gone", [False, True], ids=["terminating", "gone"])
+def test_scale_up_does_not_mix_the_device_that_a_moved_pod_has_left(is_gone):
+    world = Spread("Ajj", "AAAA", kinds={"j": "Job"})
+    release(world.dump, "online-a-0", "n0", "gpu1")
+    old = find(world.dump, "Pod", "online-a-0")
+    world.show(old)
+    ending = {"deletionTimestamp": format_time(world.now + 60), "deletionGracePeriodSeconds": 60}
+    world.show({**old, "metadata": old["metadata"] | ending})
+    if is_gone:
+        world.gone("Pod", "online-a-0", "default")
+        world.gone("ResourceClaim", "online-a-0", "default")
+    assert world.scale_up("online-a-1") == []
 
 
 def test_device_that_is_being_emptied_takes_no_further_pod():
