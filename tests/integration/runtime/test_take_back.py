@@ -100,6 +100,15 @@ def test_later_tier_gets_gpus_while_the_first_keeps_all_replicas(plane, shop):
         assert not released(shop)
 
 
+def test_operator_that_has_read_no_deployment_yet_moves_pods_with_its_first_plan(plane, shop):
+    with running(plane[1], *FLAGS):
+        spread_out(shop)
+    with running(plane[1], *FLAGS) as operator, never_fewer(shop, 3):
+        ask_for_a_gpu(shop)
+        eventually("the later tier", lambda: available(shop, "reports") == 1, process=operator)
+        assert "cannot be moved" not in operator.log
+
+
 def test_new_leader_finishes_the_open_move_and_moves_no_further_pod(plane, shop):
     with running(plane[1], *FLAGS):
         spread_out(shop)
