@@ -5,6 +5,7 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from harness.builders.running import TIER
 from harness.control_plane.admission import changing_pods
 from harness.control_plane.history import History
 from harness.control_plane.operator import command, eventually, running
@@ -47,6 +48,23 @@ def test_rebalance_starts_the_new_pod_first_and_edits_no_workload(shop):
     assert shop.kubectl(*generations) == before
     assert shop.events("deployment", "reports") == [("Normal", "MovingPod")]
     assert not shop.rebalance()["moves"]
+
+
+def test_scale_up_just_after_rebalance_does_not_mix_the_device_again(shop):
+    shop.serve("Deployment", "chat", 3, annotations={"sharingaffinity.dev/do-not-move": "true"})
+    shop.serve("Deployment", "reports", 1)
+    shop.stage.declare(TIER)
+    shop.kubectl("wait", "--for=condition=Ready", f"sad/{shop.stage.driver}", "--timeout=1m")
+    assert shop.rebalance()["mixedDevices"] == {"before": 1, "after": 0}
+    shop.kubectl("scale", "deployment/reports", "--replicas=9")
+
+    def waiting():
+        names = (pod["metadata"]["name"] for pod in shop.pods().values() if "nodeName" not in pod["spec"])
+        return [name for name in names if shop.stage.condition_of(name)]
+
+    eventually("two full GPUs", lambda: sum(map(is_available, shop.pods().values())) >= 8)
+    eventually("the refusal of the ninth pod", waiting)
+    assert shop.rebalance("--dry-run")["mixedDevices"]["before"] == 0
 
 
 def test_move_is_undone_when_the_new_pod_never_becomes_ready(shop):

@@ -19,6 +19,7 @@ from e2e.errors import ApiError
 pytestmark = pytest.mark.integration
 FLAGS = ("--fence-settle=0", "--cool-down=1")
 MOVING = "sharingaffinity.dev/moving"
+HOSTNAME = "kubernetes.io/hostname"
 MERGE = "application/merge-patch+json"
 
 
@@ -107,6 +108,23 @@ def test_operator_that_has_read_no_deployment_yet_moves_pods_with_its_first_plan
         ask_for_a_gpu(shop)
         eventually("the later tier", lambda: available(shop, "reports") == 1, process=operator)
         assert "cannot be moved" not in operator.log
+
+
+def test_pod_that_needs_one_node_gets_the_share_of_a_pod_of_its_tier_that_can_leave(plane, shop):
+    def start(name, node):
+        made = apps.workload("Deployment", name, "gpu", {"nodeSelector": {HOSTNAME: node}}, replicas=1)
+        made["spec"]["template"]["metadata"]["labels"][LABEL] = "chat"
+        shop.apply(made)
+        eventually(name, lambda: available(shop, name) == 1)
+
+    with running(plane[1], *FLAGS) as operator:
+        spread_out(shop, 12)
+        (full,) = {pod["spec"]["nodeName"] for pod in shop.pods("chat").values()}
+        shop.stage.publish(other := shop.stage.node("m"), ["gpu0"], slots=4, extractors=None, fenced=False)
+        start("beside", other)
+        with never_fewer(shop, 12):
+            start("tied", full)
+        assert operator.metric("moved_pods_total") == 1
 
 
 def test_new_leader_finishes_the_open_move_and_moves_no_further_pod(plane, shop):
