@@ -29,12 +29,15 @@ def test_some_histories():
         seeds = seeds_in(chosen)
         judged(seeds, at_once=min(len(seeds), 30), verbose=True)
     else:
-        # Seeds 145 and 845 start a pod that only a move can serve, and no step changes the workloads of that
-        # move. Seed 1004 starts pods with a value that is never accepted, and 1014 gets a lock limit of 0.
-        seeds = [145, 845, *islice(with_all_flags(WITH_BOUNDS), 6), *islice(with_all_flags(0), 17)]
-        outcome = judged(seeds, at_once=len(seeds))
-        assert outcome.served >= 2
-        assert len(outcome.bounds) == 2
+        # Seed 1004 starts pods with a value that is never accepted, and 1014 gets a lock limit of 0.
+        seeds = [*islice(with_all_flags(WITH_BOUNDS), 6), *islice(with_all_flags(0), 17)]
+        assert len(judged(seeds, at_once=len(seeds)).bounds) == 2
+
+
+def test_histories_with_a_pod_that_only_a_move_can_serve():
+    # No step changes the workloads of these moves. They play apart, because repacking waits for the plan of
+    # moves without downtime. Beside many other tenants, that plan can take longer than the next step waits.
+    assert judged([145, 845], at_once=2).served >= 2
 
 
 def test_sick_histories():
