@@ -5,7 +5,8 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness.builders.running import TIER
+from harness.builders import apps
+from harness.builders.running import LABEL, TIER
 from harness.control_plane.admission import changing_pods
 from harness.control_plane.history import History
 from harness.control_plane.operator import command, eventually, running
@@ -65,6 +66,26 @@ def test_scale_up_just_after_rebalance_does_not_mix_the_device_again(shop):
     eventually("two full GPUs", lambda: sum(map(is_available, shop.pods().values())) >= 8)
     eventually("the refusal of the ninth pod", waiting)
     assert shop.rebalance("--dry-run")["mixedDevices"]["before"] == 0
+
+
+def test_pod_of_the_same_tier_makes_room_for_a_pod_that_needs_its_node(shop):
+    def start(name, replicas, node=None):
+        pod = {"nodeSelector": {"kubernetes.io/hostname": node}} if node else {}
+        made = apps.workload("Deployment", name, "gpu", pod, replicas=replicas)
+        made["spec"]["template"]["metadata"]["labels"][LABEL] = "reports"
+        shop.apply(made)
+        eventually(name, lambda: sum(map(is_available, shop.pods(name).values())) == replicas)
+
+    shop.serve("Deployment", "chat", 3, annotations={"sharingaffinity.dev/do-not-move": "true"})
+    (home,) = {pod["spec"]["nodeName"] for pod in shop.pods("chat").values()}
+    start("tied", 1, home)
+    start("reports", 8)
+    shop.stage.publish(other := shop.stage.node("m"), ["gpu0"], slots=4, extractors=None, fenced=False)
+    start("beside", 1, other)
+    shop.adopt()
+    answer = shop.rebalance()
+    assert [move["name"].partition("-")[0] for move in answer["moves"]] == ["reports", "tied"]
+    assert answer["mixedDevices"] == {"before": 1, "after": 0}
 
 
 def test_move_is_undone_when_the_new_pod_never_becomes_ready(shop):

@@ -70,6 +70,8 @@ def _show_densities(changes: Sequence[density.Change]) -> None:
 
 
 def _why(move: Move) -> str:
+    if move.makes_room:
+        return "room for a pod of a mixed device"
     reason = "mixed device" if move.separates else "crowded device"
     if not move.overlaps:
         reason += ", with downtime"

@@ -352,6 +352,8 @@ class Run:
 
     async def _announce(self, owner: Owner, move: Move) -> None:
         why = "has pods with other values of a key" if move.separates else "is crowded"
+        if move.makes_room:
+            why = "is needed for a pod of a mixed device"
         note = (
             f"rebalance replaces pod {move.pod.meta.name} by a pod on {names_of(move.destination.devices)}, "
             f"because {names_of(move.source)} {why}"

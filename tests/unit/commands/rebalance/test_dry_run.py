@@ -56,6 +56,29 @@ def test_majority_pods_move_when_only_they_have_room_elsewhere(cli):
     assert moves(answer) == [("online-a-0", "gpu1"), ("online-a-1", "gpu1")]
 
 
+def tied_to_a_model(*gpus, **options):
+    """A dump with two GPUs on each node. Workload `A` can use only those of the first node."""
+    tied = {"nodeSelector": {"kubernetes.io/hostname": "n0"}}
+    return dump(*gpus, per_node=2, keys=[TIER], pods={"A": tied}, **options)
+
+
+@pytest.mark.parametrize("policy", ["Pack", "Spread"])
+def test_pod_that_can_use_any_device_makes_room_for_a_pod_that_cannot(cli, policy):
+    answer = foreseen(cli, tied_to_a_model("Aj", "AAAB", "CCC", kinds={"j": "Job"}, policy=policy))
+    places = [(move["name"], move["to"][0]["pool"], move["to"][0]["device"]) for move in answer["moves"]]
+    assert places == [("online-b-0", "n1", "gpu0"), ("online-a-0", "n0", "gpu1")]
+    assert answer["mixedDevices"] == {"before": 1, "after": 0}
+
+
+@pytest.mark.parametrize(
+    ("mixed", "kinds"),
+    [("AAj", {"j": "Job"}), ("Aj", {"j": "Job", "B": "StatefulSet"})],
+    ids=["one-share-is-not-enough", "it-would-be-down"],
+)
+def test_no_pod_makes_room_in_vain_or_with_downtime(cli, mixed, kinds):
+    assert not foreseen(cli, tied_to_a_model(mixed, "AAAB", "CCC", kinds=kinds), "--allow-downtime")["moves"]
+
+
 def test_no_pod_moves_to_another_mixed_device(cli):
     answer = foreseen(cli, dump("AAb", "Cdd"))
     assert not answer["moves"]

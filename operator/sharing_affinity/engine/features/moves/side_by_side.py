@@ -21,6 +21,7 @@ class Move(NamedTuple):
     """A planned move of one pod.
 
     ``separates``: the pod leaves a mixed device. ``overlaps``: the replacement starts before the pod ends.
+    ``makes_room``: a pod of a mixed device needs its share.
     """
 
     pod: Pod
@@ -29,6 +30,7 @@ class Move(NamedTuple):
     separates: bool
     overlaps: bool
     keeps_node: bool = False
+    makes_room: bool = False
 
 
 def startable(state: Handle, moves: Iterable[Move], start: Callable[[Move, WhatIf], bool]) -> list[Move]:

@@ -2,7 +2,8 @@
 
 A place is better if none of its devices is mixed, and the old place was mixed or, with `Spread`, had more
 other pods. An idle device counts as so many claims as the ranking says, so the reserve holds as it does for
-new pods. Each move lowers the number of pods on mixed devices or else the crowding, so the moves end.
+new pods. Each move lowers the number of pods on mixed devices or else the crowding, or makes room for
+such a move. So the moves end.
 
 All methods raise `NotReady`, and leave the state as it was.
 """

@@ -74,12 +74,12 @@ class Devices:
         pods: dict[Tier, set[PodKey]] = defaultdict(set)
         loads: dict[Tier, dict[DeviceId, int]] = defaultdict(dict)
         for device, crowd in crowds.items():
-            for tier, pod in self._tiers_on(device):
+            for tier, pod in self.tiers_on(device):
                 pods[tier].add(pod.key)
                 loads[tier][device] = len(crowd)
         return {tier: Density(len(pods[tier]), len(loads[tier]), sum(loads[tier].values())) for tier in pods}
 
-    def _tiers_on(self, device: DeviceId) -> Iterator[tuple[Tier, Pod]]:
+    def tiers_on(self, device: DeviceId) -> Iterator[tuple[Tier, Pod]]:
         """Yield each active pod on a device with its tier: the driver, and the pod's key values.
 
         Keys that come from pod labels are read from the pod's current labels.

@@ -5,6 +5,7 @@
 2. If that is not possible, another group keeps the device. Either all pods of the other groups get a place,
    or none of them moves.
 3. With `Spread`, a pod leaves the most crowded device. That is never worth downtime.
+4. If a device is still mixed, pods of other devices make room for its pods (:mod:`making_room`).
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from sharing_affinity.engine.features.rebalancing.benefit import Benefit
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
 from sharing_affinity.engine.features.rebalancing.devices import Counts, Devices
 from sharing_affinity.engine.features.rebalancing.emptiest import Emptiest
+from sharing_affinity.engine.features.rebalancing.making_room import RoomMakers
 from sharing_affinity.engine.features.rebalancing.room import Room
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.features.rebalancing.stays import Stays
@@ -56,6 +58,7 @@ class Planner:
         self._room = Room(state, now, waiting, scope.idle_workloads)
         self._benefit = Benefit(state, self._devices, self._room)
         self._emptiest = Emptiest(state, self._candidates, self._devices)
+        self._room_makers = RoomMakers(state, self._candidates, self._devices)
         self._world, self._most = state.what_if(), inf
         self._moves: list[Move] = []
 
@@ -68,7 +71,9 @@ class Planner:
         self._evaluated(lambda: self._room.next_pods)
         with self._world:
             while not self._is_full():
-                if not (self._separate(only_cheapest=True) or self._separate() or self._level()):
+                if self._separate(only_cheapest=True) or self._separate() or self._level():
+                    continue
+                if not self._separate(makes_room=True):
                     break
             stays: dict[PodKey, str] = {}
             if explains and not self._is_full():
@@ -108,23 +113,25 @@ class Planner:
 
     # --- mixed devices ---
 
-    def _separate(self, *, only_cheapest: bool = False) -> bool:
+    def _separate(self, *, only_cheapest: bool = False, makes_room: bool = False) -> bool:
         """Go once through the mixed devices, and plan moves that leave each with pods of equal values.
 
-        With ``only_cheapest``, only the cheapest set of leaving pods is tried for a device. Returns whether a
-        move was planned.
+        With ``only_cheapest``, only the cheapest set of leaving pods is tried for a device. With
+        ``makes_room``, pods of other devices may move first. Returns whether a move was planned.
         """
         sizes = {}
         for device in self._devices.in_use():
             if groups := self._groups_on(device):
                 sizes[device] = sum(map(len, groups[1:])), len(groups[0])
+        if sizes and makes_room:
+            self._room_makers.refresh()
         planned = len(self._moves)
         for device in sorted(sizes, key=sizes.__getitem__):
             if self._is_full():
                 break
             choices = self._leaving_pods(self._groups_on(device))
             for pods in choices[:1] if only_cheapest else choices:
-                if trial := self._evaluated(partial(self._try_all, pods)):
+                if trial := self._evaluated(partial(self._try_all, pods, makes_room=makes_room)):
                     self._add(trial)
                     break
         return len(self._moves) > planned
@@ -142,7 +149,7 @@ class Planner:
             return [[pod for group in reversed(movable) for pod in group]]
         return [[pod for group in reversed(groups) if group is not kept for pod in group] for kept in groups]
 
-    def _try_all(self, pods: Sequence[Pod]) -> list[tuple[Move, Arrival]]:
+    def _try_all(self, pods: Sequence[Pod], *, makes_room: bool) -> list[tuple[Move, Arrival]]:
         """Return a move for each of these pods. The list is empty if any pod cannot move."""
         trial: list[tuple[Move, Arrival]] = []
         with self._state.what_if() as world:
@@ -153,11 +160,32 @@ class Planner:
                     found = self._try(pod, destinations, earlier, separates=True, overlaps=True)
                 if found is None and self._scope.allow_downtime:
                     found = self._try(pod, destinations, earlier, separates=True, overlaps=False)
-                if found is None:
+                steps = [found] if found else []
+                if makes_room and not steps:
+                    steps = self._with_room_made(pod, earlier)
+                if not steps:
                     return []
-                found[1].finish(world)
-                trial.append(found)
+                for _, arrival in steps:
+                    arrival.finish(world)
+                trial += steps
         return trial
+
+    def _with_room_made(self, pod: Pod, earlier: list[Arrival]) -> list[tuple[Move, Arrival]]:
+        """Return the move of another pod, and then this pod's move to the freed share, or nothing."""
+        candidates = self._candidates
+        if candidates.downtime(pod) and not self._scope.allow_downtime:
+            return []
+        for other in self._room_makers.for_pod(pod):
+            first = self._try(other, candidates.destinations(other), earlier, separates=True, overlaps=True)
+            if first is None:
+                continue
+            with self._state.what_if() as world:
+                first[1].finish(world)
+                destinations, overlaps = candidates.destinations(pod), not candidates.downtime(pod)
+                second = self._try(pod, destinations, [*earlier, first[1]], separates=True, overlaps=overlaps)
+            if second is not None:
+                return [(first[0]._replace(separates=False, makes_room=True), first[1]), second]
+        return []
 
     # --- crowded devices ---
 

@@ -1,0 +1,51 @@
+"""Finds the pods that could give their share to a pod on a mixed device.
+
+A pod that needs one model of device can find all such devices of its tier full, while devices of another
+model have room. Then a pod of that tier that can use any model makes room.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import Final
+
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.api import Pod
+from sharing_affinity.engine.features.rebalancing.candidates import Candidates
+from sharing_affinity.engine.features.rebalancing.density import Tier
+from sharing_affinity.engine.features.rebalancing.devices import Devices
+from sharing_affinity.engine.handle import Handle
+
+_TRIALS: Final = 200
+"""The most pods that one plan tries. Each costs two searches."""
+
+
+class RoomMakers:
+    def __init__(self, state: Handle, candidates: Candidates, devices: Devices) -> None:
+        self._state, self._candidates, self._devices = state, candidates, devices
+        self._separated: dict[Tier, list[DeviceId]] = {}
+        self._trials = 0
+
+    def refresh(self) -> None:
+        """List the devices that are not mixed, by tier. Call this after moves were planned."""
+        self._separated = defaultdict(list)
+        for device in self._devices.in_use():
+            tiers = {tier for tier, _ in self._devices.tiers_on(device)}
+            if len(tiers) == 1:
+                self._separated[tiers.pop()].append(device)
+
+    def for_pod(self, pod: Pod) -> Iterator[Pod]:
+        """Yield the pods of this pod's tier that can start first, one for each device and workload."""
+        candidates, devices = self._candidates, self._devices
+        users = (user for device in devices.held_by(pod) for user in devices.tiers_on(device))
+        tiers = dict.fromkeys(tier for tier, user in users if user.key == pod.key)
+        for device in (one for tier in tiers for one in self._separated.get(tier, ())):
+            for other in {one.owner_uid: one for one in devices.pods_on(device)}.values():
+                if self._trials >= _TRIALS:
+                    return
+                if other.owner_uid == pod.owner_uid or candidates.any_is_moving([other]):
+                    continue  # an equal pod finds no place either
+                if not (candidates.objection(other) or candidates.downtime(other)):
+                    self._trials += 1
+                    yield other
