@@ -34,9 +34,11 @@ def test_some_histories():
         assert len(judged(seeds, at_once=len(seeds)).bounds) == 2
 
 
-def test_histories_with_a_pod_that_only_a_move_can_serve():
+def test_histories_with_a_pod_that_only_a_move_can_serve(monkeypatch):
     # No step changes the workloads of these moves. They play apart, because repacking waits for the plan of
     # moves without downtime. Beside many other tenants, that plan can take longer than the next step waits.
+    # With so few histories, beats are quick, and two moves in a row outlast the usual rest.
+    monkeypatch.setattr("harness.real_controllers.player.LINGER", 240)
     assert judged([145, 845], at_once=2).served >= 2
 
 
