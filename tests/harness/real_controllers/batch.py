@@ -12,9 +12,9 @@ from harness.real_controllers.labels import judge as label_judge
 from harness.real_controllers.labels import steps as label_steps
 from harness.real_controllers.labels.player import LabelPlayer
 from harness.real_controllers.lanes import side_by_side
-from harness.real_controllers.moves import first_moves, moves_of, repacking
+from harness.real_controllers.moves import first_moves, moves_of, repacking, replaced_first
 from harness.real_controllers.operator import QUICK, Operator
-from harness.real_controllers.record import node_of, runs
+from harness.real_controllers.record import app_of, node_of, runs, uid_of
 from harness.real_controllers.safe_moves import repacking as with_traits
 from harness.real_controllers.sick import judge as sick_judge
 from harness.real_controllers.sick import steps as sick_steps
@@ -93,8 +93,8 @@ def _kind(seed):
 def _report(outcome, verbose, operator_faults, history, record):
     moves, faults = repacking(moves_of(record)), []
     outcome.evictions += len(moves_of(record)) - len(moves)
-    outcome.moves += len(moves)
-    outcome.served += sum(_has_served(record, move.plan) for move in first_moves(moves))
+    outcome.moves += len(moves) + len(replaced_first(record))
+    outcome.served += len(_served(record, moves))
     outcome.inputs.update(one.action for one in record.inputs)
     outcome.bounds.update(refusals(record))
     outcome.joined += label_judge.joined_after_relabelling(record)
@@ -123,5 +123,14 @@ def _breaches(history, record):
     return player.breaches(record) + [(safety.__name__, one) for one in safety(record)]
 
 
-def _has_served(record, plan):
-    return record.first(plan.waiter, lambda pod: runs(pod) and node_of(pod) == plan.node) < inf
+def _served(record, moves):
+    """Return the UIDs of the pods that waited while pods moved off a node, and then ran on that node."""
+    hopes = [(move.plan.waiter, move.plan.node) for move in first_moves(moves)]
+    for version, old in replaced_first(record):
+        waiting = (pod for pod in record.before("Pod", version) if not node_of(pod))
+        hopes += [(pod, node_of(old)) for pod in waiting if app_of(pod) != app_of(old)]
+    return {uid_of(pod) for pod, node in hopes if _has_run_on(record, pod, node)}
+
+
+def _has_run_on(record, pod, node):
+    return record.first(pod, lambda one: runs(one) and node_of(one) == node) < inf

@@ -27,6 +27,8 @@ _UNSCALED = {
     "GUARD_WITHOUT_NOMINATION", "INITIAL_FOLLOW_UP_BACKOFF",
 }  # fmt: skip
 """These wait for kube-scheduler. `FollowUps` begins a wait again if its length changes."""
+_SHORTENED = {"MOVE_TIMEOUT": 60.0}
+"""A history sees the end of a move whose new pod never becomes ready. No flag sets this duration."""
 _MOST_BEHIND = {"changes": 4, "pods": 8, "plans": 32, "verdicts": 16, "conditions": 16, "events": 32}
 """The beats within which each queue has to be empty once."""
 _LONGEST_WAIT = 2
@@ -38,6 +40,7 @@ class PacedController(Controller):
         super().__init__(engine, **parts)
         self._recorder, self._conditions = parts["recorder"], parts["conditions"]
         self._table = {one: getattr(durations, one) for one in {*dir(durations)} - _UNSCALED if one.isupper()}
+        self._table |= _SHORTENED
         self._flags = {name: getattr(engine.state.options, name) for name in _SCALED_OPTIONS}
         self._beats, self._empty_at = [], dict.fromkeys(_MOST_BEHIND, 0)
         self._keeps_up = asyncio.Event()

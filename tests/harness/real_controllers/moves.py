@@ -66,6 +66,16 @@ def is_evicted(pod):
     return condition(pod, "DisruptionTarget").get("reason") == "EvictionByEvictionAPI"
 
 
+def is_released(pod):
+    return "sharingaffinity.dev/moving" in pod["metadata"].get("labels", {})
+
+
+def replaced_first(record):
+    """Return the resourceVersion and the last state of each pod that ended after its new pod had started."""
+    ended = (next((one for one in life if ends(one.body)), None) for life in record.lives("Pod").values())
+    return [(one.version, one.body) for one in ended if one and is_released(one.body)]
+
+
 def moves_of(record):
     """Return the evictions that no drain has sent, each with the last plan that named its victim."""
     plans, found = plans_of(record), []

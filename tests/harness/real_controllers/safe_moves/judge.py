@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from math import ceil, inf
 
-from harness.real_controllers.moves import is_evicted
+from harness.real_controllers.moves import is_evicted, is_released
 from harness.real_controllers.record import (
     Record,
     app_of,
@@ -39,7 +39,7 @@ class Span:
             version, pod, _ = next((one for one in life if ends(one.body)), life[0])
             if (
                 self.since < version < self.until
-                and is_evicted(pod)
+                and (is_evicted(pod) or is_released(pod))
                 and uid_of(pod) not in self.record.drained
             ):
                 found.append((version, pod))
@@ -62,15 +62,11 @@ class Span:
         return sorted(node_of(pod) or "" for pod in self.record.pods(app, version + 1) if not ends(pod))
 
 
-def is_released(pod):
-    return "sharingaffinity.dev/moving" in pod["metadata"]["labels"]
-
-
 def no_data_is_lost(span):
     for _, pod in span.evicted():
-        consents = (
-            span.deletes_empty_dirs or pod["metadata"].get("annotations", {}).get(SAFE_TO_EVICT) == "true"
-        )
+        # The operator may have changed this annotation of the pod, to keep its node from autoscalers.
+        owner = span.record.workload(app_of(pod), span.since)["spec"]["template"]["metadata"]
+        consents = span.deletes_empty_dirs or owner.get("annotations", {}).get(SAFE_TO_EVICT) == "true"
         if any(volume.get("emptyDir") == {} for volume in pod["spec"].get("volumes", ())) and not consents:
             yield f"{name_of(pod)} has lost its emptyDir"
     for app in span.undisturbed_apps():

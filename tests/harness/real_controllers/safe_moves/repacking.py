@@ -7,7 +7,7 @@ import random
 
 from harness.real_controllers import judge as general
 from harness.real_controllers.judge import Breach
-from harness.real_controllers.moves import moves_of
+from harness.real_controllers.moves import is_released, moves_of, plans_of
 from harness.real_controllers.player import LINGER, PATIENCE, SKIPPED, Player
 from harness.real_controllers.record import condition, ends, node_of, runs
 from harness.real_controllers.safe_moves import judge, traits
@@ -40,14 +40,21 @@ def breaches(record):
 class RepackingPlayer(Player):
     breaches = staticmethod(breaches)
 
-    async def ask(self, subnet):
-        """Start a pod that needs a clean device, and wait until the moves for it have ended."""
+    async def ask(self, subnet, rounds=4):
+        """Start a pod that needs a clean device, and wait until some rounds of moves for it have ended."""
         since, name = await self._clock.version(), f"waiter-{subnet}"
         pinned = {"sharingaffinity.dev/do-not-move": "true"}
         await self.start(name, App("Deployment", subnet, 1, 1, SMALL, False, False, 0, 0, annotations=pinned))
-        await self._clock.wait(LINGER // 2, lambda: any(map(node_of, self._pods(name))))
-        await self._clock.wait(PATIENCE, self._is_at_rest)
-        if not any(map(node_of, self._pods(name))):
+
+        def is_served():
+            return any(map(node_of, self._pods(name)))
+
+        for _ in range(rounds):
+            await self._clock.wait(LINGER // 2, lambda: is_served() or not self._is_at_rest())
+            if self._is_at_rest():
+                break
+            await self._clock.wait(PATIENCE, self._is_at_rest)
+        if not is_served():
             await self.delete(name)
             await self._clock.wait(4)
             await self._clock.wait(PATIENCE, self._is_at_rest)
@@ -57,7 +64,7 @@ class RepackingPlayer(Player):
     async def ask_in_vain(self, subnet):
         broken = {(self._namespace, name) for name in self._apps}
         self._kubelets.broken |= broken
-        await self.ask(subnet)
+        await self.ask(subnet, rounds=1)
         self._kubelets.broken -= broken
         for pod in self._record.before("Pod"):
             if runs(pod) and not condition(pod, "Ready"):
@@ -66,8 +73,10 @@ class RepackingPlayer(Player):
         return SKIPPED
 
     def _is_at_rest(self):
-        """Tell whether no plan has victims, and each workload that is not waiting has its pods running."""
-        if any(move.plan and move.plan.ended == float("inf") for move in moves_of(self._record)):
+        """Tell whether no move is open, and each workload that is not waiting has its pods running."""
+        if any(plan.ended == float("inf") for plan in plans_of(self._record)):
+            return False
+        if any(map(is_released, self._record.before("Pod"))):
             return False
         for name, app in self._apps.items():
             pods = self._record.pods(name)
