@@ -127,6 +127,24 @@ def test_pod_that_needs_one_node_gets_the_share_of_a_pod_of_its_tier_that_can_le
         assert operator.metric("moved_pods_total") == 1
 
 
+def test_tier_moves_together_so_that_a_pod_can_leave_the_node_that_another_pod_needs(plane, shop):
+    def start(name, tier, replicas, selector):
+        made = apps.workload("Deployment", name, "gpu", {"nodeSelector": selector}, replicas=replicas)
+        made["spec"]["template"]["metadata"]["labels"][LABEL] = tier
+        shop.apply(made)
+        eventually(name, lambda: available(shop, name) == replicas)
+
+    with running(plane[1], *FLAGS) as operator:
+        spread_out(shop, 12)
+        (full,) = {pod["spec"]["nodeName"] for pod in shop.pods("chat").values()}
+        other = shop.stage.node("m")
+        shop.stage.publish(other, ["gpu0", "gpu1"], slots=4, extractors=None, fenced=False)
+        start("reports", "reports", 2, {HOSTNAME: other})
+        with never_fewer(shop, 12):
+            start("tied", "chat", 1, {HOSTNAME: full})
+        assert operator.metric("moved_pods_total") == 2
+
+
 def test_new_leader_finishes_the_open_move_and_moves_no_further_pod(plane, shop):
     with running(plane[1], *FLAGS):
         spread_out(shop)

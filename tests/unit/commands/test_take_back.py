@@ -6,9 +6,10 @@ from collections import Counter
 import pytest
 from harness.builders import apps
 from harness.builders import objects as o
-from harness.builders.running import LABEL, TIER, dump, release
+from harness.builders.running import LABEL, TIER, dump, find, release
 from harness.engine.preempting import budget
 
+FIRST_MODEL = {"nodeSelector": {"model": "first"}}
 RECREATE = {"strategy": {"type": "Recreate"}}
 
 
@@ -109,6 +110,61 @@ def test_repack_starts_the_new_pod_first_where_it_can(cli):
     answer = cli.answer("simulate", "--repack", "--fail-on-pending", "-f", cli.file(*objects, *pending()))
     downtime = [(move["name"], move["downtime"]) for move in answer["moves"]]
     assert downtime == [("online-a-0", False), ("online-s-0", True)]
+
+
+def test_repack_moves_no_pod_off_another_device_once_only_evictions_are_left(cli):
+    objects = spread(
+        "AS", "BTT", "JJ", policy="Pack", kinds=dict.fromkeys("ST", "StatefulSet") | {"J": "Job"}
+    )
+    assert outcome(cli, [*objects, *pending()], "--repack") == (["online-a-0", "online-s-0"], [])
+
+
+def two_models(first, second, *, tied="", **options):
+    """Each GPU has a node of its own. The workloads in ``tied`` need a GPU of the first model."""
+    objects = spread(*first, *second, per_node=1, pods=dict.fromkeys(tied, FIRST_MODEL), **options)
+    for number in range(len(first)):
+        find(objects, "Node", f"n{number}")["metadata"]["labels"] |= FIRST_MODEL["nodeSelector"]
+    return objects
+
+
+@pytest.mark.parametrize("kind", ["Job", "StatefulSet"])
+def test_pod_gives_up_its_share_although_its_neighbours_cannot_move(cli, kind):
+    objects = two_models(["JJJA"], ["B"], kinds={"J": kind})
+    assert outcome(cli, [*objects, *pending(tier="online", **FIRST_MODEL)]) == (["online-a-0"], [])
+
+
+def test_pod_gives_up_its_share_to_a_further_replica_of_its_neighbours(cli):
+    objects = two_models(["CCCA"], ["B"], tied="C")
+    update = apps.workload("Deployment", "online-c", "gpu", FIRST_MODEL, replicas=4)
+    update["spec"]["template"]["metadata"]["labels"][LABEL] = "online"
+    answer = cli.answer(
+        "simulate", "--fail-on-pending", "-f", cli.file(*objects), "-f", cli.file(update, name="update.yaml")
+    )
+    assert [move["name"] for move in answer["moves"]] == ["online-a-0"]
+
+
+@pytest.mark.parametrize(("tier", "moves"), [("online", 1), ("late", 4)])
+def test_pods_move_to_a_clean_device_that_the_waiting_pod_cannot_use(cli, tier, moves):
+    moved, waiting = outcome(cli, [*two_models(["AAAB"], [""]), *pending(tier=tier, **FIRST_MODEL)])
+    assert (len(moved), waiting) == (moves, [])
+
+
+def test_moved_pod_takes_no_clean_device_if_it_can_join_another(cli):
+    objects = [*two_models(["A"], ["", "BBB"]), *pending(**FIRST_MODEL)]
+    assert [move["newNode"] for move in cli.answer("simulate", "-f", cli.file(*objects))["moves"]] == ["n2"]
+
+
+def test_pods_of_another_tier_move_together_so_that_a_pod_can_give_up_its_share(cli):
+    objects = two_models(["CCCA"], ["b", "dd"], tied="C")
+    assert outcome(cli, [*objects, *pending(tier="online", **FIRST_MODEL)]) == (
+        ["offline-b-0", "online-a-0"],
+        [],
+    )
+
+
+def test_no_pod_moves_if_the_chain_of_moves_would_not_help(cli):
+    objects = two_models(["CCCA"], ["b", "dd"], tied="CA")
+    assert outcome(cli, [*objects, *pending(tier="online", **FIRST_MODEL)]) == ([], ["late"])
 
 
 def test_message_points_to_eviction_by_priority_if_the_holders_cannot_move(cli):

@@ -103,6 +103,11 @@ class Destinations:
 
         return self._no_worse(self._fullest, is_excluded, overlaps=overlaps)
 
+    def pending_replacement(self, world: WhatIf) -> Mover:
+        """Simulate in ``world`` that the pod is released. Returns its replacement, which has no devices."""
+        self._release(world)
+        return _renamed(world, self._mover)
+
     def _no_worse(
         self, choose: Callable[[Attempt, str], Winner | None], is_excluded: IsExcluded, *, overlaps: bool
     ) -> Arrival | None:

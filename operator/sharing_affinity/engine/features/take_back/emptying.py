@@ -8,6 +8,7 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.engine.features.moves.baseline import Redundancy
 from sharing_affinity.engine.reservations.table import PodView, Reservation
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.open_moves import deployment_of_released
@@ -28,6 +29,8 @@ class Emptying(Reservation):
         self.devices = tuple(sorted(devices))
         self.waiting: set[PodKey] = {pod.key for pod in waiting}
         self.workloads = {deployment_of_released(pod) if pod.move else workload_of(pod) for pod in leaving}
+        self.redundancy: dict[str, Redundancy] = {}
+        """By the UID of a controller, the redundancy of its pods before the first of them left."""
 
     def finding(self) -> Finding:
         return Cause.KEPT_OUT(values="its pods move to other devices")

@@ -9,7 +9,8 @@ it, and none while pods move for it. It also waits a little for workloads that s
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from enum import Enum, auto
 from math import inf
@@ -30,7 +31,8 @@ from sharing_affinity.engine.features.take_back.emptying import Emptying
 from sharing_affinity.engine.features.take_back.leaving import has_left_overs
 from sharing_affinity.engine.features.take_back.lent_devices import LentDevices
 from sharing_affinity.engine.features.take_back.limits import Limits
-from sharing_affinity.engine.features.take_back.planner import Group, Planner, TakeBackPlan
+from sharing_affinity.engine.features.take_back.plan import TakeBackPlan
+from sharing_affinity.engine.features.take_back.planner import Group, Planner
 from sharing_affinity.engine.features.take_back.survey import Survey, survey_steps
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.devices.device_index import NotReady
@@ -257,21 +259,35 @@ class TakeBack(Feature):
         exhausted = self.limits.exhausted_namespaces()
         groups = [group for group in groups if group.pods[0].meta.namespace not in exhausted]
         start = self._offset % len(groups) if len(groups) > _GROUPS else 0
-        plan = Planner(state, movers, survey, self.limits, going_on).plan(
-            [*groups[start:], *groups[:start]][:_GROUPS]
-        )
+        planner = Planner(state, movers, survey, self.limits, going_on)
+        planner.continue_after(self._emptyings)
+        # A moved pod may go to a device that was emptied for it. It stays closed until the plan ends.
+        with self._without([one for one in self._emptyings if one not in going_on]):
+            plan = planner.plan([*groups[start:], *groups[:start]][:_GROUPS])
         plan.emptyings += going_on
         return plan
 
+    @contextmanager
+    def _without(self, emptyings: Sequence[Emptying]) -> Iterator[None]:
+        """Simulate that these emptyings have ended."""
+        for emptying in emptyings:
+            self._state.reservations.remove(emptying)
+        try:
+            yield
+        finally:
+            for emptying in emptyings:
+                self._state.reservations.add(emptying)
+
     def _is_going_on(self, emptying: Emptying) -> bool:
-        """Check whether a move off these devices is open, or all pods on them are terminating or gone."""
+        """Check whether a move off these devices is open, or their pods or claims are about to go."""
         state = self._state
         if not state.workload_objects.open_moves.released.keys().isdisjoint(emptying.workloads):
             return True
+        if any(has_left_overs(state, device) for device in emptying.devices):
+            return True
         remaining = [pod for device in emptying.devices for pod in state.pods_on(device)]
         are_ending = all(pod.meta.deleting and not state.is_stuck(pod, self._now) for pod in remaining)
-        is_held = bool(remaining) or any(has_left_overs(state, device) for device in emptying.devices)
-        return is_held and are_ending
+        return bool(remaining) and are_ending
 
     def _apply(self, plan: TakeBackPlan, survey: Survey, groups: Sequence[Group]) -> None:
         state, before = self._state, list(self._emptyings)

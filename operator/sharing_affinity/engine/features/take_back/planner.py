@@ -3,10 +3,11 @@
 The pending pods are simulated in the order of the queue. First, the pods that are leaving anyway are taken
 away. A pending pod that then fits needs no move. For any other:
 
-1. The devices with the fewest pods are emptied, and among these the devices with the lowest priorities.
-2. On a device with the pending pod's own lock, the pods stay that are not in its way.
-3. Each moved pod joins the fullest device, which is the last that would be emptied in turn.
-4. No costlier device is emptied while a cheaper one only waits for the open moves of its workload.
+1. The first of the :mod:`options` is taken whose pods all find a place.
+2. Each moved pod joins the fullest device, which is the last that would be emptied in turn. It takes a clean
+   device only if it can join none.
+3. If no option works, further pods may move to give those pods a place. Only these further pods move now, and
+   a later plan finds the option.
 
 With `--repack`, a device may also have pods that have to end before their replacement starts. Then only its
 other pods move here, and :mod:`repacking` evicts the rest afterwards.
@@ -16,45 +17,37 @@ All methods raise `NotReady`.
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
-from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Collection, Hashable, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
-from itertools import chain, islice
+from itertools import islice
 from typing import Final, NamedTuple
 
-from sharing_affinity.affinity.extraction import Extracted
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Abort, NodeError
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.apps.controllers import Ref, workload_of
+from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.engine.features.moves import overlap
 from sharing_affinity.engine.features.moves.baseline import Redundancy, redundancy_of
-from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.moves.destinations import Destinations
-from sharing_affinity.engine.features.moves.movers import Movers, is_doomed
+from sharing_affinity.engine.features.moves.movers import Movers
 from sharing_affinity.engine.features.moves.rollouts import rolls_on
 from sharing_affinity.engine.features.moves.side_by_side import AT_ONCE, Move, startable
 from sharing_affinity.engine.features.take_back.emptying import Emptying
 from sharing_affinity.engine.features.take_back.leaving import take_away_leaving
 from sharing_affinity.engine.features.take_back.limits import Limits
-from sharing_affinity.engine.features.take_back.survey import Cost, Source, Survey, cost_of
+from sharing_affinity.engine.features.take_back.options import Option, Options, attempt_of, on_node
+from sharing_affinity.engine.features.take_back.plan import Progress, TakeBackPlan
+from sharing_affinity.engine.features.take_back.survey import Survey
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
 from sharing_affinity.engine.relocation import Mover
 from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.engine.workloads.reader import Stay
 
 _SIMULATED_PODS: Final = 256
-_TRIALS: Final = 200
-_READS: Final = 60
-"""The limits of one plan: pending pods to simulate, sets of devices to try, and objects to read."""
-_COMPARED: Final = 8
-"""The number of sets of devices to compare, if some of their pods may stay."""
-_PASSING: Final = (Stay.QUOTA, Stay.LACKING, Stay.CHANGING, Stay.ENDING, Stay.OPEN_MOVE)
-"""The reasons against a move that usually end by themselves."""
+"""The most pending pods that one plan simulates."""
+_CHAINS: Final = 8
+"""The most options of a pending pod for which further moves are tried, and the most such moves for a pod."""
 
 
 class Group(NamedTuple):
@@ -64,28 +57,11 @@ class Group(NamedTuple):
     pods: list[Pod]
 
 
-@dataclass(slots=True)
-class TakeBackPlan:
-    moves: list[tuple[Move, Pod]] = field(default_factory=list)
-    """The moves that can begin now, each with the pending pod that it serves."""
-    emptyings: list[Emptying] = field(default_factory=list)
-    postponed: set[Hashable] = field(default_factory=set)
-    """The groups for which pods may move once the open moves have ended."""
-    unsteady: set[Hashable] = field(default_factory=set)
-    """The groups for which pods may move once their workloads are steady."""
-    pinned: set[str] = field(default_factory=set)
-    """The drivers with a device whose pods were not allowed to move, or have found no place."""
+class _Step(NamedTuple):
+    """An option, with the moves of its pods."""
 
-
-class _Option(NamedTuple):
-    """The pods that have to leave some devices of a node."""
-
-    cost: Cost
-    node: Node
-    devices: tuple[DeviceId, ...]
-    pods: list[Pod]
-    leaves_pods: bool
-    """Whether other pods stay on the devices."""
+    option: Option
+    moves: list[Move]
 
 
 class Planner:
@@ -94,24 +70,27 @@ class Planner:
     def __init__(
         self, state: Handle, movers: Movers, survey: Survey, limits: Limits, emptyings: Sequence[Emptying]
     ) -> None:
-        self._state, self._movers, self._survey, self._limits = state, movers, survey, limits
+        self._state, self._movers, self._limits = state, movers, limits
         self._now, self._emptyings = movers.now, emptyings
         self._world, self._plan = state.what_if(), TakeBackPlan()
+        self._progress = Progress(
+            closed={device for one in emptyings for device in one.devices},
+            moving={workload for one in emptyings for workload in one.workloads},
+        )
+        self._options = Options(state, movers, survey, limits, self._plan, self._progress)
+        self._further_options = Options(state, movers, survey, limits, self._plan, self._progress)
+        """The options for moved pods that lack a place. They have their own limit of trials."""
         self._moves: list[Move] = []
         self._open = sum(len(one.leaving) for one in emptyings)
-        self._closed = {device for one in emptyings for device in one.devices}
-        """The devices that are being emptied."""
-        self._emptiable = {source.id for source in survey.sources if source.is_emptiable}
-        self._filled: set[DeviceId] = set()
-        """The devices that planned moves go to."""
-        self._moving: set[Ref | None] = {workload for one in emptyings for workload in one.workloads}
-        """The workloads of which no further pod can begin to move now."""
         self._surge: Counter[str] = Counter()
         self._released: dict[DeviceId, list[Pod]] = {}
         self._redundancy: dict[str, Redundancy] = {}
-        self._without_place: set[Hashable] = set()
-        """The replicas that have found no place, see `_alike`."""
-        self._simulated = self._trials = 0
+        self._simulated = 0
+
+    def continue_after(self, emptyings: Iterable[Emptying]) -> None:
+        """Keep the redundancy that workloads had before these emptyings, and not what they have half-way."""
+        for emptying in emptyings:
+            self._redundancy |= emptying.redundancy
 
     def plan(self, groups: Iterable[Group]) -> TakeBackPlan:
         """Return the plan for these pending pods. Call this only once.
@@ -150,7 +129,7 @@ class Planner:
         """Simulate the pods of a group one after the other, until no move helps the next one."""
         if rolls_on(self._state, self._movers.workloads, group.pods[0], self._now):
             return
-        for index, pod in enumerate(group.pods):
+        for index in range(len(group.pods)):
             self._simulated += 1
             if self._simulated > _SIMULATED_PODS:
                 return
@@ -159,232 +138,150 @@ class Planner:
             if self._open + len(self._moves) >= AT_ONCE:
                 self._plan.postponed.add(group.like)
                 return
-            option = self._move_for(group.like, pod)
-            if option is None:
+            if not self._move_for(group, group.pods[index:]):
                 return
-            self._plan.emptyings.append(Emptying(group.like, group.pods[index:], option.devices, option.pods))
-            self._plan.emptyings[-1].waiting.update(one.key for one in group.pods)
-            self._arrive(group.like, group.pods[index:], option.node)
 
-    def _attempt(self, pod: Pod, world: WhatIf) -> Attempt | None:
-        state = self._state
-        relocation = state.relocation(world, self._now, state.soon(self._now))
-        attempt = relocation.attempt(Mover(pod, tuple(state.open_claims(pod))), lambda _: False)
-        return attempt and attempt.packing()
+    def _waiting(self, pod: Pod) -> Mover:
+        return Mover(pod, tuple(self._state.open_claims(pod)))
 
     def _arrive(self, like: Hashable, pods: Sequence[Pod], node: Node | None = None) -> bool:
         """Simulate that the first of these pods gets devices, on ``node`` or any. Returns whether it fits."""
-        state, pod = self._state, pods[0]
-        attempt = self._attempt(pod, self._world)
+        state, waiting, closed = self._state, self._waiting(pods[0]), self._progress.closed
+        attempt = attempt_of(state, waiting, self._world, self._now)
         if attempt is None:
             return False
-        winner = _on_node(attempt, node) if node else best_fitting(attempt, state.choose(attempt.pod_claims))
+        winner = on_node(attempt, node) if node else best_fitting(attempt, state.choose(attempt.pod_claims))
         if winner is None:
             return False
         relocation = state.relocation(self._world, self._now, state.soon(self._now))
-        place = relocation.arrive(Mover(pod, tuple(state.open_claims(pod))), attempt, winner)
+        place = relocation.arrive(waiting, attempt, winner)
         # The last leader, or an earlier plan, has begun to empty these devices.
-        awaited = {device for device, _ in place.holds if device in self._released} - self._closed
+        awaited = {device for device, _ in place.holds if device in self._released} - closed
         if awaited:
             leaving = [old for device in sorted(awaited) for old in self._released[device]]
             self._plan.emptyings.append(Emptying(like, pods, awaited, leaving))
-        self._closed.update(device for device, _ in place.holds)
+        closed.update(device for device, _ in place.holds)
         return True
 
     # --- the devices to empty ---
 
-    def _move_for(self, like: Hashable, pod: Pod) -> _Option | None:
-        """Simulate the cheapest moves that make room for a pending pod, and return them, or None."""
-        options = self._options(like, pod)
+    def _move_for(self, group: Group, pods: Sequence[Pod]) -> bool:
+        """Plan the cheapest moves for the first of these pods. Returns whether the next pod can be served."""
+        waiting = self._waiting(pods[0])
+        failed: dict[frozenset[str], Option] = {}  # the cheapest option for each set of controllers
+        options = self._options.for_pod(group.like, waiting, self._world)
         while (option := next(options, None)) is not None:
-            known = len(self._without_place)
-            if self._move_all(option, pod):
-                return option
-            self._note_pinned(option.devices)
-            if option.leaves_pods and len(self._without_place) > known:
-                options = self._options(like, pod)  # another pod of these devices may have a place
-        return None
+            if step := self._move_all(option, waiting, self._world):
+                # If no pod can start first, repacking empties these devices, and no others are needed.
+                has_moves = any(move.overlaps for move in step.moves)
+                if has_moves:
+                    self._begin(step, group, pods)
+                return self._arrive(group.like, pods, option.node) and has_moves
+            failed.setdefault(frozenset(pod.owner_uid for pod in option.pods), option)
+            self._options.note_pinned(option.sources)
+            if option.is_partial and any(map(self._lacks_place, option.pods)):
+                # Another pod of these devices may have a place.
+                options = self._options.for_pod(group.like, waiting, self._world)
+        if failed and group.like not in self._plan.postponed:
+            self._plan_chain(group, pods, islice(failed.values(), _CHAINS))
+        return False
 
-    def _note_pinned(self, devices: Iterable[DeviceId]) -> None:
-        self._plan.pinned.update(device[0] for device in devices if device in self._emptiable)
+    def _lacks_place(self, pod: Pod) -> bool:
+        return self._progress.lacks_place(pod, self._state.devices_of(pod))
 
-    def _options(self, like: Hashable, pod: Pod) -> Iterator[_Option]:
-        """Yield the sets of pods without which a pending pod would fit, the cheapest first."""
-        attempt = self._attempt(pod, self._world)
-        if attempt is None:
+    def _plan_chain(self, group: Group, pods: Sequence[Pod], options: Iterable[Option]) -> None:
+        """Plan the moves that give a place to the pods of one of these options."""
+        if any(one.like == group.like for one in (*self._emptyings, *self._plan.emptyings)):
+            self._plan.postponed.add(group.like)  # the open moves may be making that place
             return
-        claims = attempt.pod_claims
-        keyed = (one for way in claims.holding() for one in attempt.reader.keyed(claims, way))
-        locks = {(pool.driver, found.keys) for _, pool, found in keyed if isinstance(found, Extracted)}
-        drivers = {driver for driver, _ in locks}
-        sources = [
-            source
-            for source in self._survey.sources
-            if source.lock[0] in drivers and (source.is_emptiable or source.lock in locks)
-            if source.id not in self._closed and source.id not in self._filled
-        ]
-        may_stay = any(source.lock in locks for source in sources)
-        options = self._working(like, pod, self._sets(attempt, sources), may_stay=may_stay)
-        while some := list(islice(options, _COMPARED if may_stay else 1)):
-            yield from sorted(some, key=lambda option: option.cost)
+        for option in options:
+            with self._state.what_if() as world:
+                steps = self._move_all_in_chain(group.like, option, world)
+                if steps and self._options.fits_without(self._waiting(pods[0]), option.node, ()):
+                    world.keep(self._world)
+                    for step in steps:
+                        self._begin(step, group, pods)
+                    self._progress.closed.update(option.devices)
+                    self._arrive(group.like, pods, option.node)
+                    return
 
-    def _sets(self, attempt: Attempt, sources: Sequence[Source]) -> Iterator[tuple[Node, list[Source]]]:
-        """Yield nodes, each with as many of its sources as the pod may need, the fewest pods first."""
-        state, matching = self._state, dict[str, set[DeviceId]]()
-
-        def usable_on(node: Node) -> set[DeviceId]:
-            if node.name not in matching:
-                matching[node.name] = set() if attempt.fixed(node) else set(attempt.matching_devices(node))
-            return matching[node.name]
-
-        located = ((self._node_of(source, attempt), source) for source in sources)
-        usable = ((node, source) for node, source in located if node and source.id in usable_on(node))
-        requests = attempt.pod_claims.alternatives
-        wanted = sum(max(len(sources) if w.spec.mode == "All" else w.spec.count for w in r) for r in requests)
-        if wanted == 1:
-            yield from ((node, [source]) for node, source in usable)
-            return
-        by_node: dict[str, list[Source]] = defaultdict(list)
-        for node, source in usable:
-            by_node[node.name].append(source)
-        sets = []
-        for name, found in by_node.items():
-            clean = sum(not state.ledger.occupancy(device).holds for device in matching[name])
-            fewest = max(1, min(wanted - clean, len(found)))
-            for count in sorted({fewest, min(wanted, len(found))}):
-                sets.append((sum(source.cost.pods for source in found[:count]), name, found[:count]))
-        for _, name, found in sorted(sets):
-            yield state.nodes[name], found
-
-    def _node_of(self, source: Source, attempt: Attempt) -> Node | None:
-        """Return the node of a device. For a device that several nodes reach, return the node of a holder."""
-        names = [source.node] if source.node else [pod.node_name for pod in self._state.pods_on(source.id)]
-        nodes = [self._state.nodes[name] for name in names if name in self._state.nodes]
-        return next((node for node in nodes if source.node or not attempt.fixed(node)), None)
-
-    def _working(
-        self, like: Hashable, waiting: Pod, sets: Iterable[tuple[Node, list[Source]]], *, may_stay: bool
-    ) -> Iterator[_Option]:
-        """Yield an option for each set of devices whose pods may move, and leave room for ``waiting``."""
-        workloads, postponed = self._movers.workloads, None
-        for node, sources in sets:
-            devices = tuple(source.id for source in sources)
-            pods = holders = self._pods_on(devices)
-            if may_stay:
-                pods = [pod for pod in holders if self._alike(pod) not in self._without_place]
-            if self._trials >= _TRIALS or len(workloads.awaited) >= _READS:
-                return
-            if postponed is not None and len(pods) > postponed:
-                return
-            if any(workload_of(pod) in self._moving for pod in pods):
-                self._plan.postponed.add(like)
-                postponed = len(pods)
+    def _begin(self, step: _Step, group: Group, pods: Sequence[Pod]) -> None:
+        """Add the moves of a step to the plan, and close its devices for all but the pods of ``group``."""
+        option, progress = step.option, self._progress
+        emptying = Emptying(group.like, pods, option.devices, option.pods)
+        emptying.waiting.update(pod.key for pod in group.pods)
+        emptying.redundancy = {pod.owner_uid: self._redundancy[pod.owner_uid] for pod in option.pods}
+        self._plan.emptyings.append(emptying)
+        progress.closed.update(option.devices)
+        for move in step.moves:
+            progress.filled.update(move.destination.devices)
+            if not move.overlaps:
                 continue
-            if not pods:
-                continue
-            if not self._may_move(pods):
-                self._note_pinned(devices)
-                continue
-            objection = self._movers.objection(pods)
-            # Once a read is needed, the plan is made again anyway. So it only collects further reads.
-            if workloads.awaited or (objection in _PASSING and like in self._plan.unsteady):
-                continue
-            # Only now the Deployments are known, which say whether a move has downtime.
-            has_downtime = objection is not Stay.OPEN_MOVE and not self._allows_downtime(pods, waiting)
-            if has_downtime or (objection and objection not in _PASSING):
-                self._note_pinned(devices)
-                continue
-            self._trials += 1
-            if not self._fits_without(waiting, node, pods):
-                continue
-            if objection:
-                self._plan.unsteady.add(like)
-                continue
-            if may_stay:
-                for pod in list(pods):
-                    fewer = [other for other in pods if other is not pod]
-                    if fewer and self._fits_without(waiting, node, fewer):
-                        pods = fewer
-                held = {device for pod in pods for device in self._state.devices_of(pod)}
-                devices = tuple(device for device in devices if device in held)
-            if any(map(self._can_start_first, pods)):
-                cost = cost_of(pods, self._can_start_first)
-                yield _Option(cost, node, devices, pods, leaves_pods=len(pods) < len(holders))
-
-    def _pods_on(self, devices: Iterable[DeviceId]) -> list[Pod]:
-        """List the pods that would have to leave these devices, or nothing if a device cannot be emptied."""
-        found = [self._state.evictable_pods(device) for device in devices]
-        return list({pod.key: pod for pod in chain(*found)}.values()) if all(found) else []
-
-    def _can_start_first(self, pod: Pod) -> bool:
-        return not overlap.downtime(self._state, pod)
-
-    def _may_move(self, pods: Collection[Pod]) -> bool:
-        state = self._state
-        for pod in pods:
-            if self._limits.is_left_alone(pod, self._now) or self._alike(pod) in self._without_place:
-                return False
-            if is_doomed(state, pod) or Allowance(state).obstacle([pod]):
-                return False
-        return True
-
-    def _allows_downtime(self, pods: Collection[Pod], waiting: Pod) -> bool:
-        """Check whether those pods that cannot start first may be evicted for the pending pod."""
-        down = [pod for pod in pods if not self._can_start_first(pod)]
-        return all(self._state.options.repack and pod.priority <= waiting.priority for pod in down)
-
-    def _fits_without(self, waiting: Pod, node: Node, pods: Iterable[Pod]) -> bool:
-        with self._state.what_if() as world:
-            for pod in pods:
-                world.leave(*self._state.mover_of(pod))
-            attempt = self._attempt(waiting, world)
-            return attempt is not None and _on_node(attempt, node) is not None
+            self._moves.append(move)
+            self._surge[move.pod.owner_uid] += 1
+            deployment = overlap.deployment_of(self._state, move.pod)
+            if deployment is None or self._surge[move.pod.owner_uid] >= deployment.max_surge:
+                progress.moving.add(workload_of(move.pod))
 
     # --- the moves ---
 
-    def _move_all(self, option: _Option, waiting: Pod) -> bool:
-        """Simulate the moves of an option, and keep them if the pending pod then fits. Returns whether so."""
-        state, moves = self._state, list[Move]()
-        with state.what_if() as world:
-            for pod in sorted(option.pods, key=self._can_start_first, reverse=True):
-                overlaps, source = self._can_start_first(pod), tuple(sorted(set(state.devices_of(pod))))
-                destinations = self._destinations(pod)
-                closed = {*self._closed, *option.devices, *self._limits.origins(pod)}
-                drivers = {device[0] for device in option.devices}
-                arrival = destinations.fullest(closed, drivers, overlaps=overlaps)
-                if arrival is None:
+    def _move_all(
+        self, option: Option, waiting: Mover, outer: WhatIf, avoided: Collection[DeviceId] = ()
+    ) -> _Step | None:
+        """Simulate the moves of an option, and keep them in ``outer`` if ``waiting`` then fits."""
+        moves: list[Move] = []
+        with self._state.what_if() as world:
+            for pod in sorted(option.pods, key=self._options.can_start_first, reverse=True):
+                move = self._move(pod, {*option.devices, *avoided}, world)
+                if move is None:
                     if not moves:
-                        self._without_place.add(self._alike(pod))
-                    return False
-                arrival.finish(world)
-                moves.append(Move(pod, source, arrival.destination, separates=False, overlaps=overlaps))
-            if not self._fits_without(waiting, option.node, ()):
-                return False  # a moved pod has stayed on the node, and takes its resources
-            world.keep(self._world)
-        self._closed.update(option.devices)
-        for move in moves:
-            self._filled.update(move.destination.devices)
-            if move.overlaps:
-                self._add(move)
-        return True
+                        self._progress.note_no_place(pod, self._state.devices_of(pod))
+                    return None
+                moves.append(move)
+            if not self._options.fits_without(waiting, option.node, ()):
+                return None  # a moved pod has stayed on the node, and takes its resources
+            world.keep(outer)
+        return _Step(option, moves)
 
-    def _add(self, move: Move) -> None:
-        self._moves.append(move)
-        self._surge[move.pod.owner_uid] += 1
-        deployment = overlap.deployment_of(self._state, move.pod)
-        if deployment is None or self._surge[move.pod.owner_uid] >= deployment.max_surge:
-            self._moving.add(workload_of(move.pod))
+    def _move_all_in_chain(self, like: Hashable, option: Option, world: WhatIf) -> list[_Step]:
+        """Simulate the moves of an option, each after the moves that it needs. Returns only the latter."""
+        steps: list[_Step] = []
+        for pod in option.pods:
+            if not self._options.can_start_first(pod):
+                return []
+            if self._move(pod, option.devices, world):
+                continue
+            step = self._make_place(like, pod, option, world)
+            if step is None or not self._move(pod, option.devices, world):
+                return []
+            steps.append(step)
+        return steps
 
-    def _alike(self, pod: Pod) -> Hashable:
-        """Return what the pods have in common that would find the same places."""
-        return pod.owner_uid, self._state.devices_of(pod)
+    def _make_place(self, like: Hashable, pod: Pod, option: Option, outer: WhatIf) -> _Step | None:
+        """Simulate in ``outer`` the cheapest moves after which the replacement of a running pod would fit."""
+        replacement = self._destinations(pod).pending_replacement(outer)
+        excluded = {*option.devices, *self._limits.origins(pod)}
+        for further in islice(self._further_options.for_pod(like, replacement, outer, excluded), _CHAINS):
+            can_all_start_first = all(map(self._options.can_start_first, further.pods))
+            if can_all_start_first and (step := self._move_all(further, replacement, outer, option.devices)):
+                return step
+        return None
+
+    def _move(self, pod: Pod, emptied: Collection[DeviceId], world: WhatIf) -> Move | None:
+        """Simulate that a pod moves to the fullest other devices. Returns None if it finds no place."""
+        overlaps = self._options.can_start_first(pod)
+        source = tuple(sorted(set(self._state.devices_of(pod))))
+        closed = {*self._progress.closed, *emptied, *self._limits.origins(pod)}
+        destinations = self._destinations(pod)
+        arrival = destinations.fullest(closed, {device[0] for device in emptied}, overlaps=overlaps)
+        if arrival is None and overlaps:
+            arrival = destinations.fullest(closed, (), overlaps=True)
+        if arrival is None:
+            return None
+        arrival.finish(world)
+        return Move(pod, source, arrival.destination, separates=False, overlaps=overlaps)
 
     def _destinations(self, pod: Pod) -> Destinations:
         if pod.owner_uid not in self._redundancy:
             self._redundancy[pod.owner_uid] = redundancy_of(self._state, pod)
         return Destinations(self._state, self._movers.mover(pod), self._redundancy[pod.owner_uid], self._now)
-
-
-def _on_node(attempt: Attempt, node: Node) -> Winner | None:
-    solution = attempt.search(node) if attempt.fits(node) else None
-    return Winner(node, solution) if solution else None

@@ -1,9 +1,10 @@
-"""Finds the devices whose pods may fit on other devices with the same lock. It reads no workload."""
+"""Finds the devices whose pods may fit on other devices. It compares capacities, and reads no workload."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from enum import IntEnum, auto
 from typing import NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
@@ -12,29 +13,37 @@ from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.take_back.leaving import has_left_overs
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.relocation import loose_among
-from sharing_affinity.engine.reports.capacity import DeviceUse, by_lock
+from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, by_lock
 
 
 class Cost(NamedTuple):
-    """What it costs to move some pods. Less is better."""
+    """What it costs to move some pods. Less is better. A pod is evicted if it cannot start first."""
 
-    has_downtime: bool
+    evictions: int
     pods: int
     highest_priority: int
     priorities: int
 
 
-class Source(NamedTuple):
-    """A device that pods could leave.
+class Room(IntEnum):
+    """How many pods of a device may fit on the other devices with the same lock."""
 
-    Unless it ``is_emptiable``, the other devices have room for only some of its pods.
-    """
+    NONE = auto()
+    SOME = auto()
+    ALL = auto()
+
+
+class Source(NamedTuple):
+    """A device that pods could leave. If it ``keeps_pods``, it helps only a pod with the same lock."""
 
     cost: Cost
     id: DeviceId
     node: str
     lock: tuple[str, KeyMap]
-    is_emptiable: bool
+    room: Room
+    keeps_pods: bool
+    owners: frozenset[str]
+    """The UIDs of the controllers of the pods that could leave."""
 
 
 @dataclass(slots=True)
@@ -45,46 +54,57 @@ class Survey:
     """The drivers with a device that could be emptied, if its pods could move."""
 
 
-def cost_of(pods: list[Pod], can_start_first: Callable[[Pod], bool]) -> Cost:
+def cost_of(pods: list[Pod], starting_first: int) -> Cost:
     priorities = [pod.priority for pod in pods]
-    return Cost(not all(map(can_start_first, pods)), len(pods), max(priorities), sum(priorities))
+    return Cost(len(pods) - starting_first, len(pods), max(priorities), sum(priorities))
 
 
 def survey_steps(state: Handle, can_start_first: Callable[[Pod], bool]) -> Steps[Survey]:
     """Survey the drivers whose pods may be moved. The state may change between two steps."""
     uses: list[DeviceUse] = []
-    for pool in sorted({device[:2] for device in state.ledger.devices()}):
+    for pool in sorted(state.pools):
         if state.options.repack or pool[0] in state.spreading:
             uses += state.device_uses([pool])
             yield
+    rooms: list[tuple[DeviceUse, Room]] = []
+    for devices in by_lock(uses).values():
+        rooms += _with_room_elsewhere(state, devices)
+        yield
+    # A pod that finds no room under its lock needs a device that is clean, or that can be emptied.
+    with_spare_device = {use.id[0] for use in uses if use.availability is Availability.CLEAN}
+    with_spare_device |= {use.id[0] for use, room in rooms if room is Room.ALL}
     survey = Survey()
-    for lock, devices in by_lock(uses).items():
-        for device, is_emptiable in _with_room_elsewhere(state, devices):
-            yield
-            pods = [pod for pod in state.evictable_pods(device.id) if not pod.meta.deleting]
-            cost = cost_of(pods, can_start_first) if pods else None
-            if cost is not None and (state.options.repack or not cost.has_downtime):
-                if any(map(can_start_first, pods)):  # otherwise only repacking can empty the device
-                    survey.sources.append(Source(cost, device.id, device.node, lock, is_emptiable))
-            elif is_emptiable and not all(pod.meta.deleting for pod in state.pods_on(device.id)):
-                survey.pinned.add(lock[0])
+    for device, room in rooms:
+        if room is Room.NONE and device.id[0] not in with_spare_device:
+            continue
+        yield
+        pods = [pod for pod in state.pods_on(device.id) if not (pod.meta.deleting or pod.finished)]
+        first = list(filter(can_start_first, pods))
+        all_can_leave = bool(state.evictable_pods(device.id)) and (state.options.repack or first == pods)
+        if leaving := pods if all_can_leave else first:
+            cost, owners = cost_of(leaving, len(first)), frozenset(pod.owner_uid for pod in leaving)
+            lock = device.id[0], device.occupancy.keys
+            survey.sources.append(Source(cost, device.id, device.node, lock, room, not all_can_leave, owners))
+        if pods and room is Room.ALL and not all_can_leave:
+            survey.pinned.add(device.id[0])
     survey.sources.sort()
     return survey
 
 
-def _with_room_elsewhere(state: Handle, devices: list[DeviceUse]) -> Iterator[tuple[DeviceUse, bool]]:
-    """Yield the devices of one lock that are worth trying, each with whether all its pods may fit elsewhere.
+def _with_room_elsewhere(state: Handle, devices: list[DeviceUse]) -> Iterator[tuple[DeviceUse, Room]]:
+    """Yield the devices of one lock, each with the room that the others have for its pods.
 
-    A device that keeps some pods helps only a pod with the same lock, such as one that needs its model.
-    The sums count pods that are leaving anyway, so a device with such pods is tried whatever they say.
+    The used capacity includes pods that are leaving anyway. So a device with such pods may need less room.
     """
     emptiable = {device.id for lock in loose_among(devices) for device in lock.emptiable}
     with_room = {device.id for device in devices if _has_room(device)}
     for device in devices:
-        if with_room and device.id not in emptiable and _has_leaving_pods(state, device.id):
-            yield device, True
-        elif device.id in emptiable or any(other != device.id for other in with_room):
-            yield device, device.id in emptiable
+        if device.id in emptiable or (with_room and _has_leaving_pods(state, device.id)):
+            yield device, Room.ALL
+        elif any(other != device.id for other in with_room):
+            yield device, Room.SOME
+        else:
+            yield device, Room.NONE
 
 
 def _has_leaving_pods(state: Handle, device: DeviceId) -> bool:
