@@ -6,6 +6,7 @@ Time stands still, so all moves count for one hour.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
 from math import ceil
@@ -30,6 +31,7 @@ def play(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:
         return False
     _end_victims(simulation)
     while True:
+        _recover_budgets(simulation)
         settle(simulation)
         if start_pods(simulation):
             changed = True
@@ -45,6 +47,17 @@ def play(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:
 def _has_refused_pod(simulation: Simulation) -> bool:
     decisions = simulation.decisions.values()
     return any(isinstance(decision, Unplaced) and decision.reason is Reason.NO_NODE for decision in decisions)
+
+
+def _recover_budgets(simulation: Simulation) -> None:
+    """Let the PodDisruptionBudgets that lacked healthy pods count the pods that have started since."""
+    engine = simulation.engine
+    ready = (pod for pod in simulation.every_pod.values() if pod.ready and not pod.meta.deleting)
+    healthy = Counter(one for pod in ready for one in engine.handle.budgets.guarding(pod) if one.recovers)
+    for budget, count in healthy.items():
+        allowed = min(count, budget.expected_pods) - budget.desired_healthy
+        if allowed > budget.allowed:
+            engine.take("PodDisruptionBudget", replace(budget, allowed=allowed), simulation.now)
 
 
 def _take_back(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:

@@ -162,6 +162,17 @@ def test_pods_of_another_tier_move_together_so_that_a_pod_can_give_up_its_share(
     )
 
 
+def test_budget_allows_a_move_once_the_pending_replica_of_its_workload_has_started(cli):
+    objects = two_models(["CCCA"], ["BA", "DD"], tied="C")
+    pod = find(objects, "Pod", "online-a-1")
+    del pod["spec"]["nodeName"], find(objects, "ResourceClaim", "online-a-1")["status"]
+    pod["status"]["phase"] = "Pending"
+    lacking = budget("online-a", 0, {"matchLabels": {"app": "online-a"}})
+    lacking["status"] |= {"expectedPods": 2, "currentHealthy": 1, "desiredHealthy": 1}
+    late = pending(tier="online", **FIRST_MODEL)
+    assert outcome(cli, [*objects, lacking, *late]) == (["online-a-0"], [])
+
+
 def test_no_pod_moves_if_the_chain_of_moves_would_not_help(cli):
     objects = two_models(["CCCA"], ["b", "dd"], tied="CA")
     assert outcome(cli, [*objects, *pending(tier="online", **FIRST_MODEL)]) == ([], ["late"])

@@ -38,6 +38,8 @@ class DisruptionBudget:
     """Whether some of its pods are not healthy, so that it may allow more by itself."""
     allows_none: bool = False
     """Whether its spec allows no eviction, however many pods are healthy."""
+    expected_pods: int = 0
+    desired_healthy: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,4 +77,6 @@ def parse_disruption_budget(raw: object) -> DisruptionBudget:
         not always and not status.integer("currentHealthy") >= status.integer("desiredHealthy") > 0,
         status.integer("currentHealthy") < status.integer("expectedPods"),
         spec.get("maxUnavailable") in (0, "0%") or spec.get("minAvailable") == "100%",
+        status.integer("expectedPods"),
+        status.integer("desiredHealthy"),
     )
