@@ -44,8 +44,10 @@ class RoomMakers:
             for other in {one.owner_uid: one for one in devices.pods_on(device)}.values():
                 if self._trials >= _TRIALS:
                     return
-                if other.owner_uid == pod.owner_uid or candidates.any_is_moving([other]):
+                if other.owner_uid == pod.owner_uid:
                     continue  # an equal pod finds no place either
+                if candidates.any_is_moving([other]):
+                    continue
                 if not (candidates.objection(other) or candidates.downtime(other)):
                     self._trials += 1
                     yield other
