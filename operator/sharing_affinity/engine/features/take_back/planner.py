@@ -47,7 +47,7 @@ from sharing_affinity.engine.state.what_if import WhatIf
 _SIMULATED_PODS: Final = 256
 """The most pending pods that one plan simulates."""
 _CHAINS: Final = 8
-"""The most options of a pending pod for which further moves are tried, and the most such moves for a pod."""
+"""The most options that are tried at each of the two links of a chain of moves."""
 
 
 class Group(NamedTuple):
@@ -78,8 +78,8 @@ class Planner:
             moving={workload for one in emptyings for workload in one.workloads},
         )
         self._options = Options(state, movers, survey, limits, self._plan, self._progress)
-        self._further_options = Options(state, movers, survey, limits, self._plan, self._progress)
-        """The options for moved pods that lack a place. They have their own limit of trials."""
+        self._further_options = Options(state, movers, survey, limits, TakeBackPlan(), self._progress)
+        """The options for moved pods that lack a place. No pending pod waits until one of these works."""
         self._moves: list[Move] = []
         self._open = sum(len(one.leaving) for one in emptyings)
         self._surge: Counter[str] = Counter()

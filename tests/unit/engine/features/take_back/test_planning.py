@@ -188,6 +188,15 @@ def test_pods_are_evicted_by_priority_if_they_cannot_move():
     assert [plan.evicts for plan in world.engine.preemption.described()] == [True]
 
 
+def test_further_replica_does_not_wait_for_its_own_workload_to_become_steady():
+    tied = {"nodeSelector": {"kubernetes.io/hostname": "n0"}}
+    world = Spread("AAAB", "AAAA", "", per_node=2, pods={"A": tied, "B": tied})
+    world.engine.state.workload_objects.on_demand = True
+    assert world.scale_up("online-a-0") == []
+    assert world.moves() == []
+    assert not world.engine.take_back.moves_pods_for(("default", "further"))
+
+
 def starting_holders():
     world = Spread("A", "A", lock_preemption=LockPreemption.EVICT)
     world.engine.state.workload_objects.on_demand = True
