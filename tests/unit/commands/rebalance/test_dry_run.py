@@ -56,6 +56,19 @@ def test_majority_pods_move_when_only_they_have_room_elsewhere(cli):
     assert moves(answer) == [("online-a-0", "gpu1"), ("online-a-1", "gpu1")]
 
 
+@pytest.mark.parametrize("policy", ["Pack", "Spread"])
+def test_tier_moves_together_so_that_a_mixed_device_can_be_separated(cli, policy):
+    answer = foreseen(cli, dump("AAAj", "bb", "cc", "ddd", keys=[TIER], kinds={"j": "Job"}, policy=policy))
+    assert [name[:-2] for name, _ in moves(answer)[:5]] == ["offline-b"] * 2 + ["online-a"] * 3
+    assert answer["mixedDevices"] == {"before": 1, "after": 0}
+
+
+def test_no_tier_moves_together_if_the_mixed_device_would_stay_mixed(cli):
+    elsewhere = {"A": {"nodeSelector": {"kubernetes.io/hostname": "n0"}}}
+    objects = dump("AAAj", "b", "b", "c", keys=[TIER], kinds={"j": "Job"}, per_node=1, pods=elsewhere)
+    assert not foreseen(cli, objects)["moves"]
+
+
 def tied_to_a_model(*gpus, **options):
     """A dump with two GPUs on each node. Workload `A` can use only those of the first node."""
     tied = {"nodeSelector": {"kubernetes.io/hostname": "n0"}}

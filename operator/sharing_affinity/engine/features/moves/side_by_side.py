@@ -21,7 +21,7 @@ class Move(NamedTuple):
     """A planned move of one pod.
 
     ``separates``: the pod leaves a mixed device. ``overlaps``: the replacement starts before the pod ends.
-    ``makes_room``: a pod of a mixed device needs its share.
+    ``makes_room``: a pod of a mixed device needs its share, or its whole device.
     """
 
     pod: Pod

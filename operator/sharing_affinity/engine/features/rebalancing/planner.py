@@ -4,8 +4,9 @@
    or else the largest. Devices that need the fewest moves come first.
 2. If that is not possible, another group keeps the device. Either all pods of the other groups get a place,
    or none of them moves.
-3. With `Spread`, a pod leaves the most crowded device. That is never worth downtime.
-4. If a device is still mixed, pods of other devices make room for its pods (:mod:`making_room`).
+3. If a device is still mixed, pods of other devices make room for its pods (:mod:`making_room`).
+4. With `Spread`, a pod leaves the most crowded device. That is never worth downtime. This comes last, because
+   it would take the room that the first moves of step 3 have made.
 """
 
 from __future__ import annotations
@@ -71,9 +72,9 @@ class Planner:
         self._evaluated(lambda: self._room.next_pods)
         with self._world:
             while not self._is_full():
-                if self._separate(only_cheapest=True) or self._separate() or self._level():
+                if self._separate(only_cheapest=True) or self._separate():
                     continue
-                if not self._separate(makes_room=True):
+                if not (self._separate(makes_room=True) or self._level()):
                     break
             stays: dict[PodKey, str] = {}
             if explains and not self._is_full():
@@ -131,7 +132,10 @@ class Planner:
                 break
             choices = self._leaving_pods(self._groups_on(device))
             for pods in choices[:1] if only_cheapest else choices:
-                if trial := self._evaluated(partial(self._try_all, pods, makes_room=makes_room)):
+                trial = self._evaluated(partial(self._try_all, pods, makes_room=makes_room))
+                if makes_room and not trial:
+                    trial = self._with_device_emptied(device[0], pods)
+                if trial:
                     self._add(trial)
                     break
         return len(self._moves) > planned
@@ -186,6 +190,31 @@ class Planner:
             if second is not None:
                 return [(first[0]._replace(separates=False, makes_room=True), first[1]), second]
         return []
+
+    def _with_device_emptied(self, driver: str, pods: Sequence[Pod]) -> list[tuple[Move, Arrival]]:
+        """Return moves that empty a device of any tier, and then the moves of these pods, or nothing."""
+        for device in self._room_makers.to_empty(driver) if pods else ():
+            with self._state.what_if() as world:
+                first = self._evaluated(partial(self._empty, device, world))
+                if first and (then := self._evaluated(partial(self._try_all, pods, makes_room=True))):
+                    return first + then
+        return []
+
+    def _empty(self, device: DeviceId, outer: WhatIf) -> list[tuple[Move, Arrival]]:
+        """Simulate in ``outer`` that all pods of a device join other devices. Empty: one of them cannot."""
+        trial: list[tuple[Move, Arrival]] = []
+        with self._state.what_if() as world:
+            for pod in self._devices.pods_on(device):
+                arrival = self._candidates.destinations(pod).fullest({device}, {device[0]}, overlaps=True)
+                if arrival is None or not self._benefit.is_better(arrival, separates=True):
+                    return []
+                if self._benefit.rival(arrival, [one for _, one in trial]):
+                    return []
+                move = self._move(pod, arrival, separates=False, overlaps=True)
+                trial.append((move._replace(makes_room=True), arrival))
+                arrival.finish(world)
+            world.keep(outer)
+        return trial
 
     # --- crowded devices ---
 
@@ -252,9 +281,12 @@ class Planner:
             if arrival is None or not self._benefit.is_better(arrival, separates=separates):
                 return None
             if not self._benefit.rival(arrival, earlier):
-                source, keeps_node = self._devices.held_by(pod), has_host_data(self._state, pod)
-                return Move(pod, source, arrival.destination, separates, overlaps, keeps_node), arrival
+                return self._move(pod, arrival, separates=separates, overlaps=overlaps), arrival
         return None
+
+    def _move(self, pod: Pod, arrival: Arrival, *, separates: bool, overlaps: bool) -> Move:
+        source, keeps_node = self._devices.held_by(pod), has_host_data(self._state, pod)
+        return Move(pod, source, arrival.destination, separates, overlaps, keeps_node)
 
     def _add(self, trial: Iterable[tuple[Move, Arrival]]) -> None:
         """Add moves to the plan, until the plan has its maximum number of moves."""
