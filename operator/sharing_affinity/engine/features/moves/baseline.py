@@ -60,6 +60,15 @@ def redundancy_of(state: Handle, pod: Pod) -> Redundancy:
     return Redundancy(len(replicas.by_node) > 1, len(replicas.by_domain(_ZONES)) > 1)
 
 
+def redundancy_before_move(state: Handle, released: Pod) -> Redundancy:
+    """Return the redundancy that the replicas of a released pod had when its move began."""
+    assert released.move is not None
+    replicas = state.workload_objects.owned_by(released.move.replica_set_uid)
+    names = {pod.node_name for pod in replicas if not released.move.is_new(pod.meta.uid)}
+    nodes = [state.nodes[name] for name in {released.node_name, *names} if name in state.nodes]
+    return Redundancy(len(nodes) > 1, len({_ZONES.group_of(node) for node in nodes}) > 1)
+
+
 def would_end_on_one_node(state: Handle, leaving: Collection[Pod], nodes: Collection[str]) -> bool:
     """Check whether a workload would shrink from two nodes to one if the ``leaving`` pods moved.
 

@@ -51,13 +51,18 @@ _Set = tuple[Node, list[Source]]
 
 
 class Option(NamedTuple):
-    """The pods that have to leave some devices of a node. With ``is_partial``, other pods stay there."""
+    """The pods that have to leave some devices of a node. With ``is_partial``, other pods may stay there.
+
+    With ``is_begun``, an earlier leader or ``rebalance`` is moving pods off these devices. Their moves have
+    to end before these pods can follow.
+    """
 
     cost: Cost
     node: Node
     sources: tuple[Source, ...]
     pods: list[Pod]
     is_partial: bool
+    is_begun: bool
 
     @property
     def devices(self) -> tuple[DeviceId, ...]:
@@ -194,7 +199,10 @@ class Options:
             if self._those_that_may_move(pods, waiting.pod) != pods:
                 self.note_pinned(sources)
                 continue
-            objection = any(map(self._objection, pods))
+            objections = set(filter(None, map(self._objection, pods)))
+            has_released = any(source.id in self._progress.released for source in sources)
+            is_begun = has_released and objections == {Stay.OPEN_MOVE}
+            objection = bool(objections) and not is_begun
             # Once a read is needed, the plan is made again anyway. So it only collects further reads.
             if workloads.awaited or (objection and like in self._plan.unsteady):
                 continue
@@ -210,7 +218,7 @@ class Options:
             held = {device for pod in pods for device in state.devices_of(pod)}
             left = tuple(source for source in sources if source.id in held)
             cost = cost_of(pods, sum(map(self.can_start_first, pods)))
-            yield Option(cost, node, left, pods, is_partial=may_stay)
+            yield Option(cost, node, left, pods, is_partial=may_stay, is_begun=is_begun)
 
     def _pods_to_leave(self, waiting: Pod, sources: Iterable[Source], locks: _Locks) -> list[Pod]:
         """List the pods that would leave these devices, or nothing if a device has to keep its lock."""

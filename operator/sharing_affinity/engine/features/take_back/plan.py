@@ -37,6 +37,8 @@ class Progress:
     """The devices that are being emptied."""
     moving: set[Ref | None]
     """The workloads of which no further pod can begin to move now."""
+    released: dict[DeviceId, list[Pod]] = field(default_factory=dict)
+    """By device, the pods of open moves."""
     filled: set[DeviceId] = field(default_factory=set)
     """The devices that planned moves go to."""
     without_place: dict[str, set[tuple[DeviceId, ...]]] = field(default_factory=dict)

@@ -20,7 +20,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from contextlib import suppress
-from itertools import islice
+from itertools import chain, islice
 from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
@@ -28,7 +28,7 @@ from sharing_affinity.allocator import Abort, NodeError
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.engine.features.moves import overlap
-from sharing_affinity.engine.features.moves.baseline import Redundancy, redundancy_of
+from sharing_affinity.engine.features.moves.baseline import Redundancy, redundancy_before_move, redundancy_of
 from sharing_affinity.engine.features.moves.destinations import Destinations
 from sharing_affinity.engine.features.moves.movers import Movers
 from sharing_affinity.engine.features.moves.rollouts import rolls_on
@@ -83,7 +83,6 @@ class Planner:
         self._moves: list[Move] = []
         self._open = sum(len(one.leaving) for one in emptyings)
         self._surge: Counter[str] = Counter()
-        self._released: dict[DeviceId, list[Pod]] = {}
         self._redundancy: dict[str, Redundancy] = {}
         self._simulated = 0
 
@@ -98,7 +97,10 @@ class Planner:
         The plan is incomplete if it has asked for workloads to be read (`Workloads.awaited`).
         """
         with self._world:
-            self._released = take_away_leaving(self._state, self._world, self._emptyings, self._now)
+            self._progress.released = take_away_leaving(self._state, self._world, self._emptyings, self._now)
+            for old in chain(*self._progress.released.values()):
+                if old.move is not None and old.move.replica_set_uid not in self._redundancy:
+                    self._redundancy[old.move.replica_set_uid] = redundancy_before_move(self._state, old)
             for group in groups:
                 with suppress(Abort, NodeError):  # the pod's own refusal reports the error
                     self._serve(group)
@@ -115,7 +117,7 @@ class Planner:
         plan.emptyings = []
         for emptying in emptyings:
             begun = [moves[pod.key] for pod in emptying.leaving if pod.key in moves]
-            if begun or all(pod.move for pod in emptying.leaving):
+            if begun or any(pod.move for pod in emptying.leaving):
                 plan.emptyings.append(emptying)
             elif moves or self._emptyings:
                 plan.postponed.add(emptying.like)
@@ -156,12 +158,14 @@ class Planner:
         relocation = state.relocation(self._world, self._now, state.soon(self._now))
         place = relocation.arrive(waiting, attempt, winner)
         # The last leader, or an earlier plan, has begun to empty these devices.
-        awaited = {device for device, _ in place.holds if device in self._released} - closed
+        awaited = {device for device, _ in place.holds if device in self._progress.released} - closed
         if awaited:
-            leaving = [old for device in sorted(awaited) for old in self._released[device]]
-            self._plan.emptyings.append(Emptying(like, pods, awaited, leaving))
+            self._plan.emptyings.append(Emptying(like, pods, awaited, self._released_on(awaited)))
         closed.update(device for device, _ in place.holds)
         return True
+
+    def _released_on(self, devices: Iterable[DeviceId]) -> list[Pod]:
+        return [old for device in sorted(devices) for old in self._progress.released.get(device, ())]
 
     # --- the devices to empty ---
 
@@ -208,14 +212,15 @@ class Planner:
     def _begin(self, step: _Step, group: Group, pods: Sequence[Pod]) -> None:
         """Add the moves of a step to the plan, and close its devices for all but the pods of ``group``."""
         option, progress = step.option, self._progress
-        emptying = Emptying(group.like, pods, option.devices, option.pods)
+        released = self._released_on(option.devices) if option.is_begun else []
+        emptying = Emptying(group.like, pods, option.devices, [*released, *option.pods])
         emptying.waiting.update(pod.key for pod in group.pods)
         emptying.redundancy = {pod.owner_uid: self._redundancy[pod.owner_uid] for pod in option.pods}
         self._plan.emptyings.append(emptying)
         progress.closed.update(option.devices)
         for move in step.moves:
             progress.filled.update(move.destination.devices)
-            if not move.overlaps:
+            if option.is_begun or not move.overlaps:
                 continue
             self._moves.append(move)
             self._surge[move.pod.owner_uid] += 1

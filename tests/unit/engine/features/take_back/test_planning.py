@@ -104,6 +104,26 @@ def test_next_pod_moves_while_the_moved_pod_of_its_device_ends(is_gone, others):
     assert [move.pod.meta.name for move, _ in world.moves()] == ["online-b-0"]
 
 
+def test_new_leader_goes_on_emptying_a_device_although_its_workload_is_on_two_nodes_half_way():
+    world = Spread("AA", "BB", per_node=1, kinds={"B": "Job"})
+    release(world.dump, "online-a-0", "n1")
+    world.show(find(world.dump, "Pod", "online-a-0"))
+    replacement = deepcopy(find(world.dump, "Pod", "online-a-1"))
+    replacement["metadata"] |= {"name": "new", "uid": "new"}
+    replacement["spec"]["nodeName"] = "n1"
+    replacement["status"]["resourceClaimStatuses"][0]["resourceClaimName"] = "new"
+    owner = {"apiVersion": "v1", "kind": "Pod", "name": "new", "uid": "new", "controller": True}
+    world.show(o.allocated(o.claim("new", ownerReferences=[owner]), "gpu0", pool="n1"), replacement)
+    world.add("late")
+    assert world.moves() == []
+    assert "default/online-a-0, default/online-a-1" in str(world.engine.take_back.advice(("default", "late")))
+    world.gone("Pod", "online-a-0", "default")
+    world.gone("ResourceClaim", "online-a-0", "default")
+    assert [(move.pod.meta.name, move.destination.node) for move, _ in world.moves()] == [
+        ("online-a-1", "n1")
+    ]
+
+
 def test_pods_move_although_their_deployment_is_not_cached():
     world = Spread("A", "BBB")
     objects = world.engine.state.workload_objects
