@@ -178,6 +178,21 @@ def test_no_pod_moves_if_the_chain_of_moves_would_not_help(cli):
     assert outcome(cli, [*objects, *pending(tier="online", **FIRST_MODEL)]) == ([], ["late"])
 
 
+@pytest.mark.parametrize(("healthy", "drains"), [(2, 0), (1, 1)], ids=["for ever", "until a pod is ready"])
+def test_capacity_suggests_no_drain_that_a_budget_stops_for_ever(cli, healthy, drains):
+    guard = budget("all", 0, {})
+    guard["status"] |= {"expectedPods": 2, "currentHealthy": healthy, "desiredHealthy": 2}
+    (driver,) = cli.answer("capacity", "-f", cli.file(*spread("A", "A"), guard, *pending()))["drivers"]
+    assert len(driver["drains"]) == drains
+
+
+def test_explain_counts_no_spread_out_replicas_on_devices_that_the_pod_cannot_use(cli):
+    objects = two_models(["JJJJ"], ["a", "b"], kinds={"J": "Job", "a": "StatefulSet", "b": "StatefulSet"})
+    _, printed, _ = cli.run("explain", "pod", "late", "-f", cli.file(*objects, *pending(**FIRST_MODEL)))
+    assert "0 of 3 nodes fit" in printed
+    assert "than they need" not in printed
+
+
 def test_message_points_to_eviction_by_priority_if_the_holders_cannot_move(cli):
     answer = cli.answer("simulate", "-f", cli.file(*spread("A", "A", kinds={"A": "Job"}), *pending()))
     assert "--lock-preemption=evict" in answer["pods"][0]["message"]

@@ -27,6 +27,7 @@ from sharing_affinity.engine.features.repacking.repacker import Repacker
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.relocation import Lock
+from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.types import LockPreemption, NodeVerdict, Options, closes_any_device
 
@@ -126,7 +127,7 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     if pod.meta.uid in plans.evicted and not state.reservations.awaits_victims(pod):
         return Cause.EVICTED_IN_VAIN()
     expects_moves = closing and (state.options.repack or pod.key not in plans.by_pod)
-    if expects_moves and (spread := _spread_out(state, planner, repacker)):
+    if expects_moves and (spread := _spread_out(attempt, state, planner, repacker)):
         return spread
     is_closed = closes_any_device(state.options) or pod.key in plans.by_pod
     if not closing or is_closed or _is_one_exclusive(state, closing.devices):
@@ -155,11 +156,11 @@ def _planner(admission: Admission, attempt: Attempt, nodes: int) -> RepackPlanne
     return RepackPlanner(admission.plans, attempt, admission.scope(attempt.now, nodes))
 
 
-def _spread_out(state: Handle, planner: Planner, repacker: Repacker) -> Finding | None:
+def _spread_out(attempt: Attempt, state: Handle, planner: Planner, repacker: Repacker) -> Finding | None:
     """Return a finding with the number of devices that replicas could free by sharing fewer devices.
 
-    Only the drivers of the pending pod count. The finding also has the most common reason why a replica
-    cannot move.
+    Only the devices that the pending pod could use count. The finding also has the most common reason why a
+    replica cannot move.
     """
     drivers = {driver for driver, _ in planner.locks}
 
@@ -167,9 +168,14 @@ def _spread_out(state: Handle, planner: Planner, repacker: Repacker) -> Finding 
         holders = holders_of(state, (device.id for device in lock.devices))
         return any(pod.owner for holder in holders for pod in holder.pods)
 
+    def is_usable(device: DeviceUse) -> bool:
+        node = state.nodes.get(device.node)
+        return node is None or (not attempt.fixed(node) and device.id in attempt.matching_devices(node))
+
     loose = at_once(state.loose_locks())
     locks = [lock for lock in loose if lock.devices[0].id[0] in drivers and has_replicas(lock)]
-    if not (devices := sum(lock.surplus for lock in locks)):
+    locks = [lock._replace(emptiable=list(filter(is_usable, lock.emptiable))) for lock in locks]
+    if not (devices := sum(min(lock.surplus, len(lock.emptiable)) for lock in locks)):
         return None
 
     def why_stays(pods: Collection[Pod]) -> str | None:

@@ -323,6 +323,9 @@ class DrainSearch:
         holders = self._state.evictable_pods(device.id)
         if any(map(self._rules.refusal_of_owner, holders)):
             return []
+        budgets = filter(None, (Allowance(self._state).obstacle([pod]) for pod in holders))
+        if any(budget.allows_none or not budget.recovers for budget in budgets):
+            return []
         pods = [*map(self._rules.workloads.replacement, holders)]
         movers = [self._state.mover_of(pod) for pod in pods if isinstance(pod, Pod)]
         if len(movers) < len(pods) or self._may_lose_named_claim(movers):
