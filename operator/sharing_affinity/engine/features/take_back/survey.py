@@ -87,7 +87,9 @@ def survey_steps(state: Handle, can_start_first: Callable[[Pod], bool]) -> Steps
             survey.sources.append(Source(cost, device.id, device.node, lock, room, not all_can_leave, owners))
         if pods and room is Room.ALL and not all_can_leave:
             survey.pinned.add(device.id[0])
-    survey.sources.sort()
+    # If all pods of a driver have to be evicted, repacking alone chooses among its devices.
+    with_moves = {source.id[0] for source in survey.sources if source.cost.evictions < source.cost.pods}
+    survey.sources = sorted(source for source in survey.sources if source.id[0] in with_moves)
     return survey
 
 
