@@ -50,14 +50,15 @@ class RepackingPlayer(Player):
             return any(map(node_of, self._pods(name)))
 
         for _ in range(rounds):
-            await self._clock.wait(LINGER // 2, lambda: is_served() or not self._is_at_rest())
+            await self._clock.wait(LINGER, lambda: is_served() or not self._is_at_rest())
             if self._is_at_rest():
                 break
             await self._clock.wait(PATIENCE, self._is_at_rest)
         if not is_served():
             await self.delete(name)
             await self._clock.wait(4)
-            await self._clock.wait(PATIENCE, self._is_at_rest)
+            # The deadline of a move is in seconds, and was set when beats may have been much slower.
+            await self._clock.wait(6 * PATIENCE, self._is_at_rest)
         self._record.spans.append(judge.Span(self._record, since, await self._clock.version()))
         return SKIPPED
 
