@@ -52,7 +52,9 @@ def test_commands_answer_before_and_after_the_installation(stage, tmp_path):
     reader.take(next(steps(sections((ROOT / "docs/tasks/files.md").read_text())["Make a dump"])), None)
     table = command(stage.cluster.kubeconfig, *LOCKS, "-f", tmp_path / "dump.yaml").stdout
     assert ROW in table
-    assert "2 devices: 1 clean, 1 shared, 1 mixed. Pods share while a device is clean." in table
+    assert (
+        "2 devices: 1 clean, 1 shared, 1 mixed. Some pods share a device, although another is clean." in table
+    )
 
     # Without a right for our API group, the server answers 403 instead of 404.
     groups = "", "apps", "policy", "resource.k8s.io", "storage.k8s.io", "scheduling.k8s.io", "node.k8s.io"

@@ -27,9 +27,11 @@ def test_locks_says_whether_an_idle_device_is_a_reserve_or_pods_share_needlessly
     assert start(site, "a", "b", "c") == ["gpu0", "gpu1", "gpu0"]
     assert last_line(site) == "1 stays clean as a reserve for other values."
     viewer = site.caller("viewer", role="sharing-affinity-view")  # may not list nodes
-    assert last_line(site, viewer) == "Pods share while a device is clean."
+    assert last_line(site, viewer) == "Some pods share a device, although another is clean."
     site.delete_pod("b")
-    eventually("two idle devices", lambda: last_line(site) == "Pods share while a device is clean.")
+    eventually(
+        "two idle devices", lambda: last_line(site) == "Some pods share a device, although another is clean."
+    )
 
 
 def test_a_pod_that_waits_for_a_whole_node_gets_it_when_the_jobs_have_ended(site, operator):

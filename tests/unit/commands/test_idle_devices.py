@@ -13,7 +13,7 @@ from sharing_affinity.api.sharing.placeholders import Placeholders
 from sharing_affinity.engine import idle_devices
 from sharing_affinity.engine.state.devices import device_index
 
-SIT_BADLY = "Pods share while a device is clean."
+SIT_BADLY = "Some pods share a device, although another is clean."
 
 
 def locks(cli, w, *flags, without=()):

@@ -51,7 +51,7 @@ def test_locks_shows_the_devices_of_a_driver_without_sharing_affinity(cli):
         "node-a eth1 Mixed ███░ 3/4 offline,online chat (2), reports",
         "node-a eth2 Clean ░░░░ 0/4",
         "For the pods of mixed devices, add `-o wide`.",
-        "2 devices: 1 clean, 1 shared, 1 mixed. Pods share while a device is clean.",
+        "2 devices: 1 clean, 1 shared, 1 mixed. Some pods share a device, although another is clean.",
     ]
     assert shown(cli, BUSY, DRIVER)[1] == "node-a eth1 InUse ███░ 3/4 chat (2), reports"
     wide = shown(cli, BUSY, DRIVER, "-L", TIER, "-o", "wide")

@@ -194,7 +194,7 @@ def _summary(rows: Sequence[Row], why_idle: Mapping[DeviceId, IdleReason], *, by
     if not (idle and shared):
         return text
     if None in idle:
-        return f"{text} Pods share while a device is clean."
+        return f"{text} Some pods share a device, although another is clean."
     for reason, count in sorted(Counter(filter(None, idle)).items()):
         verb = "stays" if count == 1 else "stay"
         text += f" {count} {verb} clean {_WHY_IDLE[reason.why].format('/'.join(reason.pod))}."
