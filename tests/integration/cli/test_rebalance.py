@@ -88,6 +88,25 @@ def test_pod_of_the_same_tier_makes_room_for_a_pod_that_needs_its_node(shop):
     assert answer["mixedDevices"] == {"before": 1, "after": 0}
 
 
+def test_tier_moves_together_so_that_a_pod_can_leave_a_mixed_device(shop):
+    shop.serve("Deployment", "chat", 3, annotations={"sharingaffinity.dev/do-not-move": "true"})
+    for name, tier, replicas in (
+        ("reports", "reports", 1),
+        ("a", "chat", 2),
+        ("gap", "chat", 2),
+        ("b", "chat", 2),
+    ):
+        made = apps.workload("Deployment", name, "gpu", {}, replicas=replicas)
+        made["spec"]["template"]["metadata"]["labels"][LABEL] = tier
+        shop.apply(made)
+        eventually(name, lambda name=name, n=replicas: sum(map(is_available, shop.pods(name).values())) == n)
+    shop.kubectl("delete", "deployment", "gap", "--cascade=foreground")
+    shop.adopt()
+    answer = shop.rebalance()
+    assert [move["name"].partition("-")[0] for move in answer["moves"]][:3] == ["a", "a", "reports"]
+    assert answer["mixedDevices"] == {"before": 1, "after": 0}
+
+
 def test_move_is_undone_when_the_new_pod_never_becomes_ready(shop):
     shop.fill()
     shop.stage.starting = False
