@@ -16,7 +16,7 @@ from harness.control_plane.adopted import DRIVERS
 from harness.control_plane.operator import MERGE, Site
 from harness.real_controllers import manifests
 from harness.real_controllers.judge import EVICTIONS_END, breaches
-from harness.real_controllers.moves import moves_of, plans_of
+from harness.real_controllers.moves import is_released, moves_of, plans_of
 from harness.real_controllers.record import (
     Input,
     app_of,
@@ -33,6 +33,8 @@ from harness.week.feed import insist
 from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.kube.evictions import eviction
 
+_PLANNING = 12
+"""The beats in which a rest expects moves for a pending pod. The operator first reads the workloads."""
 SKIPPED = "skipped"
 NEIGHBOUR = "-neighbour"
 """Ends the name of a second namespace of a history."""
@@ -147,8 +149,15 @@ class Player:
         return SKIPPED
 
     async def rest(self):
-        await self._clock.wait(LINGER, lambda: all(plan.ended < inf for plan in plans_of(self._record)))
+        await self._clock.wait(
+            _PLANNING, lambda: self._is_moving() or all(map(node_of, self._record.before("Pod")))
+        )
+        await self._clock.wait(LINGER, lambda: not self._is_moving())
         return SKIPPED
+
+    def _is_moving(self):
+        has_plan = any(plan.ended == inf for plan in plans_of(self._record))
+        return has_plan or any(map(is_released, self._record.before("Pod")))
 
     # --- nodes and the operator ---
 

@@ -7,7 +7,7 @@ import random
 
 from harness.real_controllers import judge as general
 from harness.real_controllers.judge import Breach
-from harness.real_controllers.moves import is_released, moves_of, plans_of
+from harness.real_controllers.moves import moves_of
 from harness.real_controllers.player import LINGER, PATIENCE, SKIPPED, Player
 from harness.real_controllers.record import condition, ends, node_of, runs
 from harness.real_controllers.safe_moves import judge, traits
@@ -75,9 +75,7 @@ class RepackingPlayer(Player):
 
     def _is_at_rest(self):
         """Tell whether no move is open, and each workload that is not waiting has its pods running."""
-        if any(plan.ended == float("inf") for plan in plans_of(self._record)):
-            return False
-        if any(map(is_released, self._record.before("Pod"))):
+        if self._is_moving():
             return False
         for name, app in self._apps.items():
             pods = self._record.pods(name)
