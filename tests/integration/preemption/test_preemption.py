@@ -191,6 +191,7 @@ def test_no_holder_is_evicted_while_admission_protects_one(protected, stage, ope
         stage.hold("a", "a1", "a2", app="web")
         stage.create("policy/v1", "poddisruptionbudgets", "web", spec=budget)
         eventually("the budget", lambda: stored()[0]["status"]["disruptionsAllowed"] == 2)
+        eventually("the annotation for autoscalers", lambda: "keeps-node" in str(stage.pods("web")))
         with refusing_to_evict(stage, protected):
             before = stored()
             stage.add("urgent", "w", 100)
