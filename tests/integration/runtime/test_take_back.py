@@ -8,6 +8,7 @@ from contextlib import contextmanager
 import pytest
 from harness.builders import apps
 from harness.builders.running import LABEL, TIER
+from harness.control_plane.faults import FaultProxy, Rule
 from harness.control_plane.operator import command, eventually, running
 from harness.control_plane.priorities import cluster_with_priorities, contest
 from harness.control_plane.shop import Shop
@@ -108,6 +109,20 @@ def test_operator_that_has_read_no_deployment_yet_moves_pods_with_its_first_plan
         ask_for_a_gpu(shop)
         eventually("the later tier", lambda: available(shop, "reports") == 1, process=operator)
         assert "cannot be moved" not in operator.log
+
+
+def test_move_is_not_given_up_because_of_one_other_write_to_its_pod(plane, shop, tmp_path):
+    conflict = Rule("PATCH", "/pods/", lambda body: MOVING in str(body), times=1, answer=(409, "Conflict"))
+    with (
+        FaultProxy(plane[0].kubeconfig) as proxy,
+        running(proxy.kubeconfig(plane[1], tmp_path / "kubeconfig"), *FLAGS) as operator,
+    ):
+        spread_out(shop)
+        proxy.add(conflict)
+        ask_for_a_gpu(shop)
+        eventually("the later tier", lambda: available(shop, "reports") == 1, process=operator)
+        assert conflict.hits == 1
+        assert "move given up" not in operator.log
 
 
 def test_pod_that_needs_one_node_gets_the_share_of_a_pod_of_its_tier_that_can_leave(plane, shop):

@@ -32,7 +32,7 @@ from sharing_affinity.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.leader.take_over import Lead
 from sharing_affinity.runtime.moves import new_pod_first
-from sharing_affinity.runtime.moves.owner import STALE, FailedError, Owner, polls
+from sharing_affinity.runtime.moves.owner import STALE, ChangedError, FailedError, Owner, polls
 from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 
 INTERVAL: Final = 0.5
@@ -129,7 +129,7 @@ class Moves:
             engine.take_back.unfinished.note_own(move.pod, controller.now())
 
         try:
-            old = await new_pod_first.release(owner, move.pod, move.destination, durations.MOVE_TIMEOUT)
+            old = await _release(owner, move)
             log.info(
                 "moving", pod="/".join(old.key), node=move.destination.node, waiting="/".join(waiting.key)
             )
@@ -203,3 +203,10 @@ class Moves:
                 await new_pod_first.undo(owner, pod)
         elif has_begun:
             await new_pod_first.undo(owner)
+
+
+async def _release(owner: Owner, move: Move) -> Pod:
+    """Release a pod. Try twice, because any write to the pod conflicts, also the operator's own."""
+    with suppress(ChangedError):
+        return await new_pod_first.release(owner, move.pod, move.destination, durations.MOVE_TIMEOUT)
+    return await new_pod_first.release(owner, move.pod, move.destination, durations.MOVE_TIMEOUT)
