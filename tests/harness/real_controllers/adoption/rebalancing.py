@@ -18,13 +18,14 @@ from harness.real_controllers.steps import Step
 
 _LIMITS = {"limited": 2}
 _FLAGS = {"never ready": ["--timeout=3s"], "never recovers": ["--timeout=3s"], "limited": ["--max-moves=2"]}
+_ASK_FOR_A_DRAIN = ("no clean device", "all replicas would be on one node")
 
 
 class Rebalancing(Workloads):
     _has_run = False
 
     async def rebalance(self, counts: Counter, log: list[str]) -> bool:
-        """Returns whether a pod stays for lack of room. Without Jobs, ``counts`` gets a lower bound too."""
+        """Returns whether the page advises a drain. Without Jobs, ``counts`` gets a lower bound too."""
         trouble, is_first, self._has_run = self._history.trouble, not self._has_run, True
         deployments = [name for name, app in self._apps.items() if app.kind == "Deployment"]
         if is_first and trouble == "autoscaler":
@@ -43,7 +44,7 @@ class Rebalancing(Workloads):
             counts.update(
                 least=least * is_first, separating=sum(move["reason"] == "Mixed" for move in done["moves"])
             )
-        return any("no clean device" in pod["reason"] for pod in done["stays"])
+        return any(reason in pod["reason"] for pod in done["stays"] for reason in _ASK_FOR_A_DRAIN)
 
     async def _judged(self, work, counts: Counter, most_moves: float = inf):
         began, sizes = await self._clock.version(), {name: self._size(name) for name in self._apps}

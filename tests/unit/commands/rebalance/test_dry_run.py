@@ -190,6 +190,18 @@ def test_no_pod_leaves_a_device_that_would_stay_mixed(cli):
     assert "not all pods" in stays(answer)["offline-b-0"]
 
 
+def test_pods_that_have_a_place_leave_a_device_that_lacks_room_for_the_others(cli):
+    answer = foreseen(cli, dump("AAbb", "ccc"))
+    assert moves(answer) == [("offline-b-1", "gpu1")]
+    assert "no clean device" in stays(answer)["offline-b-0"]
+
+
+def test_no_pod_leaves_a_device_that_would_stay_mixed_because_another_place_is_worse(cli):
+    answer = foreseen(cli, dump("AAbc", "ccc", per_node=1))
+    assert not answer["moves"]
+    assert stays(answer)["offline-c-0"] == "all replicas would be on one node"
+
+
 @pytest.mark.parametrize("claims", [0, 1])
 def test_a_dump_without_volumes_gets_a_warning_and_no_false_reason(cli, claims):
     options, storage = with_volume("ReadWriteMany")

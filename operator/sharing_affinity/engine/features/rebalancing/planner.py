@@ -5,7 +5,9 @@
 2. If that is not possible, another group keeps the device. Either all pods of the other groups get a place,
    or none of them moves.
 3. If a device is still mixed, pods of other devices make room for its pods (:mod:`making_room`).
-4. With `Spread`, a pod leaves the most crowded device. That is never worth downtime. This comes last, because
+4. If a device stays mixed only for lack of room, those of its pods leave that have a place. Without the shares
+   that they free, no drain could make a device clean.
+5. With `Spread`, a pod leaves the most crowded device. That is never worth downtime. This comes last, because
    it would take the room that the first moves of step 3 have made.
 """
 
@@ -74,7 +76,7 @@ class Planner:
             while not self._is_full():
                 if self._separate(only_cheapest=True) or self._separate():
                     continue
-                if not (self._separate(makes_room=True) or self._level()):
+                if not (self._separate(makes_room=True) or self._separate_partly() or self._level()):
                     break
             stays: dict[PodKey, str] = {}
             if explains and not self._is_full():
@@ -215,6 +217,32 @@ class Planner:
                 arrival.finish(world)
             world.keep(outer)
         return trial
+
+    def _separate_partly(self) -> bool:
+        """Go once through the devices that stay mixed for lack of room, and move each pod that has a place.
+
+        Returns whether a move was planned.
+        """
+        planned = len(self._moves)
+        for device in self._devices.in_use():
+            pods = [pod for group in reversed(self._groups_on(device)) for pod in group]
+            if self._is_full() or self._candidates.any_stays(pods):
+                continue
+            if any(self._evaluated(partial(self._has_only_worse_places, pod)) for pod in pods):
+                continue
+            for pod in pods:
+                if self._groups_on(device) and device in self._devices.held_by(pod):
+                    self._add(self._evaluated(partial(self._try_all, [pod], makes_room=False)))
+        return len(self._moves) > planned
+
+    def _has_only_worse_places(self, pod: Pod) -> bool:
+        """Check whether a pod could leave its mixed device, but only at a loss for its workload."""
+
+        def separates(arrival: Arrival | None) -> bool:
+            return arrival is not None and self._benefit.is_better(arrival, separates=True)
+
+        destinations = self._candidates.destinations(pod)
+        return separates(destinations.without_baseline()) and not separates(destinations.best(overlaps=False))
 
     # --- crowded devices ---
 
