@@ -10,7 +10,8 @@ from sharing_affinity.api import BadObject, Pod
 from sharing_affinity.commands import idle_workloads
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine import Engine
-from sharing_affinity.engine.features.rebalancing.planner import Planner
+from sharing_affinity.engine.features.moves.side_by_side import AT_ONCE, Move
+from sharing_affinity.engine.features.rebalancing.planner import Planner, RebalancePlan
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.reports.capacity import device_uses
 from sharing_affinity.engine.reports.lock_table import affinity_pools
@@ -36,6 +37,34 @@ def planner_of(engine: Engine, now: float, scope: Scope) -> Planner:
     """Return a planner for moves of running pods. Decide on the pending pods before calling this."""
     waiting = [group.pod for group in waiting_pods(engine.state) if group.category is Category.SHORTAGE]
     return Planner(engine.handle, now, scope, waiting)
+
+
+class Plans:
+    """Makes the plans of one run, each for the cluster as the moves so far have left it.
+
+    A new plan can make other choices than an earlier one, and leave more devices mixed. Then the earlier plan
+    goes on.
+    """
+
+    def __init__(self, scope: Scope) -> None:
+        self._scope = scope
+        self._best: RebalancePlan | None = None
+
+    def make(self, simulation: Simulation, most: float) -> tuple[RebalancePlan, list[Move]]:
+        """Return a plan with at most ``most`` moves, and those of its moves that can begin now."""
+        planner, best = planner_for(simulation, self._scope), self._best
+        plan = planner.plan(most)
+        is_whole = len(plan.moves) < most
+        if best is not None and is_whole and _mixed_after(plan) > _mixed_after(best):
+            again = planner_of(simulation.engine, simulation.now, self._scope)
+            plan = min(plan, again.plan(most, earlier=best.moves), key=_mixed_after)
+        if best is None or _mixed_after(plan) <= _mixed_after(best):
+            self._best = plan
+        return plan, planner.side_by_side(plan.moves[: 4 * AT_ONCE])
+
+
+def _mixed_after(plan: RebalancePlan) -> int:
+    return plan.after.mixed_devices
 
 
 def idle_among(objects: Iterable[Mapping[str, Any]], simulation: Simulation) -> list[tuple[str, Pod]]:

@@ -88,6 +88,7 @@ class Run:
         self._done: list[Move] = []
         self._expected = 0
         self._before: Counts | None = None
+        self._plans = planning.Plans(scope)
         self._open: dict[Owner, _Open] = {}
         self._changes: Counter[str] = Counter()
         self._quotas: dict[str, int] = {}
@@ -160,12 +161,11 @@ class Run:
         else:
             raise _no_operator(simulation.outage)
         await planning.read_workloads(self._client, simulation, self._scope)
-        planner = planning.planner_for(simulation, self._scope)
         # Only the first plan is needed whole, for the number of moves.
-        plan = planner.plan(min(most, 4 * AT_ONCE if self._expected else inf))
+        plan, moves = self._plans.make(simulation, min(most, 4 * AT_ONCE if self._expected else inf))
         self._before = self._before or plan.before
         self._expected = self._expected or len(self._done) + len(plan.moves)
-        return plan, planner.side_by_side(plan.moves[: 4 * AT_ONCE])
+        return plan, moves
 
     # --- moves whose new pod starts first ---
 

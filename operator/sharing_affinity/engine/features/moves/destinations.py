@@ -86,6 +86,10 @@ class Destinations:
 
         return self._no_worse(self._best, is_excluded, overlaps=overlaps)
 
+    def at(self, destination: Destination, *, overlaps: bool) -> Arrival | None:
+        """Find a place on the devices of ``destination``. Returns None if they are taken, or now worse."""
+        return self._no_worse(self._best, lambda device: device not in destination.devices, overlaps=overlaps)
+
     def fullest(
         self, closed: Container[DeviceId], drivers: Container[str], *, overlaps: bool
     ) -> Arrival | None:

@@ -5,8 +5,8 @@
 2. If that is not possible, another group keeps the device. Either all pods of the other groups get a place,
    or none of them moves.
 3. If a device is still mixed, pods of other devices make room for its pods (:mod:`making_room`).
-4. If a device stays mixed only for lack of room, those of its pods leave that have a place. Without the shares
-   that they free, no drain could make a device clean.
+4. If a device stays mixed only for lack of room, those of its pods leave that have a place. Without the
+   shares that they free, no drain could make a device clean.
 5. With `Spread`, a pod leaves the most crowded device. That is never worth downtime. This comes last, because
    it would take the room that the first moves of step 3 have made.
 """
@@ -65,14 +65,19 @@ class Planner:
         self._world, self._most = state.what_if(), inf
         self._moves: list[Move] = []
 
-    def plan(self, most: float = inf, *, explains: bool = True) -> RebalancePlan:
+    def plan(
+        self, most: float = inf, *, explains: bool = True, earlier: Iterable[Move] = ()
+    ) -> RebalancePlan:
         """Return a plan with at most ``most`` moves. Call this only once.
 
+        The plan begins with the moves of an ``earlier`` plan that can still help to separate pods.
         If the plan reaches that limit, or without ``explains``, it does not list the pods that stay.
         """
         before, self._most = self._devices.counts(), most
         self._evaluated(lambda: self._room.next_pods)
         with self._world:
+            for move in earlier:
+                self._add(self._evaluated(partial(self._try_again, move)))
             while not self._is_full():
                 if self._separate(only_cheapest=True) or self._separate():
                     continue
@@ -311,6 +316,22 @@ class Planner:
             if not self._benefit.rival(arrival, earlier):
                 return self._move(pod, arrival, separates=separates, overlaps=overlaps), arrival
         return None
+
+    def _try_again(self, move: Move) -> list[tuple[Move, Arrival]]:
+        """Return a move of an earlier plan if it is still allowed and needed, or else nothing."""
+        candidates, pod = self._candidates, self._state.pods.get(move.pod.key)
+        if pod is None or self._devices.held_by(pod) != move.source:
+            return []
+        if not (move.makes_room or (move.separates and any(map(self._groups_on, move.source)))):
+            return []
+        if candidates.objection(pod) or candidates.any_is_moving([pod]):
+            return []
+        if move.overlaps and candidates.downtime(pod):
+            return []
+        arrival = candidates.destinations(pod).at(move.destination, overlaps=move.overlaps)
+        if arrival is None or not self._benefit.is_better(arrival, separates=True):
+            return []
+        return [] if self._benefit.rival(arrival) else [(move._replace(pod=pod), arrival)]
 
     def _move(self, pod: Pod, arrival: Arrival, *, separates: bool, overlaps: bool) -> Move:
         source, keeps_node = self._devices.held_by(pod), has_host_data(self._state, pod)
