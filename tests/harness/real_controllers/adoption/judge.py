@@ -6,7 +6,8 @@
 3. Each reported number of mixed devices equals the count of `mixed`.
 4. During `rebalance`, a Deployment keeps all replicas available, and a StatefulSet all but one. A pod is
    evicted before its replacement runs only if its device is mixed. `safe_moves.judge` has further promises.
-5. A run leaves no released pod and nothing to move, and no mixed device if its dry run said so.
+5. A run leaves no released pod and nothing to move, and no mixed device if its dry run said so. But a new
+   leader may give a replacement another device than planned. The run then has to report that.
 """
 
 from collections import Counter, defaultdict
@@ -91,10 +92,15 @@ def moves_are_safe(span: Span) -> None:
             raise BrokenPromiseError(f"{name_of(victim)} was evicted from a device that was not mixed")
 
 
-def run_is_finished(record: Record, foreseen: dict, done: dict, again: dict) -> None:
-    if pods := released(record):
-        raise BrokenPromiseError(f"{name_of(pods[0])} is still released")
+def dry_run_was_right(record: Record, foreseen: dict, done: dict, *, has_new_leader: bool) -> None:
+    if has_new_leader and any("other devices than planned" in one["reason"] for one in done["failed"]):
+        return
     if not foreseen["mixedDevices"]["after"] and mixed(record):
         raise BrokenPromiseError(f"the dry run said that no device stays mixed, but: {done}")
+
+
+def run_is_finished(record: Record, done: dict, again: dict) -> None:
+    if pods := released(record):
+        raise BrokenPromiseError(f"{name_of(pods[0])} is still released")
     if again["moves"] and not done["failed"]:
         raise BrokenPromiseError(f"a second run would move {again['moves']}")

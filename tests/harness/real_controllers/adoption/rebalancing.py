@@ -36,9 +36,12 @@ class Rebalancing(Workloads):
             )
         least, foreseen = judge.outside_largest_tier(self._record), await self._answer("--dry-run")
         log.append(f"{judge.tiers(self._record)}\ndry run: {foreseen}")
+        leaders = len(self._clock.operator_starts)
         done = await self._judged(self._answer(), counts)
+        has_new_leader = len(self._clock.operator_starts) > leaders
         log.append(f"rebalance: {done}")
-        judge.run_is_finished(self._record, foreseen, done, again=await self._answer("--dry-run"))
+        judge.run_is_finished(self._record, done, again=await self._answer("--dry-run"))
+        judge.dry_run_was_right(self._record, foreseen, done, has_new_leader=has_new_leader)
         counts.update({"moves": len(done["moves"]), "runs": 1})
         if all(app.kind != "Job" for app in self._apps.values()):
             counts.update(
