@@ -51,8 +51,10 @@ def test_upgrade_and_rollback_open_no_gap(own_control_plane, tmp_path, install, 
             adopt("upgraded-again")
         assert (asking.problem, set(asking.results)) == (None, {False})
 
-        run(f"helm uninstall sharing-affinity --namespace {SYSTEM}" if install == UPGRADE else REMOVE)
+        run(REMOVE)
         eventually("the policies to be gone", lambda: may_tolerate(first))
+        if install == UPGRADE:  # the policies would have refused this, because drivers are adopted
+            run(f"helm uninstall sharing-affinity --namespace {SYSTEM}")
         change_to(ROOT, install)
         again = adopt("reinstalled")
         eventually("the second fence", lambda: not may_allocate(again) and not may_allocate(first))
