@@ -65,6 +65,7 @@ def test_predictions_hold_in_random_histories_with_relabelled_pods():
 @pytest.mark.long
 def test_a_higher_priority_takes_a_reserved_share_after_another_pod_took_a_free_one():
     history = Labels(93)
+    history.pace, history.is_crowded, history.spreads = Pace(), False, False
     assert not history.play()
     assert ("excuse", "w2", "a device is taken") in history.cluster.log
 
