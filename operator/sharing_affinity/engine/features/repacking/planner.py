@@ -11,8 +11,9 @@ from functools import partial
 from typing import Final
 
 from sharing_affinity.affinity.locks import DeviceId
-from sharing_affinity.api import Node
+from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.features.preemption.holders import Holder
+from sharing_affinity.engine.features.preemption.outcome import Outcome
 from sharing_affinity.engine.features.preemption.planner import Planner
 from sharing_affinity.engine.features.preemption.victims import FULL, Cost, Option
 from sharing_affinity.engine.features.repacking.repacker import Repacker, Survey
@@ -43,11 +44,11 @@ class RepackPlanner(Planner):
         if len(repacker.workloads.awaited) >= _READS or self._attempt.fixed(node):
             return None
         movers = {
-            device: holders
+            device: movable
             for device in held
             if device in survey and Cost(moved_pods=sum(len(holder.pods) for holder in held[device])) < bound
             if not self._rests(device, True)
-            if (holders := repacker.movers_on(*survey[device]))
+            if (movable := repacker.movers_on(*survey[device]))
         }
         best: Option | None = None
         for devices in self._sets(list(movers)):
@@ -59,7 +60,10 @@ class RepackPlanner(Planner):
                 continue
             if not self._needs_help(node):
                 return None
-            found = self._try(node, (holder for device in devices for holder in held[device]))
+            holders = [holder for device in devices for holder in held[device]]
+            found = self._try(node, holders)
+            if found is not None and any(map(self._has_own_keys, devices)):
+                pods, found = self._fewest_movers(node, holders, pods, found)
             option = found and self._option(node, devices, found, pods, by_priority=False)
             if option is None:
                 continue
@@ -71,3 +75,18 @@ class RepackPlanner(Planner):
                 bound = Cost(moved_pods=len(moves))
                 best = option._replace(cost=bound, outcome=outcome, moves=tuple(moves))
         return best
+
+    def _fewest_movers(
+        self, node: Node, holders: list[Holder], pods: list[Pod], found: Outcome
+    ) -> tuple[list[Pod], Outcome]:
+        """Leave out the pods beside which the pending pod fits. Returns the others, and the outcome.
+
+        ``found`` is the outcome if all ``pods`` move.
+        """
+        ending = [holder for holder in holders if holder.ending]
+        for pod in reversed(pods):
+            fewer = [one for one in pods if one is not pod]
+            outcome = self._try(node, ending, fewer) if fewer else None
+            if outcome is not None and not outcome.preempted.pods:
+                pods, found = fewer, outcome
+        return pods, found

@@ -118,3 +118,14 @@ def test_a_replica_moves_to_a_closed_device_only_for_the_pod_that_has_closed_it(
     cluster.wait(90)
     expected = (3, []) if closer == "waiter" else (0, ["other", "waiter"])
     assert (len(done(cluster, "move")), pending(cluster)) == expected
+
+
+def test_only_the_needed_pods_move_for_a_pod_with_their_keys():
+    cluster = Cluster(ONE_DEVICE, repack=True)
+    cluster.add_node("a")
+    start(cluster, WEB, 3)
+    cluster.add_node("b")
+    start(cluster, WEB._replace(app="cache", zone="b", stays=True))
+    start(cluster, WEB._replace(app="large", zone="a", wants=(WEB.wants[0]._replace(slots=2),)))
+    cluster.wait(120)
+    assert (len(done(cluster, "evict")), pending(cluster)) == (1, [])
