@@ -27,6 +27,7 @@ def test_some_adoptions():
 def test_50_adoptions():
     counts = judged(range(50))
     assert counts["fit"] >= 40
+    assert counts["kept on two nodes"] <= 4
     assert min(counts["failovers"], counts["renamed"]) >= 10
     assert min(counts[trouble] for trouble in TROUBLES[2:]) >= 3
     assert counts["separating"] <= 1.2 * counts["least"]

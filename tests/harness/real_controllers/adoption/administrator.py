@@ -71,17 +71,24 @@ class Administrator(Rebalancing):
         if not advice.fits:
             return False
         self._trial.counts.update({"fit": 1, "pods that fit": self._history.pods})
+        has_drained = False
         for _ in range(_ROUNDS):
             lacks_room = await self.rebalance(self._trial.counts, self._trial.log)
             if (advice := await self._preflight(_REQUIRED)).mixed:
-                await self.amid_churn(self._do(Step("drain_one" if lacks_room else "end_jobs")))
+                # A second drain at once would only undo the first, while Jobs hold the other mixed devices.
+                has_drained = lacks_room and not (has_drained and self._jobs_on_mixed_devices())
+                await self.amid_churn(self._do(Step("drain_one" if has_drained else "end_jobs")))
                 continue
             await self._allow_an_unavailable_replica()
             await self._apply(advice)
             if not judge.mixed(self._record):
                 return True
             await self._apply(await self._preflight(_PREFERRED))
-        raise judge.BrokenPromiseError("preflight said that the pods fit, but the steps do not end")
+        devices = self._history.nodes * self._history.per_node
+        if judge.devices_with_two_nodes(self._record, self._history.slots) <= devices:
+            raise judge.BrokenPromiseError("preflight said that the pods fit, but the steps do not end")
+        self._trial.counts.update({"fit": -1, "kept on two nodes": 1})
+        return False
 
     async def _apply(self, advice: Advice) -> None:
         if advice.wrong:
@@ -117,11 +124,14 @@ class Administrator(Rebalancing):
 
     async def end_jobs(self) -> None:
         """Let the pods of Jobs on mixed devices end."""
-        holders, mixed = judge.holders(self._record), judge.mixed(self._record)
-        of_jobs = [pod for device in mixed for pod in holders[device] if is_of_job(pod)]
+        of_jobs = self._jobs_on_mixed_devices()
         self._trial.counts["ended"] += len(of_jobs)
         self._leaving.update(map(uid_of, of_jobs))
         await asyncio.gather(*map(self._kubelets.finish, of_jobs))
+
+    def _jobs_on_mixed_devices(self) -> list[dict]:
+        holders, mixed = judge.holders(self._record), judge.mixed(self._record)
+        return [pod for device in mixed for pod in holders[device] if is_of_job(pod)]
 
     async def drain_one(self) -> None:
         """Drain the emptiest mixed device, and uncordon it."""

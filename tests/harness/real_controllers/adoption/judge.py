@@ -2,7 +2,8 @@
 
 1. No replacement waits that kube-scheduler alone would have placed. The administrator applies no file in
    which `preflight` finds something wrong, so no workload is excused.
-2. If `preflight` said that the pods fit, the history ends with no mixed device and all replicas.
+2. If `preflight` said that the pods fit, the history ends with no mixed device and all replicas. But no move
+   takes a workload's second node, so devices may stay mixed if the tiers do not fit with two nodes each.
 3. Each reported number of mixed devices equals the count of `mixed`.
 4. During `rebalance`, a Deployment keeps all replicas available, and a StatefulSet all but one. A pod is
    evicted before its replacement runs only if its device is mixed. `safe_moves.judge` has further promises.
@@ -11,11 +12,21 @@
 """
 
 from collections import Counter, defaultdict
-from math import inf
+from math import ceil, inf
 
 from harness.real_controllers.adoption.situations import LABEL, UNLABELLED
 from harness.real_controllers.progress import is_available, refusal_of
-from harness.real_controllers.record import Record, devices_of, ends, name_of, node_of, owner_of, uid_of
+from harness.real_controllers.record import (
+    Record,
+    app_of,
+    devices_of,
+    ends,
+    is_of_job,
+    name_of,
+    node_of,
+    owner_of,
+    uid_of,
+)
 from harness.real_controllers.safe_moves.judge import Span, breaches
 
 
@@ -42,6 +53,18 @@ def tiers(record: Record) -> dict[str, list[str]]:
 
 def mixed(record: Record) -> set[str]:
     return {device for device, values in tiers(record).items() if len(set(values)) > 1}
+
+
+def devices_with_two_nodes(record: Record, slots: int) -> int:
+    """Return how many devices the tiers need, if each with a workload of several replicas has two."""
+    by_tier = defaultdict(list)
+    for pod in (pod for pods in holders(record).values() for pod in pods):
+        by_tier[tier_of(pod)].append(pod)
+    needed = 0
+    for pods in by_tier.values():
+        replicas = Counter(app_of(pod) for pod in pods if not is_of_job(pod))
+        needed += max(ceil(len(pods) / slots), min(max(replicas.values(), default=1), 2))
+    return needed
 
 
 def used_shares(record: Record) -> int:
