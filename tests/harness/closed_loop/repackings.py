@@ -55,6 +55,9 @@ def _moves(cluster, scene, pods, closed, waiter):
     others = {there for pod, there in after.where.items() if scene.asks[pod] == scene.asks[pods[0]]}
     nodes = scene.zones.keys() - cluster.drained - cluster.dead
     nodes -= others - {scene.where[pods[0]]} if len(others) == 1 else set()
+    zones, own = {scene.zones.get(there) for there in others}, scene.zones.get(scene.where[pods[0]])
+    if len(zones) == 1 and own not in zones:  # the workload keeps its second zone
+        nodes = {node for node in nodes if scene.zones[node] not in zones}
     found = [
         placed
         for node in nodes
