@@ -123,7 +123,8 @@ class Watched(Reading):
     def put(self, pod, node):
         super().put(pod, node)
         ask, scene = self.asks_of[pod], self.scene()
-        self.hits += [] if ask.wants else [node]  # kube-scheduler knows of no kept room
+        if all(want.name for want in ask.wants) and ("allocate", pod, node) not in self.log:
+            self.hits.append(node)  # kube-scheduler has placed it alone, and knows of no kept room
         if ask not in self.moving or len(nodes := self.nodes_of(ask)) < len(self.moving[ask][1]):
             return
         plan, before = self.moving.pop(ask)
