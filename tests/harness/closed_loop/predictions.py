@@ -11,6 +11,7 @@ from harness.engine import memory
 from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 from sharing_affinity.commands import capacity
 from sharing_affinity.commands.explain import explanation
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.adoption.replay import replay
 from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.drains import DrainSearch
@@ -128,6 +129,8 @@ def of_drains(cluster):
         for pod in [*played.waiting(), *(name for (_, name), _ in drain.moves)]:
             played.end_pod(pod)
         replacements = [played.create(ask) for ask in asks]
+        played.run()
+        played.now += 2 * durations.READ_RECHECK  # a pod may have waited for a read of its workload
         played.run()
         nodes = [played.node_of(pod) for pod in replacements]
         require(nodes == [move.node for move in drain.moves], "a drain moves its pods", drain.moves, nodes)
