@@ -181,7 +181,18 @@ class Moment:
     def _is_promised(self, node: str, pod: Json) -> bool:
         closers = [one for one in self.pods.values() if self.plan_of(one).get("node") == node]
         restarters = [one for one in self._shares if node_of(one) == node and app_of(one) != app_of(pod)]
-        return any(one is not pod and priority_of(one) >= priority_of(pod) for one in closers + restarters)
+        if any(one is not pod and priority_of(one) >= priority_of(pod) for one in closers + restarters):
+            return True
+        higher = (one for one in self.waiters if priority_of(one) > priority_of(pod))
+        return any(self._waits_to_move_to(node, one) for one in higher)
+
+    def _waits_to_move_to(self, node: str, pod: Json) -> bool:
+        """Tell whether a loser would fit on another node, but is still tied to its own."""
+        loss = self.last_loss(pod)
+        if loss is None or node in loss[1] or self._may_move(pod, loss[0]):
+            return False
+        allowed = progress.allowed_nodes(self.record, pod, self.version)
+        return node in allowed and self.fits(pod, node, self.holders)
 
     def has_headroom(self, pod: Json, is_displaced: bool = False) -> bool:
         """Tell whether the pod's namespace may lock a further device.
