@@ -150,7 +150,11 @@ class _Replacements(Replay):
         state, old = self._state, self._state.pods[pod.key]
         mixed = (one for one in state.devices_of(old) if state.ledger.occupancy(one).several)
         pools = {one: state.pools[one[:2]] for one in mixed}
-        return [one for one, pool in pools.items() if values_of(pod, pool) == values_of(old, pool)]
+        return [
+            one
+            for one, pool in pools.items()
+            if values_of(pod, pool) == values_of(state.as_holder(old, one), pool)
+        ]
 
     def obstacle(self, pod: Pod, refusal: Unplaced) -> Obstacle:
         """Return why a replacement does not get the node and devices of the old pod, with a remedy."""

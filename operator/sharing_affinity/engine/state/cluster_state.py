@@ -17,7 +17,7 @@ from math import inf
 from typing import Any
 
 from kubernetes_cel.memory import Memory
-from sharing_affinity.affinity.holder_labels import labels_by_claim
+from sharing_affinity.affinity.holder_labels import holder_labels, labels_by_claim
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Selectors
 from sharing_affinity.api import (
@@ -279,6 +279,18 @@ class ClusterState:
         """List the pods whose claims are allocated on a device."""
         return [p for h in self.ledger.occupancy(device).holds for p in self.users_of((h.namespace, h.claim))]
 
+    def as_holder(self, pod: Pod, device: DeviceId) -> Pod:
+        """Return a pod with the labels that count for the lock of its device. It may have others by now."""
+        pool, labels = self.pools.get(device[:2]), pod.labels
+        for claim in self.claims_of(pod):
+            if pool is not None and device in self.ledger.devices_of(claim.meta.uid):
+                labels = holder_labels(claim, pool.label_keys, labels)
+        return pod if labels == pod.labels else replace(pod, labels=labels)
+
+    def holders_of(self, device: DeviceId) -> list[Pod]:
+        """List the pods on a device, each with the labels that count for the lock."""
+        return [self.as_holder(pod, device) for pod in self.pods_on(device)]
+
     def devices_of(self, pod: Pod) -> tuple[DeviceId, ...]:
         return tuple(one for claim in self.claims_of(pod) for one in self.ledger.devices_of(claim.meta.uid))
 
@@ -521,7 +533,8 @@ class ClusterState:
     def _note_departure(self, pod: Pod, now: float) -> None:
         if pod.node_name and pod.claims and self.has_keys_from_pods():
             for device in self._affinity_devices_of(pod):
-                self.departures.add(pod, device, self.pools[device[:2]], self.pods_on(device), now)
+                holder, pool = self.as_holder(pod, device), self.pools[device[:2]]
+                self.departures.add(holder, device, pool, self.holders_of(device), now)
 
     def _follow_failures(self, before: Pod, pod: Pod | None, now: float) -> None:
         if pod is None:

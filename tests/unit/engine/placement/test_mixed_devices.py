@@ -36,6 +36,9 @@ class Mixed(Preempting):
     def delete(self, name):
         self.end(name, self.where(name))
 
+    def relabel(self, name, tier):
+        self.change(("default", name), "metadata", labels={LABEL: tier})
+
 
 def shared(key="label", **options):
     world = Mixed(key, **options)
@@ -160,6 +163,30 @@ def test_replacement_does_not_return_to_a_device_that_got_a_new_label_value_sinc
     world.delete("batch-0")
     assert world.replica("batch-1", "test") == ["gpu0"]
     assert not world.replica("chat-1")
+
+
+def test_replacement_of_a_relabelled_pod_does_not_mix_its_device():
+    world = Mixed()
+    world.require()
+    assert world.replica("chat-0", "batch") == world.replica("batch-0") == ["gpu0"]
+    world.relabel("chat-0", "chat")
+    world.delete("chat-0")
+    assert not world.replica("chat-1")
+
+
+def test_relabelled_pod_brings_no_new_value_to_a_mixed_device():
+    world = shared(slots="4")
+    world.relabel("chat-0", "test")
+    assert not world.replica("chat-1", "test")
+    assert world.replica("chat-2") == ["gpu0"]
+
+
+def test_replacement_returns_to_a_mixed_device_whose_other_pod_was_relabelled():
+    world = shared()
+    world.relabel("batch-0", "chat")
+    world.delete("chat-0")
+    world.relabel("batch-0", "test")
+    assert world.replica("chat-1") == ["gpu0"]
 
 
 def test_replacement_with_another_subnet_does_not_return_to_the_mixed_device():

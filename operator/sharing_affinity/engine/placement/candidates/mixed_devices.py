@@ -45,7 +45,7 @@ def devices_to_return_to(state: ClusterState, view: View) -> dict[DeviceId, str]
         return {}
     found = {}
     for device in state.ledger.with_several_values():
-        for other in state.pods_on(device):
+        for other in state.holders_of(device):
             is_sibling = other.node_name and workload_of(other) == workload and not is_released(other)
             if is_sibling and _are_alike(state, device, pod, other):
                 found[device] = other.node_name
@@ -68,7 +68,7 @@ def _was_mixed_alike(state: ClusterState, departure: Departure) -> bool:
     """
     pool = state.pools[departure.device[:2]]
     own = values_of(departure.pod, pool)
-    others = [pod for pod in state.pods_on(departure.device) if values_of(pod, pool) != own]
+    others = [pod for pod in state.holders_of(departure.device) if values_of(pod, pool) != own]
     return bool(others) and all(departure.has_shared_with(pod, pool) for pod in others)
 
 
