@@ -1,4 +1,4 @@
-# Everything starts here and needs make and Python >= 3.11 with venv. The first target that needs packages makes .venv.
+# Everything starts here and needs make and Python >= 3.15 with venv. The first target that needs packages makes .venv.
 #   make try                  who shares a device and who waits, without a cluster
 #   make kind-up              a kind cluster with the operator and the example driver; needs Docker
 #   make demo                 the story, on a real cluster of its own
@@ -35,8 +35,8 @@ help: ## this list
 	@echo '  variables: PYTHON=, FILE= (try), CLUSTER=auto|local|kind|current, KEEP=1 (demo), STAGES="unit integration", ARGS="-k word" (test)'
 
 python:
-	@"$(PYTHON)" -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { \
-		echo 'Python 3.11 or newer is needed, and $(PYTHON) is not. Name one: make PYTHON=/path/to/python3.11' >&2; exit 2; }
+	@"$(PYTHON)" -c 'import sys; sys.exit(sys.version_info < (3, 15))' || { \
+		echo 'Python 3.15 or newer is needed, and $(PYTHON) is not. Name one: make PYTHON=/path/to/python3.15' >&2; exit 2; }
 	@mkdir -p "$(ROOT)/.cache/home"
 
 bootstrap: python ## make .venv from the lock file (all others do it themselves)

@@ -26,6 +26,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import os
+import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
@@ -34,7 +35,6 @@ from pathlib import Path
 from statistics import median
 
 from harness.control_plane.operator import install
-from harness.machines import image_python
 
 from bench import _figure as figure
 from bench._large_cluster import FAILOVER, FILLED, PODS, SIDES, STOCK, WEBHOOK, LargeCluster, running_pods
@@ -99,7 +99,7 @@ def main(argv: Sequence[str]) -> int:
     )
     parser.add_argument("--admission", action="store_true", help="measure the time in admission policies")
     parser.add_argument("--tiny-pods", action="store_true", help="pods with only an image and a claim")
-    parser.add_argument("--python", help="run the operator with this Python (default: that of the images)")
+    parser.add_argument("--python", default=sys.executable, help="run the operator with this Python")
     args = parser.parse_args(argv)
     if args.filled and (args.other or args.admission or args.no_webhook or not args.pairs):
         parser.error(
@@ -111,7 +111,6 @@ def main(argv: Sequence[str]) -> int:
         if not 0 <= running_pods(nodes, filled, args.pods) <= PODS * nodes - 2 * args.pods:
             parser.error(f"{nodes} nodes, {filled}: room for twice {args.pods} pods is needed; lower --pods")
     args.raised_limits = set(LIMITED if args.raised_limits == [] else args.raised_limits or ())
-    args.python = args.python or str(image_python.environment())
     missed: list[str] = []
     rates: dict[str, dict[int, float]] = {}
     for nodes, filled in product(args.sizes, args.filled or [""]):

@@ -1,7 +1,7 @@
 # The driver's image, for the NIC and the FPGA profile: docker build -f driver/Dockerfile
 # -t localhost/sharing-affinity/driver:0.8.0 .   Root, since it binds sockets in the kubelet's folders.
 # Without Docker: make images (e2e/images/archives.py makes the same from Debian's packages).
-ARG BASE=python:3.13-slim-trixie
+ARG BASE=python:3.15-slim-trixie
 
 FROM ${BASE} AS dependencies
 # For a mirror of PyPI: --build-arg PIP_INDEX_URL=https://mirror.example.com/simple

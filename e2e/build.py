@@ -156,7 +156,7 @@ def _output(command: Sequence[str], folder: Path, environment: Mapping[str, str]
     return run.stdout
 
 
-def _run(command: Sequence[str], folder: Path, environment: Mapping[str, str], progress: "Progress") -> None:
+def _run(command: Sequence[str], folder: Path, environment: Mapping[str, str], progress: Progress) -> None:
     """`go build -v` names each package that it compiles (not cached ones); errors are other lines."""
     other: list[str] = []
     with subprocess.Popen(

@@ -12,14 +12,13 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from e2e import paths, thrift
 from e2e.api import STRATEGIC_PATCH, ApiClient
 from e2e.errors import ApiError, ClusterError
 from e2e.manifests import load_all
 
-T = TypeVar("T")
 PATIENCE = 120.0
 """Seconds after which `wait_for` gives up: enough for a kubelet to try a failed prepare again (60 to 90)."""
 
@@ -289,7 +288,7 @@ class Cluster:
         self.backend.down()
 
 
-def wait_for(
+def wait_for[T](
     what: str, probe: Callable[[], T | None], seconds: float = PATIENCE, pause: float | None = None
 ) -> T:
     """Call `probe` until it returns something true; `ClusterError` naming `what` after `seconds`.

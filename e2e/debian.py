@@ -1,8 +1,8 @@
 """Debian packages without installing them: names resolved, archives fetched, nothing on the host changed.
 
-`apt-get download` and `dpkg-deb` need no privileges. The host's package lists are tried first. They may be
-missing or outdated, and have only the host's architecture. Then lists of our own are fetched into a temporary
-folder: from the host's mirrors, and on Ubuntu last from the archive that has the architecture.
+`apt-get download` and `dpkg-deb` need no privileges. Programs for the host come from its own mirrors.
+Its package lists are tried first, but may be missing or outdated. Images have the same release of Debian on
+every host. Lists of our own are fetched into a temporary folder.
 """
 
 import os
@@ -17,12 +17,14 @@ from pathlib import Path
 from e2e.errors import ClusterError
 
 OS_RELEASE = Path("/etc/os-release")
-#: Ubuntu 24.04 keeps each architecture in only one of its archives.
-UBUNTU_ARCHIVES = {
-    "amd64": "http://archive.ubuntu.com/ubuntu",
-    "arm64": "http://ports.ubuntu.com/ubuntu-ports",
-}
-UBUNTU_TRUST = "signed-by=/usr/share/keyrings/ubuntu-archive-keyring.gpg"
+#: The release of Debian in the images, which is also that of the Dockerfiles.
+IMAGE_RELEASE = "trixie"
+KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
+IMAGE_SOURCES = f"""\
+deb [signed-by={KEYRING}] http://deb.debian.org/debian {IMAGE_RELEASE} main
+deb [signed-by={KEYRING}] http://deb.debian.org/debian {IMAGE_RELEASE}-updates main
+deb [signed-by={KEYRING}] http://deb.debian.org/debian-security {IMAGE_RELEASE}-security main
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,21 +77,16 @@ class Apt:
 
 
 def fetch(
-    packages: Sequence[str],
-    folder: Path,
-    architecture: str = "",
-    choose: Callable[[Apt], Sequence[str]] | None = None,
+    packages: Sequence[str], folder: Path, choose: Callable[[Apt], Sequence[str]] | None = None
 ) -> list[Path]:
-    """Download packages into an empty folder, for this host's architecture unless another is named.
+    """Download packages for this host into an empty folder.
 
     `choose` returns what to download in their place, such as their closure. It is asked again for each set of
     lists, because a new version can have other dependencies.
     """
-    if shutil.which("apt-get") is None or shutil.which("dpkg-deb") is None:
-        raise ClusterError("this host has no apt-get and dpkg-deb")
     problems: list[str] = []
     with tempfile.TemporaryDirectory() as private:
-        for apt, complaints in _with_lists(Path(private), architecture):
+        for apt, complaints in _with_lists(Path(private)):
             try:
                 if not apt.knows(packages):
                     raise ClusterError("the package lists lack some of them")
@@ -98,32 +95,52 @@ def fetch(
                 problems += filter(None, [complaints, str(error)])
             for archive in folder.glob("*.deb*"):
                 archive.unlink()
-    wanted = " ".join(packages) + (f" for {architecture}" if architecture else "")
+    wanted = " ".join(packages)
     raise ClusterError(
         "\n".join([f"cannot download {wanted}, not even with new package lists:", *dict.fromkeys(problems)])
         + "\nCheck the mirrors in /etc/apt and your proxy: apt-get update has to work"
-        + (f", and a mirror needs packages for {architecture}" if architecture else "")
     )
 
 
-def _with_lists(folder: Path, architecture: str) -> Iterator[tuple[Apt, str]]:
-    """Yield an apt for each source of package lists, cheapest first, with the errors of fetching them."""
+def for_images(architecture: str, folder: Path) -> Apt:
+    """Return an apt with the current packages of the images' release. It keeps its lists in `folder`."""
+    options = _options()
+    if not KEYRING.exists():
+        raise ClusterError("this host lacks Debian's keys. Run: apt-get install debian-archive-keyring")
+    sources = folder / "sources.list"
+    sources.write_text(IMAGE_SOURCES)
+    options += [f"-oDir::Etc::sourcelist={sources}", f"-oAPT::Architecture={architecture}"]
+    options += [f"-oAPT::Architectures={architecture}", "-oAPT::Default-Release="]
+    # The host's sources and pins are those of another release.
+    options += [
+        f"-oDir::Etc::{name}={os.devnull}" for name in ("sourceparts", "preferences", "preferencesparts")
+    ]
+    # Without the list of security updates, an image would silently get packages with known faults.
+    options += ["-oAPT::Update::Error-Mode=any"]
+    apt, update = _updated(folder / "apt", options, f"Debian {IMAGE_RELEASE}")
+    if update.returncode:
+        raise ClusterError(f"apt-get update failed. Does apt reach deb.debian.org?\n{update.stderr.strip()}")
+    return apt
+
+
+def _options() -> list[str]:
+    if shutil.which("apt-get") is None or shutil.which("dpkg-deb") is None:
+        raise ClusterError("this host has no apt-get and dpkg-deb")
     # As root apt would change to a user that cannot write into our folders.
-    options = ["-oAPT::Sandbox::User=root"] if os.geteuid() == 0 else []
-    if architecture:
-        options += [f"-oAPT::Architecture={architecture}", f"-oAPT::Architectures={architecture}"]
-    else:
-        yield Apt(tuple(options)), ""
-    yield _updated(folder / "host", options, "this host's mirrors")
-    if architecture in UBUNTU_ARCHIVES and (codename := _os_release().get("UBUNTU_CODENAME")):
-        archive, sources = UBUNTU_ARCHIVES[architecture], folder / "ubuntu.list"
-        suites = (codename, f"{codename}-updates", f"{codename}-security")
-        sources.write_text("".join(f"deb [{UBUNTU_TRUST}] {archive} {suite} main\n" for suite in suites))
-        options += [f"-oDir::Etc::sourcelist={sources}", f"-oDir::Etc::sourceparts={os.devnull}"]
-        yield _updated(folder / "ubuntu", options, archive)
+    return ["-oAPT::Sandbox::User=root"] if os.geteuid() == 0 else []
 
 
-def _updated(folder: Path, options: Sequence[str], source: str) -> tuple[Apt, str]:
+def _with_lists(folder: Path) -> Iterator[tuple[Apt, str]]:
+    """Yield an apt for each source of package lists, cheapest first, with the errors of fetching them."""
+    options = _options()
+    yield Apt(tuple(options)), ""
+    apt, update = _updated(folder, options, "this host's mirrors")
+    yield apt, update.stderr.strip()
+
+
+def _updated(
+    folder: Path, options: Sequence[str], source: str
+) -> tuple[Apt, subprocess.CompletedProcess[str]]:
     """Fetch package lists into a new folder. A source that fails does not spoil the others."""
     for part in ("lists/partial", "cache/archives/partial"):
         (folder / part).mkdir(parents=True)
@@ -133,7 +150,7 @@ def _updated(folder: Path, options: Sequence[str], source: str) -> tuple[Apt, st
     private = [f"-oDir::{name}={folder / place}" for name, place in places.items()]
     apt = Apt((*options, *private, "-oDebug::NoLocking=1", "-oAcquire::Languages=none"))
     print(f"fetching package lists from {source}", flush=True)
-    return apt, apt.run("apt-get", "update", "--quiet", folder=folder).stderr.strip()
+    return apt, apt.run("apt-get", "update", "--quiet", folder=folder)
 
 
 def release() -> str:

@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 import yaml
 
@@ -45,8 +45,6 @@ What to try next:
     make kind-up                     keep a kind cluster with operator and driver
     docs/quick-start.md              run pods of your own on it
     make try FILE=my-manifests.yaml  who would share a device, without a cluster"""
-
-_Result = TypeVar("_Result")
 
 
 class Story:
@@ -136,7 +134,7 @@ class Stage:
         wait = ("-n", "default", "rollout", "status", f"deployment/{name}", "--timeout=100s")
         self.meanwhile(lambda: self.cluster.kubectl(*wait, timeout=110))
 
-    def meanwhile(self, work: Callable[[], _Result]) -> _Result:
+    def meanwhile[Result](self, work: Callable[[], Result]) -> Result:
         """Return the result of a call, while the kubelet starts and ends the pods of controllers."""
         with ThreadPoolExecutor(1) as pool:
             running = pool.submit(work)

@@ -35,7 +35,7 @@ def wrong_cgroups() -> str | None:
         return None
     try:
         version = _docker("info", "--format={{.CgroupVersion}}").stdout.strip()
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return None
     return "Docker uses cgroup v1, on which kind's kubelet does not start" if version == "1" else None
 

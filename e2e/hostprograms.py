@@ -101,7 +101,7 @@ def _unpack(packages: Sequence[str], folder: Path) -> None:
 
     print(f"fetching host programs: {' '.join(packages)}", flush=True)
     try:
-        archives = debian.fetch(packages, downloads, choose=with_libraries)
+        archives = debian.fetch(packages, downloads, with_libraries)
     except ClusterError as error:
         raise ClusterError(
             f"{error}\nto have {', '.join(packages)}, type: {_line_to_type(packages)}"

@@ -156,8 +156,8 @@ class PlayedKubelet:
     def _prepare(self, pod: str) -> dra.NodePrepareResourceResponse:
         wait_for(f"pod {pod} is bound", lambda: _pod(self._cluster, pod)["spec"].get("nodeName"))
         answer = self._call("NodePrepareResources", *self._claims(pod))
-        result: dra.NodePrepareResourceResponse
-        (result,) = answer.claims.values()
+        results: list[dra.NodePrepareResourceResponse] = list(answer.claims.values())
+        (result,) = results
         return result
 
     def _claims(self, pod: str) -> tuple[str, list[dra.Claim]]:

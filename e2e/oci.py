@@ -55,7 +55,7 @@ class Layer:
 
     def merge(self, archive: IO[bytes], place: Callable[[str], str | None]) -> None:
         """Add the members of a tar stream under the names that `place` gives them, None for no name."""
-        with tarfile.open(fileobj=archive, mode="r|") as members:
+        with tarfile.open(fileobj=archive, mode="r|*") as members:
             for member in members:
                 name = place(member.name.removeprefix("./").rstrip("/"))
                 if not name or name == "." or (member.isdir() and name in self._entries):

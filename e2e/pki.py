@@ -160,7 +160,7 @@ def sign(
 ) -> Identity:
     """Create a key and its certificate, for both clients and servers. Without `signer`, it signs itself.
 
-    `without` leaves out extensions. Python 3.13 and later need them all, but some real clusters lack them.
+    `without` leaves out extensions. Python needs them all, but some real clusters lack them.
     """
     key = ec.generate_private_key(ec.SECP256R1())
     attributes = [x509.NameAttribute(NameOID.COMMON_NAME, user)]

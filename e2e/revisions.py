@@ -28,8 +28,6 @@ def previous() -> str:
 def extract(commit: str, folder: Path) -> Path:
     """Write the files of a commit into a folder; returns it."""
     with tarfile.open(fileobj=io.BytesIO(_git("archive", commit))) as archive:
-        # The Python 3.11.2 of Debian 12 has no filters. The archive is that of our own repository.
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)
         archive.extractall(folder)
     return folder
 

@@ -15,7 +15,7 @@ def find_go() -> Path:
     """Return the `go` program. Raises ClusterError if there is none."""
     found = shutil.which("go")
     if found is None:
-        raise ClusterError("no go on PATH: install Go 1.21 or newer, see https://go.dev/doc/install")
+        raise ClusterError("no go on PATH: install Go 1.27 or newer, see https://go.dev/doc/install")
     return Path(found)
 
 

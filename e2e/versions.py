@@ -15,7 +15,7 @@ from e2e.errors import ClusterError
 GO_MODULES = Path(__file__).parent / "go"
 #: Clusters and tests use this version unless they name one.
 DEFAULT_MINOR = os.environ.get("E2E_KUBERNETES") or "1.37"
-#: The newest version needs a newer Go than all other modules, so only long tests use it.
+#: The newest version is a second build of Kubernetes, so only long tests use it.
 OLDEST_MINOR, NEWEST_MINOR = "1.36", "1.38"
 ARCHITECTURES = {"x86_64": "amd64", "amd64": "amd64", "aarch64": "arm64", "arm64": "arm64"}
 

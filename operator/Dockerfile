@@ -1,6 +1,6 @@
 # The operator's image: docker build -f operator/Dockerfile -t localhost/sharing-affinity/operator:0.8.0 .
 # Without Docker: make images (e2e/images/archives.py makes the same from Debian's packages).
-ARG BASE=python:3.13-slim-trixie
+ARG BASE=python:3.15-slim-trixie
 
 FROM ${BASE} AS dependencies
 # For a mirror of PyPI: --build-arg PIP_INDEX_URL=https://mirror.example.com/simple

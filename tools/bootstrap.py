@@ -23,10 +23,10 @@ PARTS = {
     "all": ("--all-extras", "--group=dev", "--group=docs"),
 }
 INDEX_VARIABLES = ("UV_DEFAULT_INDEX", "UV_INDEX_URL", "UV_INDEX", "UV_EXTRA_INDEX_URL", "UV_FIND_LINKS")
-VENV_ADVICE = "On Debian and Ubuntu, run: apt-get install python3-venv"
+VENV_ADVICE = "On Debian and Ubuntu, install the package python3.15-venv"
 PIP_ADVICE = (
     "Behind a proxy set HTTPS_PROXY, for a mirror PIP_INDEX_URL, for a private authority PIP_CERT. "
-    "If this Python has no wheels, name another: make PYTHON=python3.11"
+    "If this Python has no wheels, name another: make PYTHON=python3.15"
 )
 
 

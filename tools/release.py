@@ -26,7 +26,7 @@ import yaml
 
 from e2e import build, helm, images, versions
 from e2e.errors import ClusterError
-from e2e.images import archives
+from e2e.images import archives, python
 from sharing_affinity import __version__
 from tools import chart
 
@@ -217,7 +217,11 @@ def _foreign(target: Path) -> str:
     for name, application in APPLICATIONS.items():
         with tempfile.TemporaryDirectory() as folder:
             _unpack(target / "images" / name, foreign, Path(folder))
-            program = [f"{folder}/usr/bin/python3", f"{folder}/usr/local/bin/{application.command}", "--help"]
+            program = [
+                f"{folder}/{python.PROGRAM}",
+                f"{folder}/usr/local/bin/{application.command}",
+                "--help",
+            ]
             _run(qemu, "-L", folder, "-E", f"PYTHONPATH={folder}/{archives.APPLICATION}", *program)
     return f"The images for {foreign} were started under qemu-user, not on such a machine."
 
@@ -230,9 +234,7 @@ def _unpack(layout: Path, architecture: str, folder: Path) -> None:
     (entry,) = (one for one in index["manifests"] if one["platform"]["architecture"] == architecture)
     for layer in yaml.safe_load(read(entry["digest"]))["layers"]:
         with tarfile.open(fileobj=io.BytesIO(read(layer["digest"])), mode="r:gz") as archive:
-            # The Python 3.11.2 of Debian 12 has no filters, and trusts every archive.
-            archive.extraction_filter = getattr(tarfile, "fully_trusted_filter", None)
-            archive.extractall(folder)
+            archive.extractall(folder, filter="fully_trusted")
 
 
 def _plain_http(registry: str) -> list[str]:

@@ -25,14 +25,13 @@ jobs:
       id-token: write
       packages: write
     runs-on: ubuntu-24.04
-    # The images consist of packages of this distribution.
-    container: debian:13
+    container: python:3.15-slim-trixie
     timeout-minutes: 60
     defaults:
       run:
         shell: bash
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl gh git golang-go make python3 python3-venv qemu-user unzip zstd
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl gh git golang-go make qemu-user unzip zstd
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false

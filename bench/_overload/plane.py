@@ -97,7 +97,6 @@ async def _relay(
             await asyncio.sleep(due - time.monotonic())
             client.write(data)
 
-    # Python 3.11 logs an error for each handler that ends as cancelled.
     with closing(client), suppress(OSError, asyncio.CancelledError):
         answers, etcd = await asyncio.open_connection("127.0.0.1", port)
         answering = asyncio.gather(receive(), deliver(), return_exceptions=True)

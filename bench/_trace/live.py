@@ -9,7 +9,7 @@ import os
 import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from typing import Final, TypeVar
+from typing import Final
 
 from harness.control_plane.operator import FENCE, RECORD, STEADY_LEASE, Process, install
 
@@ -21,7 +21,6 @@ from e2e import local
 from e2e.cluster import Cluster
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, Reason
 
-T = TypeVar("T")
 _PODS: Final = "/api/v1/namespaces/default/pods"
 _CLAIMS: Final = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims"
 _PATHS: Final = {
@@ -107,7 +106,7 @@ def _bound(cluster: Cluster, name: str) -> Place:
     return objects.place_of(node, cluster.request("GET", f"{_CLAIMS}/{name}")["status"]["allocation"])
 
 
-def _until(what: str, probe: Callable[[], T | None]) -> T:
+def _until[T](what: str, probe: Callable[[], T | None]) -> T:
     deadline = time.monotonic() + _PATIENCE
     while time.monotonic() < deadline:
         time.sleep(0.02)

@@ -191,7 +191,7 @@ def read_rows(file: Path, source: str = _FOLDER) -> list[tuple[str, dict[str, st
         rows = list(csv.DictReader(file.read_text(encoding="utf-8-sig").splitlines()))
     except OSError as error:
         raise DataError(file, error.strerror or "cannot read the file", source) from None
-    except (UnicodeError, csv.Error):
+    except UnicodeError, csv.Error:
         raise DataError(file, "not a CSV file", source) from None
     if not rows:
         raise DataError(file, "no rows", source)

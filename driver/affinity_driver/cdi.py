@@ -127,7 +127,7 @@ class CdiDirectory:
             try:
                 note = json.loads(self._disk.read(self.file(uid)) or b"{}")["annotations"][ANNOTATION]
                 claim = claim_from_json(json.loads(note))
-            except (ValueError, KeyError, TypeError, AttributeError):
+            except ValueError, KeyError, TypeError, AttributeError:
                 continue
             if claim.uid == uid:
                 found[uid] = claim

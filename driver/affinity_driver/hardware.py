@@ -38,7 +38,7 @@ class MockDevices:
             if not self.survives_reboot and registers["boot"] != self.boot_id:
                 return {}
             return {str(key): str(value) for key, value in registers["values"].items()}
-        except (ValueError, KeyError, TypeError, AttributeError):
+        except ValueError, KeyError, TypeError, AttributeError:
             return {}
 
     def known(self) -> set[str]:

@@ -3,7 +3,7 @@
 API objects are plain dicts. A typed model would drop the fields of newer API versions.
 """
 
-from typing import Any, TypeAlias
+from typing import Any
 
-Json: TypeAlias = Any
-JsonObject: TypeAlias = dict[str, Any]
+type Json = Any
+type JsonObject = dict[str, Any]

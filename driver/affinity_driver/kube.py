@@ -169,5 +169,5 @@ def _error(code: int, body: bytes) -> ApiError:
     try:
         status = json.loads(body)
         return ApiError(code, str(status.get("reason", "")), str(status.get("message", "")))
-    except (ValueError, AttributeError):
+    except ValueError, AttributeError:
         return ApiError(code, "", body[:200].decode(errors="replace"))

@@ -2,15 +2,13 @@
 
 The test image is one static program of ours: pods of the tests run it, and it is the pause container of
 their sandboxes. Operator and driver are Python applications, and come from their Dockerfiles if Docker
-answers. Without Docker, and for a release, they have three layers: Debian's Python, taken apart from its
-packages and put together again as a file system that never exists on the host; locked wheels; our own code,
-the only layer that changes from day to day.
+answers. Without Docker, and for a release, they have three layers: Debian's libraries with Python; locked
+wheels; our own code, the only layer that changes from day to day.
 """
 
 import functools
 import hashlib
 import json
-import re
 import shutil
 import subprocess
 import sys
@@ -21,9 +19,9 @@ from pathlib import Path
 
 from packaging.markers import Marker
 
-from e2e import build, debian, images, paths, progress, toolchain, versions
+from e2e import build, images, paths, progress, toolchain, versions
 from e2e.errors import ClusterError
-from e2e.images import bytecode, docker
+from e2e.images import base, bytecode, docker, python
 from e2e.locking import exclusive
 from e2e.oci import ImageConfig, Layer, write_archive, write_layout
 from tools import bootstrap
@@ -32,34 +30,11 @@ ROOT = Path(__file__).parents[2]
 #: Archives of one application that stay in the cache: revisions that are compared, and other clones.
 KEPT = 4
 # Change this if the way of building changes the result.
-RECIPE = "6"
+RECIPE = "7"
 
-BASE_PACKAGES = ("python3", "libstdc++6", "coreutils")
-# Not followed: only maintainer scripts need them, and none is run.
-WITHOUT = frozenset({"debconf", "dpkg", "perl-base", "media-types", "mailcap"})
-USR_MERGE = ("bin", "sbin", "lib", "lib64")
-UNWANTED = ("usr/share/doc", "usr/share/man", "usr/share/locale", "usr/share/lintian", "usr/share/info")
-#: What stays of the documentation: licence notices, and the links by which packages share a folder of them.
-NOTICES = re.compile(r"usr/share/doc/[^/]+(/(copyright|NOTICE[^/]*))?")
-#: Only some files of this package are taken: those by which Trivy knows Debian and Ubuntu, and the licence
-#: texts to which the notices refer.
-BASE_FILES = "base-files"
-FROM_BASE_FILES = (
-    "etc/debian_version",
-    "etc/lsb-release",
-    "usr/share/common-licenses",
-    "usr/share/doc/base-files/copyright",
-)
 APPLICATION = "app"
-USERS = "root:x:0:0:root:/root:/sbin/nologin\nnonroot:x:65532:65532:nonroot:/tmp:/sbin/nologin\n"
-GROUPS = "root:x:0:\nnonroot:x:65532:\n"
 #: Architectures as Go and Debian name them, and as wheels do.
 MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
-OLDEST_PYTHON = (3, 11)
-OTHER_WAYS = (
-    "With Docker, the images come from their Dockerfiles. make demo CLUSTER=control-plane needs no images. "
-    "make release needs Debian 12, Ubuntu 24.04 or newer, for example the container debian:13"
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,14 +137,14 @@ def application_archive(
     architecture = architecture or docker.default_architecture()
     dockerfile = root / application.name / "Dockerfile"
     with_docker = docker.is_used()
-    way = ("docker", dockerfile.read_bytes()) if with_docker else ("apt", debian.release())
+    way = ("docker", dockerfile.read_bytes()) if with_docker else ("apt", *python.PACKAGES[architecture])
     lock = _requirements(application, root)
     key = _key(*way, architecture, name, lock, *_source_bytes(application, root))
     archive = folder / f"{application.command}-{key}.tar"
     with exclusive(paths.cache_dir() / "images.lock", "another process is making images"):
         if not archive.exists():
             folder.mkdir(parents=True, exist_ok=True)
-            source = "its Dockerfile" if with_docker else "this host's packages"
+            source = "its Dockerfile" if with_docker else "Debian's packages"
             print(f"making image {name} for {architecture} from {source}", flush=True)
             with progress.during(f"making the {application.name}'s image", has_own_bar=with_docker):
                 if with_docker:
@@ -192,19 +167,13 @@ def application_layout(application: Application, root: Path, folder: Path) -> st
 def _contents(application: Application, root: Path, architecture: str) -> tuple[list[bytes], ImageConfig]:
     """The layers of an image and what it runs, for any architecture that Debian and the wheels have."""
     lock = _requirements(application, root)
-    base = _cached(
-        f"base-{architecture}-{_key(debian.release())}", functools.partial(_base_layer, architecture)
+    base_layer = _cached(
+        f"base-{architecture}-{_key(*python.PACKAGES[architecture])}",
+        functools.partial(base.layer, architecture),
     )
-    python = _python_of(base.read_bytes())
-    if tuple(map(int, python.split("."))) < OLDEST_PYTHON:
-        raise ClusterError(
-            f"cannot make images from this host's packages: {debian.release()} has Python {python}, and the "
-            f"images need {'.'.join(map(str, OLDEST_PYTHON))} or newer. "
-            f"Another Python for make does not help.\n{OTHER_WAYS}"
-        )
     wheels = _cached(
-        f"{application.command}-wheels-{architecture}-{_key(debian.release(), lock)}",
-        lambda: _wheels_layer(lock, python, MACHINES[architecture]),
+        f"{application.command}-wheels-{architecture}-{_key(python.VERSION, lock)}",
+        lambda: _wheels_layer(lock, MACHINES[architecture]),
     )
     config = ImageConfig(
         architecture,
@@ -212,59 +181,7 @@ def _contents(application: Application, root: Path, architecture: str) -> tuple[
         user=application.user,
         environment={"PYTHONPATH": f"/{APPLICATION}", "PYTHONDONTWRITEBYTECODE": "1"},
     )
-    return [base.read_bytes(), wheels.read_bytes(), _code_layer(application, root, python)], config
-
-
-def _base_layer(architecture: str) -> bytes:
-    foreign = "" if architecture == versions.go_architecture() else architecture
-    layer = Layer()
-    for name in USR_MERGE:
-        layer.symlink(name, f"usr/{name}")
-    with tempfile.TemporaryDirectory() as folder:
-        try:
-            packages = debian.fetch(BASE_PACKAGES, Path(folder), foreign, _packages)
-        except ClusterError as error:
-            raise ClusterError(
-                f"cannot make images from this host's packages: {error}\n{OTHER_WAYS}"
-            ) from None
-        for archive in packages:
-            package = archive.name.partition("_")[0]
-            with subprocess.Popen(
-                ["dpkg-deb", "--fsys-tarfile", str(archive)], stdout=subprocess.PIPE
-            ) as unpack:
-                assert unpack.stdout is not None
-                layer.merge(unpack.stdout, _place_base_file if package == BASE_FILES else _place)
-            if unpack.returncode:
-                raise ClusterError(f"dpkg-deb cannot unpack {archive.name}")
-            # Without this file, an SBOM or a scanner would find no package of the distribution.
-            fields = subprocess.check_output(["dpkg-deb", "--field", str(archive)])
-            layer.file(f"var/lib/dpkg/status.d/{package}", fields, 0o644)
-    layer.file("etc/os-release", debian.OS_RELEASE.read_bytes(), 0o644)
-    layer.file("etc/passwd", USERS.encode(), 0o644)
-    layer.file("etc/group", GROUPS.encode(), 0o644)
-    layer.folder("tmp", 0o1777)
-    for name in ("proc", "sys", "dev", "run", "root"):
-        layer.folder(name, 0o755)
-    bytecode.add(layer, _python_of(layer.content()))
-    return layer.content()
-
-
-def _packages(apt: debian.Apt) -> list[str]:
-    return sorted({*apt.closure(BASE_PACKAGES, WITHOUT), BASE_FILES})
-
-
-def _place_base_file(name: str) -> str | None:
-    return name if name.startswith(FROM_BASE_FILES) else None
-
-
-def _place(name: str) -> str | None:
-    """Where a package's file goes: top-level folders are links into usr; of documentation, notices stay."""
-    top, _, rest = name.partition("/")
-    if top in USR_MERGE:
-        if not rest:
-            return None
-        name = f"usr/{name}"
-    return None if name.startswith(UNWANTED) and not NOTICES.fullmatch(name) else name
+    return [base_layer.read_bytes(), wheels.read_bytes(), _code_layer(application, root)], config
 
 
 def _requirements(application: Application, root: Path) -> str:
@@ -273,28 +190,28 @@ def _requirements(application: Application, root: Path) -> str:
     return bootstrap.export(f"--extra={application.name}", project=project)
 
 
-def _wheels_layer(requirements: str, python: str, machine: str) -> bytes:
+def _wheels_layer(requirements: str, machine: str) -> bytes:
     """The locked wheels for the image's Python and C library, which need not be this host's."""
-    # pip takes only the platforms that are named. 2.36 is the C library of Debian 12.
-    platforms = [*(f"manylinux_2_{minor}" for minor in range(36, 16, -1)), "manylinux2014"]
-    target = [f"--python-version={python}", *(f"--platform={name}_{machine}" for name in platforms)]
+    # pip takes only the platforms that are named. 2.41 is the C library of Debian 13.
+    platforms = [*(f"manylinux_2_{minor}" for minor in range(41, 16, -1)), "manylinux2014"]
+    target = [f"--python-version={python.VERSION}", *(f"--platform={name}_{machine}" for name in platforms)]
     with tempfile.TemporaryDirectory() as folder:
         try:
-            bootstrap.install(_for_image(requirements, python, machine), "--target", folder, *target)
+            bootstrap.install(_for_image(requirements, machine), "--target", folder, *target)
         except bootstrap.SetupError as error:
             raise ClusterError(f"cannot fetch the wheels of an image: {error}") from None
         shutil.rmtree(Path(folder) / "bin", ignore_errors=True)  # scripts with this host's interpreter
         layer = Layer()
         layer.tree(Path(folder), APPLICATION)
-        bytecode.add(layer, python)
+        bytecode.add(layer)
         return layer.content()
 
 
-def _for_image(requirements: str, python: str, machine: str) -> str:
+def _for_image(requirements: str, machine: str) -> str:
     """Evaluate the markers of exported requirements for an image. pip would evaluate them for this host."""
     image = {
-        "python_version": python,
-        "python_full_version": f"{python}.0",
+        "python_version": python.VERSION,
+        "python_full_version": f"{python.VERSION}.0",
         "sys_platform": "linux",
         "platform_machine": machine,
     }
@@ -307,13 +224,12 @@ def _for_image(requirements: str, python: str, machine: str) -> str:
     return "\n".join(lines)
 
 
-def _code_layer(application: Application, root: Path, python: str) -> bytes:
+def _code_layer(application: Application, root: Path) -> bytes:
     layer = Layer()
     for source, target in application.sources:
         layer.tree(root / source, f"{APPLICATION}/{target}")
     layer.file(f"{APPLICATION}/sharing_affinity/LICENSE", (ROOT / "LICENSE").read_bytes(), 0o644)
-    bytecode.add(layer, python)
-    layer.symlink("usr/local/bin/python3", "/usr/bin/python3")  # where the Dockerfiles' base has it
+    bytecode.add(layer)
     script = root / application.name / "entrypoint"
     layer.file(f"usr/local/bin/{application.command}", script.read_bytes().replace(b"\r\n", b"\n"), 0o755)
     return layer.content()
@@ -337,14 +253,6 @@ def _cached(name: str, make: Callable[[], bytes]) -> Path:
         partial.write_bytes(make())
         partial.replace(path)
     return path
-
-
-def _python_of(base: bytes) -> str:
-    """The version of Python in a base layer, as "3.11"."""
-    found = re.search(rb"usr/bin/python(3\.\d+)\x00", base)
-    if found is None:
-        raise ClusterError("no Python in the base layer")
-    return found[1].decode()
 
 
 def _key(*parts: str | bytes) -> str:

@@ -30,7 +30,7 @@ def engine_architecture() -> str | None:
         run = subprocess.run(command, capture_output=True, text=True, timeout=20, check=True)
         # Podman, under the name docker, has no server.
         return (json.loads(run.stdout) or {}).get("Arch") or versions.go_architecture()
-    except (OSError, ValueError, subprocess.SubprocessError):
+    except OSError, ValueError, subprocess.SubprocessError:
         return None
 
 
@@ -63,7 +63,7 @@ def build(dockerfile: Path, context: Path, name: str, architecture: str, archive
         raise ClusterError(
             f"docker build of {name} for {platform} failed, see above. The build needs its base "
             "image from Docker Hub, and wheels from your package index. On Debian and Ubuntu, "
-            f"{CHOICE}=apt makes the images from this host's packages instead"
+            f"{CHOICE}=apt makes the images without Docker instead"
         )
     save(["docker", "save", name], archive, 0o644)
 

@@ -11,7 +11,7 @@ import base64
 import math
 import struct
 from collections.abc import Callable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from kubernetes_cel.errors import EvaluationError
 from kubernetes_cel.libraries.network import CIDR, IP
@@ -37,10 +37,10 @@ from kubernetes_cel.values import (
 )
 
 #: Counts created elements, and ends the evaluation above a limit.
-Count: TypeAlias = Callable[[int], None]
+type Count = Callable[[int], None]
 #: Makes a message of the fields that were set, or raises `EvaluationError`.
-Construct: TypeAlias = Callable[[Mapping[str, Any], Count], Any]
-_Convert: TypeAlias = Callable[[Any, Count], Any]
+type Construct = Callable[[Mapping[str, Any], Count], Any]
+type _Convert = Callable[[Any, Count], Any]
 
 #: What an element of a list or map counts for when it is converted: upstream charges 40 for any number.
 _WEIGHT = 32

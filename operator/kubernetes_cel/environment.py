@@ -7,7 +7,6 @@ except for its cache of programs, and can be shared between threads.
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Literal
@@ -34,8 +33,7 @@ MAX_LENGTH = 10 * 1024
 #: Largest size of anything below `object`: opaque device configuration is limited to 10 KiB.
 OBJECT_SIZE = 10 * 1024
 #: Bytes of a program for each node of its tree: measured for the most expensive nodes.
-#: Since Python 3.14, each closure has a second one for its annotations.
-_NODE = 650 if sys.version_info < (3, 14) else 900
+_NODE = 900
 
 #: What an expression's result is required to be; `dyn` is accepted for either, and looked at when it runs.
 Output = Literal["any", "string", "bool"]

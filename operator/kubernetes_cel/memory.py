@@ -19,10 +19,7 @@ import sys
 import threading
 from collections import OrderedDict
 from dataclasses import dataclass, field
-from typing import Any, Final, Generic, TypeVar
-
-Question = TypeVar("Question")
-Answer = TypeVar("Answer")
+from typing import Any, Final
 
 DEFAULT_LIMIT: Final = 64 << 20
 """Bytes for a process that does not say how much it can spare."""
@@ -81,7 +78,7 @@ class Memory:
         self.used -= subject.weight
 
 
-class Memo(Generic[Question, Answer]):
+class Memo[Question, Answer]:
     """Answers by subject and question, within the budget of ``memory``."""
 
     def __init__(self, memory: Memory) -> None:

@@ -12,7 +12,7 @@ no costs, and allows only 32 levels. Tests compare ours with cel-go.
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Mapping
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from lark import Token, Tree
 from lark.exceptions import LarkError, UnexpectedCharacters, UnexpectedInput, UnexpectedToken
@@ -83,9 +83,9 @@ _OPERATORS = {
 #: Tree nodes that count for the depth of the tree.
 _DEEP = frozenset(("ternary", "binary", "select", "member_call", "index"))
 
-_Tree: TypeAlias = Tree[Token]
-_Build: TypeAlias = Generator[_Tree, Expr, Expr]
-Macros: TypeAlias = Mapping[tuple[str, int, bool], Macro]
+type _Tree = Tree[Token]
+type _Build = Generator[_Tree, Expr, Expr]
+type Macros = Mapping[tuple[str, int, bool], Macro]
 
 
 def parse(text: str, macros: Macros) -> tuple[Expr, Source]:

@@ -8,15 +8,13 @@ recursion limit, which should not be changed for the whole process. So such func
 from __future__ import annotations
 
 from collections.abc import Generator
-from typing import Any, TypeAlias, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 #: Work that yields other work and is resumed with its result.
-Work: TypeAlias = Generator["Work[Any]", Any, T]
+type Work[T] = Generator[Work[Any], Any, T]
 
 
-def drive(work: Work[T]) -> T:
+def drive[T](work: Work[T]) -> T:
     """The result of a piece of work."""
     stack: list[Work[Any]] = [work]
     value: Any = None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from kubernetes_cel.costs import Range
 from kubernetes_cel.errors import (
@@ -19,8 +19,6 @@ from kubernetes_cel.planner import ProgramPlan
 from kubernetes_cel.runtime import Run
 from kubernetes_cel.types import Type
 from kubernetes_cel.values import type_name
-
-T = TypeVar("T")
 
 #: The cost at which an evaluation is stopped unless the caller says otherwise (Kubernetes' limit for DRA).
 COST_LIMIT = 1_000_000
@@ -95,7 +93,7 @@ def _failed(message: str, cost: int) -> Outcome:
     return Outcome(None, error, cost)
 
 
-def on_fresh_stack(work: Callable[[], T]) -> T:
+def on_fresh_stack[T](work: Callable[[], T]) -> T:
     """Do work on a thread of its own, whose stack is empty: the deepest expressions need most of one.
 
     Work that fails for recursion there, too, fails as an `EvaluationError`.

@@ -9,7 +9,7 @@ Evaluations have memory limits, which cel-go lacks even for cheap expressions.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from kubernetes_cel.errors import CostLimitExceeded, EvaluationAborted
 
@@ -53,4 +53,4 @@ class Run:
 
 
 #: A planned expression: evaluates to a value, or raises `EvaluationError` or `CostLimitExceeded`.
-Code: TypeAlias = Callable[[Run], Any]
+type Code = Callable[[Run], Any]

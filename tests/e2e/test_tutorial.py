@@ -55,9 +55,9 @@ def build_image(project, root):
                 assert word in ("ARG", "FROM")
     layer = Layer()
     layer.tree(root / "app", archives.APPLICATION)
-    bytecode.add(layer, archives._python_of(base))
+    bytecode.add(layer)
     for script in (root / "app/bin").iterdir():
-        layer.file(f"usr/local/bin/{script.name}", b"#!/usr/bin/python3\n" + script.read_bytes(), 0o755)
+        layer.file(f"usr/local/bin/{script.name}", b"#!/usr/local/bin/python3\n" + script.read_bytes(), 0o755)
     archive = root / "image.tar"
     write_archive(archive, [on_page(r"docker build -t (\S+)")], [base, dependencies, layer.content()], config)
     return archive

@@ -1,6 +1,7 @@
 """What an audit finds in the images of a release: each package, and its licence notice."""
 
 import json
+import os
 import re
 import subprocess
 from collections.abc import Iterator
@@ -10,8 +11,8 @@ from shutil import rmtree
 import pytest
 from harness.machines import conda
 
-from e2e import debian, versions
-from e2e.images import archives
+from e2e import versions
+from e2e.images import archives, python
 from tools import release
 
 pytestmark = pytest.mark.long
@@ -50,7 +51,7 @@ def root(layout: Path) -> Path:
 
 def debian_packages(root: Path) -> set[str]:
     names = {path.name for path in (root / "var/lib/dpkg/status.d").iterdir()}
-    assert names >= {"libc6", "python3"}
+    assert names >= {"libc6", "libssl3t64"}
     return names
 
 
@@ -72,8 +73,9 @@ def test_trivy_finds_the_distribution_and_each_package(layout: Path, root: Path,
         return re.sub(r"[-_.]+", "_", name).lower()
 
     (system,) = (one for one in components if one["type"] == "operating-system")
-    assert f"{system['name']}-{system['version']}".startswith(debian.release())
+    assert f"{system['name']}-{system['version']}".startswith("debian-13")
     assert found("deb") == debian_packages(root)
+    assert found("conda") == {"python"}
     assert set(map(normal, found("pypi"))) == {normal(one.name.partition("-")[0]) for one in wheels(root)}
 
 
@@ -86,7 +88,18 @@ def test_each_debian_package_has_its_notice_and_the_licences_that_it_refers_to(r
             assert (root / licence).is_file(), name
 
 
-def test_each_wheel_and_our_own_code_have_a_licence(root: Path) -> None:
+def test_the_libraries_of_debian_serve_each_module_of_python(root: Path) -> None:
+    """An undefined symbol would otherwise show only when the function is first called."""
+    (modules,) = root.glob("usr/local/lib/python3*/lib-dynload")
+    names = [path.name.partition(".")[0] for path in modules.iterdir()]
+    assert "_ssl" in names
+    inside = ["unshare", "--map-root-user", f"--root={root}", f"/{python.PROGRAM}"]
+    environment = {"PATH": os.defpath, "LD_BIND_NOW": "1"}
+    subprocess.run([*inside, "-c", f"import {', '.join(names)}"], env=environment, check=True, timeout=60)
+
+
+def test_python_each_wheel_and_our_own_code_have_a_licence(root: Path) -> None:
+    assert "PYTHON SOFTWARE FOUNDATION LICENSE" in (root / "usr/share/doc/python/copyright").read_text()
     for wheel in wheels(root):
         assert any(re.match(r"(?i)licen[cs]e|copying", one.name) for one in wheel.rglob("*") if one.is_file())
     assert (root / "app/sharing_affinity/LICENSE").read_bytes() == (archives.ROOT / "LICENSE").read_bytes()

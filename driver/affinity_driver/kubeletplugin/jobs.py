@@ -9,15 +9,12 @@ last one is done.
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 MAX_JOBS = 1024
 """More than a node has claims: those that wait for a device block no others. Threads are reused."""
 
 
-class ClaimJobs(Generic[T]):
+class ClaimJobs[T]:
     """Runs one job at a time for each claim UID, in order."""
 
     def __init__(self) -> None:

@@ -134,7 +134,7 @@ def _noted(descriptor: int) -> list[str]:
     """Endpoint, registration socket, and perhaps the kubelet's answer."""
     try:
         return [str(item) for item in json.loads(os.pread(descriptor, 65536, 0) or b"[]")]
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return []
 
 

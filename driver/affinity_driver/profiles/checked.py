@@ -15,7 +15,7 @@ import traceback
 from collections.abc import Callable, Iterable, Mapping
 from copy import deepcopy
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import structlog
 
@@ -27,7 +27,6 @@ from sharing_affinity.api import Extractor
 from .base import Device, DeviceNode, Mount, Profile
 from .definition import sets_up_shares
 
-_T = TypeVar("_T")
 LOG_AGAIN = 60.0
 """Seconds until the same mistake is logged again; ``fault`` is called every few seconds."""
 _UNUSABLE = re.compile(r"[\0\ud800-\udfff]")
@@ -128,14 +127,14 @@ class CheckedProfile:
                 raise
         return self._answers[method]
 
-    def _call(
+    def _call[T](
         self,
         method: str,
         device: str,
-        check: Callable[[Any], _T],
+        check: Callable[[Any], T],
         *arguments: object,
         expected: tuple[type[PrepareError], ...] = (PrepareError,),
-    ) -> _T:
+    ) -> T:
         try:
             return check(getattr(self._profile, method)(*arguments))
         except expected:

@@ -46,7 +46,7 @@ def create(kind: type[Profile], options: ProfileOptions, hardware: MockDevices) 
     check_class(kind)
     try:
         return kind(options, hardware)
-    except (OSError, RuntimeError):
+    except OSError, RuntimeError:
         raise
     except Exception as error:
         raise ProfileError(f"{kind.__name__}.__init__() raised {type(error).__name__}: {error}") from error

@@ -12,7 +12,6 @@ import re
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TypeVar
 
 from affinity_driver.json_types import JsonObject
 from affinity_driver.profiles.base import Device
@@ -20,8 +19,6 @@ from sharing_affinity.api import Extractor, names
 from sharing_affinity.api.extractors import extractor_problems
 from sharing_affinity.api.parsing import quantity
 from sharing_affinity.api.sharing.last_settings import KEEPS_SETTING
-
-_T = TypeVar("_T")
 
 RESOURCE_SLICES = "/apis/resource.k8s.io/v1/resourceslices"
 METADATA_SLICES = f"/apis/{names.API_VERSION}/{names.SLICE_PLURAL}"
@@ -168,5 +165,5 @@ def _limited(device: Device) -> bool:
     return bool(device.taints) or any(isinstance(value, list) for value in values)
 
 
-def _chunks(items: Sequence[_T], size: int) -> list[list[_T]]:
+def _chunks[T](items: Sequence[T], size: int) -> list[list[T]]:
     return [list(items[start : start + size]) for start in range(0, len(items), size)]

@@ -1,6 +1,6 @@
 module localargo
 
-go 1.26.1
+go 1.27.0
 
 replace k8s.io/api => k8s.io/api v0.36.3
 

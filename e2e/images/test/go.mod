@@ -1,3 +1,3 @@
 module sharingaffinity.dev/e2e/test
 
-go 1.26.0
+go 1.27.0

@@ -184,7 +184,7 @@ def _zone(name: str) -> ZoneInfo | None:
         return None
     try:
         return ZoneInfo(name)
-    except (ValueError, OSError, KeyError):
+    except ValueError, OSError, KeyError:
         raise EvaluationError(f"unknown time zone {name}") from None
 
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from itertools import product
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from sharing_affinity.allocator import capacity, constraints
 from sharing_affinity.allocator.capacity import Amounts, CapacityError, Demand
@@ -22,7 +22,6 @@ from sharing_affinity.allocator.constraints import Values
 from sharing_affinity.api import Claim, Device, RequestSpec
 from sharing_affinity.api.kubernetes_version import KubernetesVersion
 
-_T = TypeVar("_T")
 _COMBINATIONS: Final = 8
 """Maximum number of combinations of alternatives to count one by one."""
 
@@ -161,8 +160,8 @@ class _Pattern(NamedTuple):
     members: frozenset[tuple[frozenset[int], _Total]]
 
 
-def _totals(counts: Iterable[tuple[_T, int]]) -> dict[_T, _Total]:
-    found: dict[_T, _Total] = {}
+def _totals[T](counts: Iterable[tuple[T, int]]) -> dict[T, _Total]:
+    found: dict[T, _Total] = {}
     for key, count in counts:
         requests, devices, largest = found.get(key, (0, 0, 0))
         found[key] = _Total(requests + 1, devices + count, max(largest, count))
@@ -239,8 +238,8 @@ def _one_each(things: Collection[object], _: int) -> int:
     return len(things)
 
 
-def _suffice(
-    wanted: Sequence[tuple[frozenset[_T], _Total]], supply: Callable[[frozenset[_T], int], int]
+def _suffice[T](
+    wanted: Sequence[tuple[frozenset[T], _Total]], supply: Callable[[frozenset[T], int], int]
 ) -> bool:
     """Check rule 2 on the set of each request, and on its union with the sets that overlap it."""
     sets = {things for things, _ in wanted}

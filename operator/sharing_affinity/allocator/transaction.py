@@ -6,10 +6,8 @@ A search changes its state only through a transaction. Each change saves the pre
 
 from __future__ import annotations
 
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
-K = TypeVar("K")
-V = TypeVar("V")
 _MISSING: Final = object()
 
 
@@ -23,12 +21,12 @@ class Transaction:
         """Return a mark for :meth:`undo`."""
         return len(self._log)
 
-    def put(self, mapping: dict[K, V], key: K, value: V) -> None:
+    def put[K, V](self, mapping: dict[K, V], key: K, value: V) -> None:
         """Set an entry."""
         self._log.append((mapping, key, mapping.get(key, _MISSING)))
         mapping[key] = value
 
-    def append(self, items: list[V], value: V) -> None:
+    def append[V](self, items: list[V], value: V) -> None:
         """Add to the end of a list."""
         self._log.append((items, _MISSING, None))
         items.append(value)

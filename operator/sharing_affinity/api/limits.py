@@ -62,7 +62,7 @@ _NO_POD: Final = (0,) * 5
 def excess(pod: Pod | None, claims: Sequence[Claim]) -> Excess | None:
     """Find the first limit that a pod or its claims exceed."""
     of_pod = _of_pod(pod) if pod is not None else _NO_POD
-    if not any(map(gt, amounts := of_pod + _of_claims(claims), _MOST)):
+    if not any(map(gt, amounts := of_pod + _of_claims(claims), _MOST, strict=True)):
         return None
     index, limit = next((index, one) for index, one in enumerate(Limit) if amounts[index] > one.most)
     if index < len(of_pod):

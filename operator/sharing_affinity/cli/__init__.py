@@ -60,7 +60,7 @@ class Subcommand(Protocol):
 class Parser(BooleanParser):
     """The parser of a command. It suggests the nearest choice for a misspelt one."""
 
-    def format_help(self) -> str:
+    def format_help(self, formatter: argparse.HelpFormatter | None = None) -> str:
         return _help.of_command(self)
 
     def _check_value(self, action: argparse.Action, value: Any) -> None:
@@ -99,7 +99,7 @@ class _Program(Parser):
     def command(self, name: str) -> Parser:
         return self._commands.choices[name]
 
-    def format_help(self) -> str:
+    def format_help(self, formatter: argparse.HelpFormatter | None = None) -> str:
         return _help.overview(self, self.summaries)
 
 

@@ -217,7 +217,7 @@ def _explain_pod(simulation: Simulation, question: _Question, unseen: list[JSON]
     from sharing_affinity.cli._printing import explanations, formats
     from sharing_affinity.commands.explain.explanation import explanation
 
-    content = explanation(simulation, (question.namespace or "", question.pod)) | {"unseen": unseen}
+    content: JSON = explanation(simulation, (question.namespace or "", question.pod)) | {"unseen": unseen}
     if form in _FOR_PROGRAMS:
         sys.stdout.write(formats.as_text(content, form))
     else:

@@ -6,12 +6,10 @@ import argparse
 import os
 import sys
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from sharing_affinity.process._boolean_flags import OPTIONAL_VALUE
 from sharing_affinity.process.command_errors import BAD_INPUT, FINDINGS, GOOD, NO_ACCESS, CommandError
-
-T = TypeVar("T", int, float)
 
 _DEFAULT = " (default: %(default)s)"
 IN_POD_NAMESPACE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
@@ -193,7 +191,7 @@ def _duration(
     add(flag, type=kind or duration, default=default, metavar="TIME", help=text + _DEFAULT)
 
 
-def positive(kind: Callable[[str], T]) -> Callable[[str], T]:
+def positive[T: (int, float)](kind: Callable[[str], T]) -> Callable[[str], T]:
     """Parse a number above zero."""
 
     def number(text: str) -> T:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Sequence
 from math import inf
-from typing import TypeVar, cast
+from typing import cast
 
 from sharing_affinity.engine.hints import evaluated
 from sharing_affinity.engine.queue.debts import SHORT
@@ -17,8 +17,7 @@ from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.devices.device_index import DeviceIndex, NotReady, Signature
 from sharing_affinity.engine.types import Changes
 
-T = TypeVar("T")
-Steps = Generator[None, None, T]
+type Steps[T] = Generator[None, None, T]
 """A generator that does work in short steps, and returns the result at its end."""
 
 
@@ -78,7 +77,7 @@ class Evaluations:
         return self._state.debts.of(queue.next_asker()) if queue.busy else inf
 
 
-def until_ready(ask: Callable[[], T], work: Callable[[], object]) -> Steps[T]:
+def until_ready[T](ask: Callable[[], T], work: Callable[[], object]) -> Steps[T]:
     """Call ``ask`` until it no longer raises `NotReady`, and return its result.
 
     Calls ``work`` and yields between two attempts.
@@ -91,7 +90,7 @@ def until_ready(ask: Callable[[], T], work: Callable[[], object]) -> Steps[T]:
         yield
 
 
-def at_once(steps: Steps[T]) -> T:
+def at_once[T](steps: Steps[T]) -> T:
     while True:
         try:
             next(steps)
@@ -99,7 +98,7 @@ def at_once(steps: Steps[T]) -> T:
             return cast("T", end.value)
 
 
-def coarser(steps: Steps[T], count: int) -> Steps[T]:
+def coarser[T](steps: Steps[T], count: int) -> Steps[T]:
     """Wrap a generator of tiny steps, so that it yields only once for each ``count`` steps."""
     while True:
         try:
@@ -110,7 +109,7 @@ def coarser(steps: Steps[T], count: int) -> Steps[T]:
         yield
 
 
-def final_answer(ask: Callable[[], T], evaluate: Callable[[int], int]) -> T:
+def final_answer[T](ask: Callable[[], T], evaluate: Callable[[int], int]) -> T:
     """Run all queued evaluations, and return the result of ``ask`` once it queues no further one.
 
     This is for callers that can wait. ``evaluate`` is `Evaluations.run`.

@@ -207,7 +207,7 @@ class Client:
         silence: float,
         connect: float = 15.0,
         decoder: Callable[[bytes], Any] = decode,
-    ) -> AsyncGenerator[dict[str, Any] | None, None]:
+    ) -> AsyncGenerator[dict[str, Any] | None]:
         """Yield the events of a watch in order, until the server ends it.
 
         Yields None when the server has accepted the watch, then ``{"type": ..., "object": ...}``. After

@@ -50,7 +50,7 @@ def _narrow(fields: Fields) -> Callable[[bytes], Any]:
     def decoding(text: bytes) -> Any:
         try:
             found = fast(text)
-        except (msgspec.DecodeError, ValueError, RecursionError):
+        except msgspec.DecodeError, ValueError, RecursionError:
             return decode(text)
         # The object of an ERROR event is a Status, which has other fields.
         return found if type(found) is dict and found.get("type") != "ERROR" else decode(text)

@@ -13,9 +13,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Awaitable
-from typing import Final, TypeVar
-
-T = TypeVar("T")
+from typing import Final
 
 THROTTLED: Final = 429
 _LONGEST_PAUSE: Final = 60.0
@@ -85,12 +83,12 @@ def error_of(
         try:
             seconds = float(candidate)  # type: ignore[arg-type]
             break
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             continue
     return ApiError(status, str(body.get("reason") or ""), message, causes, seconds)
 
 
-async def unless_forbidden(request: Awaitable[T]) -> T | None:
+async def unless_forbidden[T](request: Awaitable[T]) -> T | None:
     """Return the answer, or None if the caller lacks the right. Other errors are raised."""
     try:
         return await request

@@ -387,7 +387,6 @@ class Reflector:
         self.status.problem = problem
 
     async def _pause(self, seconds: float) -> None:
-        # On Python 3.11, wait_for can swallow a cancellation that arrives with the event.
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await self._relist.wait()

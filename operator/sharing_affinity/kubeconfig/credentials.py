@@ -51,7 +51,7 @@ class Tls:
         used."""
         context = _Context(ssl.PROTOCOL_TLS_CLIENT)
         context.server_name = self.server_name
-        # Without VERIFY_X509_STRICT, which Python 3.13 has by default. It refuses the authorities of older
+        # Without VERIFY_X509_STRICT, which Python has by default. It refuses the authorities of older
         # EKS and MicroK8s clusters.
         context.verify_flags = ssl.VERIFY_X509_TRUSTED_FIRST | ssl.VERIFY_X509_PARTIAL_CHAIN
         context.hostname_checks_common_name = False

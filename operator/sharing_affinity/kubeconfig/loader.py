@@ -144,7 +144,7 @@ def _oidc(provider: Entry) -> plugin.Issued:
     token = provider.get("config", {}).get("id-token", "")
     try:
         expires = float(json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))["exp"])
-    except (LookupError, TypeError, ValueError):
+    except LookupError, TypeError, ValueError:
         expires = 0.0
     if expires <= time.time():
         raise KubeconfigError(

@@ -9,12 +9,10 @@ from __future__ import annotations
 import weakref
 from collections.abc import Callable
 from types import MethodType
-from typing import Any, TypeVar, cast
-
-Method = TypeVar("Method", bound=Callable[..., Any])
+from typing import Any, cast
 
 
-def weakly(method: Method) -> Method:
+def weakly[Method: Callable[..., Any]](method: Method) -> Method:
     """Wrap a bound method so that it does not keep its object alive. Its caller must not outlive that object.
 
     The result takes only positional arguments.

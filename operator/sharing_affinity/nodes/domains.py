@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Hashable, Mapping, Sequence
-from typing import Any, Final, NamedTuple, Protocol, TypeVar
+from typing import Any, Final, NamedTuple, Protocol
 
 from sharing_affinity.api import Node
 from sharing_affinity.api.core.nodes import PodToleration
@@ -12,15 +12,14 @@ from sharing_affinity.api.parsing.selectors import NodeSelector
 from sharing_affinity.nodes.fit import untolerated
 from sharing_affinity.nodes.usage import keep_sorted
 
-G_co = TypeVar("G_co", bound=Hashable, covariant=True)
 HOSTNAME: Final = "kubernetes.io/hostname"
 ZONE: Final = "topology.kubernetes.io/zone"
 _KEPT: Final = 32
 """Maximum number of groupings to keep up to date."""
 
 
-class Grouping(Protocol[G_co]):
-    def group_of(self, node: Node) -> G_co | None: ...
+class Grouping[G: Hashable](Protocol):
+    def group_of(self, node: Node) -> G | None: ...
 
 
 class Topology(NamedTuple):
@@ -50,7 +49,7 @@ class NodeGroups:
         self._nodes = nodes
         self._kept: OrderedDict[Grouping[Any], dict[Any, list[str]]] = OrderedDict()
 
-    def by(self, grouping: Grouping[G_co]) -> Mapping[G_co, Sequence[str]]:
+    def by[G: Hashable](self, grouping: Grouping[G]) -> Mapping[G, Sequence[str]]:
         """The sorted names of the nodes in each group."""
         groups = self._kept.pop(grouping, None)
         if groups is None:

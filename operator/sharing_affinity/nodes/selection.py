@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping
-from typing import Final, Generic, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.affinity import PodAffinityTerm
 from sharing_affinity.api.parsing.selectors import LabelSelector, Requirement
 
-T = TypeVar("T", bound=Hashable)
 NAME_LABEL: Final = "kubernetes.io/metadata.name"
 OWNER: Final = "/owner"
 """Stands for `Pod.owner` among the names of labels. No label can have this name."""
@@ -73,7 +72,7 @@ def selected_by(terms: Iterable[PodAffinityTerm], namespace: str) -> Selection:
     return Selection(tuple(namespaces), tuple(requirements))
 
 
-class SelectionIndex(Generic[T]):
+class SelectionIndex[T: Hashable]:
     """Items with a selection each, by namespace and label. Empty texts in a key stand for any."""
 
     def __init__(self) -> None:

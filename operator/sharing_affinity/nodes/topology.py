@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import islice, takewhile
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.core.affinity import Spread
@@ -23,7 +23,6 @@ from sharing_affinity.nodes.domains import HOSTNAME, Topology
 from sharing_affinity.nodes.selection import NOBODY, Namespaces, Selection, selected_by
 from sharing_affinity.nodes.usage import PodKey, Usage
 
-T = TypeVar("T")
 MAX_STEPS: Final = 100_000
 """Maximum number of pods and nodes to look at for the terms of one kind. This takes tenths of a second."""
 MAX_RULES: Final = 1000
@@ -69,7 +68,7 @@ def fewest_pods(census: Census, counted: Count, spread: Spread) -> int:
     return min(counted.domains.values()) if everywhere else 0
 
 
-def affordable(census: Census, terms: Sequence[T]) -> Iterable[T]:
+def affordable[T](census: Census, terms: Sequence[T]) -> Iterable[T]:
     """The terms of a pod, until counting pods for them has taken too many steps."""
     limit = census.steps + MAX_STEPS
     return takewhile(lambda _: census.steps < limit, terms[:MAX_TERMS]) if terms else ()

@@ -7,7 +7,7 @@ from bisect import bisect_left, insort
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.affinity import PodAffinityTerm, Spread
@@ -15,10 +15,9 @@ from sharing_affinity.api.core.pods import HostPort
 from sharing_affinity.nodes.volumes.users import VolumeUsers
 
 PodKey = tuple[str, str]
-K = TypeVar("K")
 
 
-def add(counts: dict[K, int], key: K | None, step: int) -> None:
+def add[K](counts: dict[K, int], key: K | None, step: int) -> None:
     """Change a count. Zeros are left out."""
     if key is not None:
         counts[key] = counts.get(key, 0) + step
@@ -26,7 +25,7 @@ def add(counts: dict[K, int], key: K | None, step: int) -> None:
             del counts[key]
 
 
-def keep_sorted(lists: dict[K, list[Any]], key: K, item: object, step: int) -> None:
+def keep_sorted[K](lists: dict[K, list[Any]], key: K, item: Any, step: int) -> None:
     """Add an item to a sorted list (1), or remove it (-1). Empty lists are left out."""
     if step > 0:
         insort(lists.setdefault(key, []), item)

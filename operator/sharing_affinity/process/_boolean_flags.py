@@ -34,7 +34,7 @@ class BooleanParser(argparse.ArgumentParser):
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
-        self.color = False  # Python 3.14 would add colours, which `terminal.escaped_output` prints as text
+        self.color = False  # `terminal.escaped_output` would print the codes of colours as text
 
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
         given = list(sys.argv[1:] if args is None else args)

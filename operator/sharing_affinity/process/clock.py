@@ -10,9 +10,6 @@ import datetime
 import sys
 import time
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 def elapsed() -> float:
@@ -41,7 +38,7 @@ class Budget:
         """Return when the work may begin again: at ``least`` this many seconds after its last start."""
         return self._at + max(least, self._seconds / share)
 
-    def spend(self, now: float, work: Callable[[float], T]) -> T:
+    def spend[T](self, now: float, work: Callable[[float], T]) -> T:
         """Call ``work`` with ``now``, and note how long it takes."""
         began = self._clock()
         result = work(now)

@@ -5,12 +5,10 @@ from __future__ import annotations
 import asyncio
 import signal
 from collections.abc import Coroutine
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
-async def cancelled_by_signals(work: Coroutine[Any, Any, T]) -> T:
+async def cancelled_by_signals[T](work: Coroutine[Any, Any, T]) -> T:
     """Run ``work``, and cancel it at the first SIGINT, SIGTERM or SIGHUP. Raises `CancelledError` then.
 
     Further signals do not disturb its clean-up: a terminal that closes sends several. Under `nohup`, SIGHUP

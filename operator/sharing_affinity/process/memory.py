@@ -44,7 +44,7 @@ async def collect_garbage(pods: Callable[[], int]) -> None:
         if any(now > before * GROWTH for now, before in zip(_size(), least, strict=True)):
             gc.collect()
             least = _size()
-        least = tuple(map(min, least, _size()))
+        least = tuple(map(min, least, _size(), strict=True))
 
 
 def _return_free_pages() -> None:

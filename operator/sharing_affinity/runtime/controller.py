@@ -33,7 +33,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import structlog
 
@@ -67,8 +67,6 @@ from sharing_affinity.runtime.routine import Routine, superseded
 from sharing_affinity.runtime.writes.claim_writes import ClaimWrites
 from sharing_affinity.runtime.writes.lost_writes import LostWrites
 from sharing_affinity.runtime.writes.writer import Writer
-
-T = TypeVar("T")
 
 SLICE: Final = 0.010
 """Maximum seconds for each stage of a turn in the engine's thread, such as applying changes or deciding."""
@@ -254,28 +252,30 @@ class Controller:
             self._applied.clear()
             await self._applied.wait()
 
-    async def ask(self, question: Callable[[Engine], T]) -> T:
+    async def ask[T](self, question: Callable[[Engine], T]) -> T:
         """Call ``question`` with the engine, in the engine's thread, and return its result.
 
         The function has to be fast, because decisions wait for it.
         """
         return await self._ask(question, can_wait=False)
 
-    async def ask_later(self, question: Callable[[Engine], T]) -> T:
+    async def ask_later[T](self, question: Callable[[Engine], T]) -> T:
         """Call ``question`` with the engine in spare time, and return the answer. For reports and planners.
 
         Decisions and later changes may be handled before the question, but a new list is not.
         """
         return await self._ask(question, can_wait=True)
 
-    async def in_steps(self, steps: Iterator[T]) -> list[T]:
+    async def in_steps[T](self, steps: Iterator[T]) -> list[T]:
         """Run the iterator ``steps`` in the engine's thread, in spare time. Returns all values it yields."""
         found: list[T] = []
         while step := await self.ask_later(lambda _: list(islice(steps, 1))):
             found += step
         return found
 
-    async def _ask(self, question: Callable[[Engine], T], *, can_wait: bool, is_routine: bool = False) -> T:
+    async def _ask[T](
+        self, question: Callable[[Engine], T], *, can_wait: bool, is_routine: bool = False
+    ) -> T:
         answer: asyncio.Future[T] = asyncio.get_running_loop().create_future()
         await self._inbox.put(_Question(question, answer, can_wait, is_routine))
         return await answer
@@ -421,8 +421,6 @@ class Controller:
             return
         now = asyncio.get_running_loop().time
         until = now() + pause
-        # On Python 3.11, wait_for can swallow a cancellation if an item arrives at the same time. Then the
-        # process would never end.
         with suppress(TimeoutError):
             if not self._items:
                 async with asyncio.timeout_at(until):

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 import structlog
 
@@ -24,7 +24,6 @@ from sharing_affinity.engine import Engine
 from sharing_affinity.engine.types import Review
 from sharing_affinity.process.clock import Budget
 
-T = TypeVar("T")
 SLICE: Final = 0.010
 PLANNING_SHARE: Final = 0.25
 """Maximum seconds of preemption planning in one turn, and the maximum share of the time for planning."""
@@ -93,7 +92,7 @@ class PlanTurns:
             self._verdicts.spend(now, partial(self._contained, judge))
         return max(engine.rollouts.stalls.owed_at(), self._verdicts.due(share))
 
-    def _contained(self, work: Callable[[float], T], now: float) -> T | None:
+    def _contained[T](self, work: Callable[[float], T], now: float) -> T | None:
         """Return the result of ``work``. If it raises an error, log and keep the error, and return None.
 
         Allocation must not depend on plans. The engine drops the pod or plan that has caused the error.

@@ -146,7 +146,7 @@ def dropped_gates(answer: Any) -> list[str]:
         for step in path:
             try:
                 here = here[step]
-            except (KeyError, IndexError, TypeError):
+            except KeyError, IndexError, TypeError:
                 off.append(gate)
                 break
     return off

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.parsing.reader import format_time, parse_time
@@ -11,7 +11,6 @@ from sharing_affinity.engine import PodKey
 from sharing_affinity.engine.types import Preempting
 
 JSON = dict[str, Any]
-View = TypeVar("View", Pod, Claim)
 _LATEST: Final = 2.0**37
 """A time that can still be written with a year of four digits."""
 
@@ -24,7 +23,7 @@ def moved(pod: Pod, real_now: float, now: float) -> Pod:
     return replace(pod, plan=pod.plan._replace(since=max(now - age, 0.0)))
 
 
-def ending(view: View, shift: float) -> View:
+def ending[View: (Pod, Claim)](view: View, shift: float) -> View:
     """The pod or claim with an end that is ``shift`` seconds earlier, on the clock of a simulation."""
     if isinstance(view, Pod) and view.finished_at is not None:
         view = replace(view, finished_at=view.finished_at - shift)

@@ -90,7 +90,10 @@ def configs(size, number):
         return o.config(bare | {"pad": "x" * (length - len(str(bare).replace(" ", "")))})
 
     lengths = [min(10_000, size - start) for start in range(0, size, 10_000)]
-    return [devices(config=some) for some in _chunks([*map(config, range(size), lengths)], 32)], {}
+    return [
+        devices(config=some)
+        for some in _chunks([*map(config, range(len(lengths)), lengths, strict=True)], 32)
+    ], {}
 
 
 def constraints(size, number):

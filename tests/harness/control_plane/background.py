@@ -6,11 +6,9 @@ import asyncio
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from e2e.cluster import wait_for
-
-T = TypeVar("T")
 
 
 @asynccontextmanager
@@ -28,7 +26,7 @@ async def in_background(*loops: Coroutine[Any, Any, object]) -> AsyncIterator[li
         assert task.cancelled(), f"{task.get_coro()} has ended by itself"
 
 
-class Background(threading.Thread, Generic[T]):
+class Background[T](threading.Thread):
     """``with Background("load", step) as load:`` calls ``step`` with 0, 1, ... until the end of the block.
 
     ``results`` has the returned values. The calls end with the first exception, which is in ``problem``, and

@@ -38,7 +38,7 @@ def cluster_with_priorities(*more_controllers, **options):
             "POST", f"{RBAC}/clusterrolebindings", {**named, "roleRef": role, "subjects": subjects}
         )
         yield cluster, kubeconfig
-    except (Exception, pytest.fail.Exception):
+    except Exception, pytest.fail.Exception:
         logs = cluster.save_logs()  # the next cluster of this process has the same name
         print(f"logs, pods and events: {logs.rename(tempfile.mkdtemp(prefix=f'{name}-', dir=logs.parent))}")
         raise

@@ -7,9 +7,9 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-from e2e import paths
+from e2e import debian, paths
 
-RELEASE = "trixie"
+RELEASE = debian.IMAGE_RELEASE
 #: A hook after which the file system trusts the certificate authorities of this machine.
 TRUST_AS_HERE = "copy-in /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs"
 

@@ -11,11 +11,11 @@ from pathlib import Path
 
 from e2e import build, paths, versions
 from e2e.images import archives
-from harness.machines import debian
+from harness.machines import debian, image_python
 
 PROGRAMS = ("mmdebstrap", "mke2fs", "qemu-system-x86_64")
 PACKAGES = (
-    "linux-image-cloud-amd64,initramfs-tools,systemd-sysv,udev,kmod,python3,iproute2,iptables,runc,procps"
+    "linux-image-cloud-amd64,initramfs-tools,systemd-sysv,udev,kmod,libstdc++6,iproute2,iptables,runc,procps"
 )
 # Its clock counts instructions, a billion a second: to all that waits in it, it is a slow machine and no
 # outage, however busy this one is.
@@ -27,7 +27,7 @@ KERNEL = (
 )
 SCRIPT = """
 exec >/dev/ttyS0 2>&1
-export HOME=/root PATH=/usr/sbin:/usr/bin PYTHONPATH=/clone/operator:/app
+export HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin PYTHONPATH=/clone/operator:/app
 cd /clone
 {command}
 """
@@ -44,11 +44,11 @@ def run(folder: Path, repository: Path, command: str, seconds: float) -> str:
     """Boot, run a shell command as root in a clone of the repository, power off; returns what the console
     showed. The binaries of clusters come along."""
     root = folder / "root"
-    debian.unpack(debian.file_system("emulated", PACKAGES), root)
+    packages = f"{PACKAGES},{image_python.PACKAGES}"
+    debian.unpack(debian.file_system("emulated", packages, [image_python.hook()]), root)
     subprocess.run(["git", "clone", "--quiet", f"file://{repository}", str(root / "clone")], check=True)
-    # Debian's kubernetes package is too old for the cluster tool, so the operator's wheels come along.
-    python = (root / "usr/bin/python3").readlink().name.removeprefix("python")
-    wheels = archives._wheels_layer(archives._requirements(archives.OPERATOR, repository), python, "x86_64")
+    # The cluster tool needs some of the operator's wheels.
+    wheels = archives._wheels_layer(archives._requirements(archives.OPERATOR, repository), "x86_64")
     subprocess.run(["tar", "--extract", "--file=-"], input=wheels, cwd=root, check=True)
     archives.test_archive()
     parts = (versions.kubernetes(versions.DEFAULT_MINOR), *versions.for_nodes())

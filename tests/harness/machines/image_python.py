@@ -1,31 +1,22 @@
-"""An environment with the Python of the images, which is newer than the oldest supported one."""
+"""The Python of the images, for machines with Debian, whose own Python is too old."""
 
 from __future__ import annotations
 
-import os
-import re
-import subprocess
-from pathlib import Path
+from e2e import paths, versions
+from e2e.images import bytecode, python
+from e2e.oci import Layer
 
-from tools import bootstrap
-
-
-def version() -> str:
-    return str(re.findall(r"BASE=python:(3\.\d+)", (bootstrap.ROOT / "operator/Dockerfile").read_text())[0])
+#: What a file system needs beside `hook`.
+PACKAGES = ",".join(python.LIBRARIES)
 
 
-def environment() -> Path:
-    """Install the locked packages and this checkout. Returns the environment's interpreter."""
-    venv = bootstrap.ROOT / ".cache" / f"venv-{version()}"
-    bootstrap.bootstrap("all", venv, _interpreter(version()))
-    return venv / "bin/python"
-
-
-def _interpreter(version: str) -> str:
-    """Look on PATH and among the versions of pyenv. If there is none, let uv download one."""
-    pyenv = Path(os.environ.get("PYENV_ROOT", Path.home() / ".pyenv"))
-    path = os.pathsep.join([*map(str, pyenv.glob(f"versions/{version}.*/bin")), os.environ["PATH"]])
-    uv = str(bootstrap.VENV / "bin/uv")
-    command = [uv, "run", "--no-project", "--isolated", f"--python={version}", "python", "-c"]
-    command.append("import sys; print(sys._base_executable)")
-    return subprocess.check_output(command, env=os.environ | {"PATH": path}, text=True).strip()
+def hook() -> str:
+    """Return a hook of mmdebstrap that puts Python, with `venv`, into /usr/local."""
+    architecture = versions.go_architecture()
+    _, name, _ = python.PACKAGES[architecture]
+    archive = paths.cache_dir() / f"{name}.tar"
+    layer = Layer()
+    python.add(layer, architecture, with_pip=True)
+    bytecode.add(layer)
+    archive.write_bytes(layer.content())
+    return f"tar-in {archive} /"

@@ -17,7 +17,7 @@ from typing import Self
 
 from e2e import build, cgroups, kindprogram, paths, versions
 from e2e.cluster import wait_for
-from harness.machines import debian
+from harness.machines import debian, image_python
 from harness.stand_in_images import node, python
 from harness.stand_in_images.image import Image
 
@@ -166,7 +166,8 @@ class Laptop:
         shutil.copy(_built_kind(), home / cache / kindprogram.cached().name)
 
     def _boot(self) -> None:
-        debian.unpack(debian.file_system("laptop", PACKAGES, CUSTOMIZE), self.root)
+        packages, hooks = f"{PACKAGES},{image_python.PACKAGES}", (*CUSTOMIZE, image_python.hook())
+        debian.unpack(debian.file_system("laptop", packages, hooks), self.root)
         flags = ["--mount", "--net", "--uts", "--ipc", "--pid", "--fork", "--kill-child"]
         self._start("unshare", *flags, "sh", "-euc", BOOT, "sh", str(self.root))
         wait_for("the laptop is up", (self.root / "booted").exists, 60)

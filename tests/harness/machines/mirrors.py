@@ -1,4 +1,4 @@
-"""Stand-ins for Debian's and Ubuntu's mirrors: small apt repositories, and a host that uses them."""
+"""Stand-ins for Debian's mirrors: small apt repositories, and a host that uses them."""
 
 import hashlib
 import io
@@ -35,7 +35,7 @@ def _deb(control, files):
 def publish(mirror: Path, packages, architectures, suites=("stable",)):
     """Replace all that a mirror has. `packages` maps a name to its version, dependencies and files.
 
-    As Ubuntu's do, the Release files name both architectures, whichever the mirror has.
+    The Release files name both architectures, whichever the mirror has.
     """
     shutil.rmtree(mirror, ignore_errors=True)
     (mirror / "pool").mkdir(parents=True)

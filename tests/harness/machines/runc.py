@@ -35,6 +35,6 @@ def missing():
 def _maps_ids(runc):
     try:
         features = json.loads(subprocess.run([runc, "features"], capture_output=True, timeout=60).stdout)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return features.get("linux", {}).get("mountExtensions", {}).get("idmap", {}).get("enabled", False)

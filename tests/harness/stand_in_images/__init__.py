@@ -19,7 +19,7 @@ In place of each of these, the tests have:
 * CoreDNS, the CNI plugin `portmap`, crictl, fuse-overlayfs, and the tools for NFS, iSCSI and ext4: nothing.
   CoreDNS's pods stay in `ImagePullBackOff`, and `hostPort` has no effect.
 * `registry.k8s.io/pause`: a test program, which the node already has.
-* `python:3.13-slim-trixie`: Debian 13 with its own Python 3.13 and venv. It trusts the host's certificate
+* `python:3.15-slim-trixie`: Debian 13 with conda-forge's Python 3.15. It trusts the host's certificate
   authorities.
 * the released kind and kubectl: kind 0.33.0 built from source, and the node's kubectl.
 """

@@ -1,18 +1,15 @@
-"""The stand-in for the base image of the Dockerfiles: Debian with its own Python."""
+"""The stand-in for the base image of the Dockerfiles: Debian, with Python and pip in /usr/local."""
 
 from __future__ import annotations
 
+from e2e.images import python
 from harness.machines import debian, image_python
 from harness.stand_in_images.image import SLIM, Image
 
-NAME = f"python:{image_python.version()}-slim-{debian.RELEASE}"
-#: The package has the version in its name, so a Debian with another Python is an error.
-PACKAGES = f"ca-certificates,python{image_python.version()}-venv"
+NAME = f"python:{python.VERSION}-slim-{debian.RELEASE}"
+PACKAGES = f"ca-certificates,{image_python.PACKAGES}"
 HOOKS = (
-    *(
-        f'ln -s /usr/bin/python{image_python.version()} "$1/usr/local/bin/{name}"'
-        for name in ("python", "python3")
-    ),
+    f'chroot "$1" /{python.PROGRAM} -m ensurepip --default-pip',
     debian.TRUST_AS_HERE,  # the Dockerfiles download wheels
     SLIM,
 )
@@ -20,4 +17,4 @@ HOOKS = (
 
 def image() -> Image:
     """Return the image, which is made on first use."""
-    return Image(debian.file_system("python", PACKAGES, HOOKS), ('CMD ["python3"]',))
+    return Image(debian.file_system("python", PACKAGES, (image_python.hook(), *HOOKS)), ('CMD ["python3"]',))

@@ -140,7 +140,7 @@ class Oracle:
             for start in range(0, len(lines), 100):
                 self._process.stdin.write(b"".join(lines[start : start + 100]))
                 self._process.stdin.flush()
-        except (BrokenPipeError, ValueError):
+        except BrokenPipeError, ValueError:
             pass  # the reader reports why the process is gone
 
     def close(self) -> None:

@@ -31,7 +31,7 @@ async def follow(client: Client, path: str, see: See) -> None:
             see(gone + [(item, True) for item in current.values()])
             known = current
             await _watch(client, path, listed["metadata"]["resourceVersion"], known, see)
-        except (ApiError, NoAnswerError):
+        except ApiError, NoAnswerError:
             await asyncio.sleep(0.2)
 
 

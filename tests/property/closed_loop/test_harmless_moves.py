@@ -181,7 +181,7 @@ def test_a_change_of_the_second_workload_stops_the_moves(change, moves):
     cluster.deploy(WAITER)
     if moves:
         cluster.run()
-    ask = next(ask for ask in map(ask_of, [cluster] * 2, ("web", "www")) if ask not in cluster.moving)
+    ask = next(ask for ask in (ask_of(cluster, name) for name in ("web", "www")) if ask not in cluster.moving)
     change(cluster, *cluster.pods_of(ask))
     cluster.hits.append(ask)
     assert outcome(cluster) == (moves, ["waiter"])

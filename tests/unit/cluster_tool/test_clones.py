@@ -46,6 +46,6 @@ def test_without_docker(application, tmp_path, monkeypatch):
     check_out(tmp_path, f"{application.name}/entrypoint", script)
     for source, _ in application.sources:
         check_out(tmp_path, f"{source}/a.py", b"")
-    with tarfile.open(fileobj=io.BytesIO(archives._code_layer(application, tmp_path, "3.13"))) as layer:
+    with tarfile.open(fileobj=io.BytesIO(archives._code_layer(application, tmp_path))) as layer:
         assert layer.extractfile(f"usr/local/bin/{application.command}").read() == script
         assert {member.mode for member in layer if not member.issym()} == {0o644, 0o755}

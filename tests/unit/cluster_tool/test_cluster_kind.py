@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from e2e import kind, kindprogram, versions
+from e2e import downloads, kind, kindprogram, versions
 from e2e.errors import ClusterError
 from e2e.options import Options
 
@@ -74,20 +74,20 @@ def test_download_is_checked_and_kept(
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     target = tmp_path / "bin" / "kind"
     with pytest.raises(ClusterError, match=r"has the SHA-256 .* instead of 00"):
-        kindprogram.download(f"{server}/kind", "00", target)
+        downloads.download(f"{server}/kind", "00", target)
     assert not target.exists()
     digest = hashlib.sha256(PROGRAM).hexdigest()
-    kindprogram.download(f"{server}/kind", digest, target)
+    downloads.download(f"{server}/kind", digest, target)
     assert target.read_bytes() == PROGRAM
     assert target.stat().st_mode & stat.S_IXUSR
     assert "downloading kind, 0.2 MB" in capsys.readouterr().out
-    kindprogram.download("http://127.0.0.1:1/gone", digest, target)
+    downloads.download("http://127.0.0.1:1/gone", digest, target)
 
 
 def test_failed_download_names_the_address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     with pytest.raises(ClusterError, match=r"cannot download http://127\.0\.0\.1:1/kind: .*refused"):
-        kindprogram.download("http://127.0.0.1:1/kind", "00", tmp_path / "kind")
+        downloads.download("http://127.0.0.1:1/kind", "00", tmp_path / "kind")
 
 
 @pytest.fixture

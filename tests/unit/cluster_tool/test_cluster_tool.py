@@ -13,7 +13,6 @@ import socket
 import ssl
 import subprocess
 import sys
-import sysconfig
 import tarfile
 import threading
 import time
@@ -51,7 +50,7 @@ from e2e.__main__ import main
 from e2e.cluster import wait_for
 from e2e.controlplane import ControlPlane, Ports
 from e2e.errors import ClusterError
-from e2e.images import archives
+from e2e.images import archives, base
 from e2e.local import free_ports
 from e2e.locking import exclusive
 from e2e.options import Options
@@ -426,9 +425,7 @@ def test_an_image_runs_from_bytecode_that_is_the_same_in_every_build(tmp_path):
     (tmp_path / "operator/entrypoint").touch()
     (tmp_path / "operator/greeting.py").write_text("print('compiled')")
     application = dataclasses.replace(archives.OPERATOR, sources=(("operator", "package"),))
-    first, second = (
-        archives._code_layer(application, tmp_path, sysconfig.get_python_version()) for _ in "12"
-    )
+    first, second = (archives._code_layer(application, tmp_path) for _ in "12")
     assert first == second
     subprocess.run(["tar", "-x", "app"], input=first, cwd=tmp_path, check=True)
     (tmp_path / "app/package/greeting.py").write_text("print('source')")
@@ -456,10 +453,10 @@ def test_manifests_use_the_images_that_are_made() -> None:
 
 
 def test_merged_packages_follow_the_usr_merge() -> None:
-    assert archives._place("lib/x86_64-linux-gnu/libc.so.6") == "usr/lib/x86_64-linux-gnu/libc.so.6"
-    assert archives._place("lib") is None
-    assert archives._place("usr/share/doc/x/README") is None
-    assert archives._place("usr/bin/python3") == "usr/bin/python3"
+    assert base._place("lib/x86_64-linux-gnu/libc.so.6") == "usr/lib/x86_64-linux-gnu/libc.so.6"
+    assert base._place("lib") is None
+    assert base._place("usr/share/doc/x/README") is None
+    assert base._place("usr/bin/python3") == "usr/bin/python3"
 
 
 # -- what a host lacks ----------------------------------------------------------------------------------

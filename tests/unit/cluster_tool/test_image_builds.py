@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from e2e import versions
+from e2e import debian, versions
 from e2e.errors import ClusterError
-from e2e.images import archives, docker
+from e2e.images import archives, docker, python
 from e2e.oci import ImageConfig
 
 # What it saves is the command line of the build, and the index that the build was given.
@@ -121,15 +121,14 @@ def test_the_build_gets_the_index_of_pip_conf(host, monkeypatch, tmp_path):
     assert "https://mirror.example.com/simple" in host.image().read_text().split()
 
 
-@pytest.mark.parametrize(("python", "pin"), [("3.13", "one==1"), ("3.15", "one==2")])
-def test_an_image_gets_the_pins_for_its_own_python(python, pin):
+def test_an_image_gets_the_pins_for_its_own_python():
     exported = (
         "one==1 ; python_full_version < '3.15' \\\n    --hash=sha256:a\n"
         "one==2 ; python_full_version >= '3.15' \\\n    --hash=sha256:a\n"
         "two==1 \\\n    --hash=sha256:b\n"
     )
-    chosen = archives._for_image(exported, python, "aarch64")
-    assert chosen.splitlines() == [f"{pin} --hash=sha256:a", "two==1 --hash=sha256:b"]
+    chosen = archives._for_image(exported, "aarch64")
+    assert chosen.splitlines() == ["one==2 --hash=sha256:a", "two==1 --hash=sha256:b"]
 
 
 @pytest.mark.parametrize("address", ["localhost:3141", "127.0.0.1:3141", "[::1]"])
@@ -143,3 +142,10 @@ def test_only_the_first_stage_of_a_dockerfile_knows_the_index(name):
     _, first, last = (archives.ROOT / name / "Dockerfile").read_text().split("\nFROM ")
     assert all(f"\nARG {variable}\n" in first for variable in docker.INDEX_ARGUMENTS)
     assert "ARG" not in last
+
+
+@pytest.mark.parametrize("folder", ["operator", "driver", "examples/crypto-driver"])
+def test_both_ways_give_an_image_the_same_python_and_debian(folder: str) -> None:
+    text = (archives.ROOT / folder / "Dockerfile").read_text()
+    assert f"ARG BASE=python:{python.VERSION}-slim-{debian.IMAGE_RELEASE}\n" in text
+    assert (archives.ROOT / ".python-version").read_text().strip() == python.VERSION

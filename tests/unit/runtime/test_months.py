@@ -108,7 +108,7 @@ def recorded(story):
         world, steps = history.cluster, lambda _: history.play()
     else:
         world, steps = story()
-    # Half of it has to hold a compiled extractor beside its results. Programs are larger from Python 3.14 on.
+    # Half of it has to hold a compiled extractor beside its results.
     return replace(world.options, memory=44 << 10), churn.record(world, steps)
 
 

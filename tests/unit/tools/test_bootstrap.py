@@ -129,11 +129,11 @@ def test_a_failed_installation_is_repeated(steps, tmp_path, monkeypatch):
 
 
 def test_a_python_without_venv_gets_the_name_of_the_package(tmp_path):
-    with pytest.raises(bootstrap.SetupError, match="apt-get install python3-venv"):
+    with pytest.raises(bootstrap.SetupError, match=r"python3\.15-venv"):
         bootstrap.create(tmp_path / "venv", "false")
 
 
 def test_make_names_an_unsuitable_python():
     done = subprocess.run(["make", "bootstrap", "PYTHON=false"], cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 2
-    assert "Python 3.11 or newer is needed, and false is not" in done.stderr
+    assert "Python 3.15 or newer is needed, and false is not" in done.stderr

@@ -55,6 +55,6 @@ def with_volumes(needed: frozenset[str], spec: Reader) -> frozenset[str]:
             for source in volume["projected"]["sources"]:
                 if "podCertificate" in source and source["podCertificate"]["keyType"] in _ML_DSA_KEYS:
                     return needed | {"PodCertificateMLDSA"}
-        except (KeyError, TypeError):
+        except KeyError, TypeError:
             continue
     return needed

@@ -354,7 +354,7 @@ def with_parts_of(before: Pod, pod: Pod) -> Pod:
 
     Its replicas share these, also when the cache of `once` has long dropped them.
     """
-    if all(map(is_, _shared_parts(before), _shared_parts(pod))):
+    if all(map(is_, _shared_parts(before), _shared_parts(pod), strict=True)):
         return pod
     kept = {}
     for name in (*_SHARED, "replica"):

@@ -8,9 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 @lru_cache(maxsize=1024)
@@ -22,6 +19,6 @@ def other_spelling(name: str, driver: str) -> str:
     return bare if domain == driver else name
 
 
-def find(amounts: Mapping[str, T], name: str, driver: str) -> T | None:
+def find[T](amounts: Mapping[str, T], name: str, driver: str) -> T | None:
     """The entry of a capacity, in this spelling or else in the other."""
     return amounts[name] if name in amounts else amounts.get(other_spelling(name, driver))

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from hashlib import blake2b
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from sharing_affinity.api.dra.taints import Taint, read_taint
 from sharing_affinity.api.extractors import Extractor, read_extractors
@@ -16,8 +16,6 @@ from sharing_affinity.api.parsing.meta import ObjectMeta, read_meta
 from sharing_affinity.api.parsing.quantity import ZERO, Quantity
 from sharing_affinity.api.parsing.reader import Reader, once
 from sharing_affinity.api.parsing.selectors import NodeSelector, read_node_selector, unknown_in_node_selector
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,7 +136,7 @@ def parse_slice(raw: object) -> ResourceSlice:
     )
 
 
-def _part(read: Callable[[Reader, list[str]], T], reader: Reader, unsupported: list[str], unread: T) -> T:
+def _part[T](read: Callable[[Reader, list[str]], T], reader: Reader, unsupported: list[str], unread: T) -> T:
     """Read a part of a slice. One with unknown fields need not have the form that this version expects."""
     before = len(unsupported)
     try:

@@ -27,7 +27,7 @@ def decode(text: bytes) -> Any:
     """Decode a JSON text. As in Go, invalid Unicode becomes U+FFFD. Raises ValueError."""
     try:
         return msgspec.json.decode(text)
-    except (msgspec.DecodeError, ValueError, RecursionError):
+    except msgspec.DecodeError, ValueError, RecursionError:
         return _leniently(text)
 
 

@@ -12,13 +12,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import field, fields, make_dataclass
 from operator import attrgetter
-from typing import Any, ParamSpec, TypeVar
-
-P = ParamSpec("P")
-T = TypeVar("T")
+from typing import Any
 
 
-def constructor(frozen: Callable[P, T]) -> Callable[P, T]:
+def constructor[**P, T](frozen: Callable[P, T]) -> Callable[P, T]:
     """Return a faster equivalent of calling a frozen dataclass. It must have slots and no base class."""
     view: Any = frozen
     complete = getattr(view, "__post_init__", None)
@@ -36,7 +33,7 @@ def constructor(frozen: Callable[P, T]) -> Callable[P, T]:
     return twin  # type: ignore[no-any-return]
 
 
-def copier(frozen: type[T], new: Callable[..., T]) -> Callable[..., T]:
+def copier[T](frozen: type[T], new: Callable[..., T]) -> Callable[..., T]:
     """Return a faster equivalent of `dataclasses.replace` for a class. ``new`` is its `constructor`."""
     view: Any = frozen
     names = [one.name for one in fields(view) if one.init]

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from sharing_affinity.api.parsing.errors import BadObject
-
-T = TypeVar("T")
 
 
 def valid(parse: Any, objects: Iterable[Any]) -> Iterator[Any]:
@@ -19,7 +17,7 @@ def valid(parse: Any, objects: Iterable[Any]) -> Iterator[Any]:
             continue
 
 
-def values_at(value: Any, path: str, kind: type[T]) -> Iterator[T]:
+def values_at[T](value: Any, path: str, kind: type[T]) -> Iterator[T]:
     """Yield the values of one type at a path, through all lists on the way."""
     field, _, rest = path.partition(".")
     for item in value if isinstance(value, list) else [value]:

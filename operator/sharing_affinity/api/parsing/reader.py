@@ -13,14 +13,13 @@ import marshal
 from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime
 from functools import lru_cache
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from sharing_affinity.api.parsing import quantity
 from sharing_affinity.api.parsing.errors import BadObject
 from sharing_affinity.api.parsing.quantity import Quantity
 from sharing_affinity.api.parsing.spelling import unknown_field
 
-T = TypeVar("T")
 Fields = Mapping[str, "Fields | None"]
 """Fields of an object, or of each object in a list. ``None`` stands for the whole value."""
 _REMEMBERED: Final = 1024
@@ -164,7 +163,7 @@ class Reader:
                 raise self.fail(f"{key}[{index}]", f"is {_type(value)}, not an object")
             yield Reader(value, key, self.document, self, index)
 
-    def many(self, key: str, build: Callable[[Reader], T]) -> tuple[T, ...]:
+    def many[T](self, key: str, build: Callable[[Reader], T]) -> tuple[T, ...]:
         return tuple(map(build, self._each(key))) if self.data.get(key) is not None else ()
 
     def items(self, key: str) -> list[Any]:
@@ -210,7 +209,7 @@ class Reader:
         return tuple([unknown_field(self.at(key), key, absent) for key in keys])
 
 
-def once(read: Callable[[Reader], T], path: str = "", only: Fields | None = None) -> Callable[[Reader], T]:
+def once[T](read: Callable[[Reader], T], path: str = "", only: Fields | None = None) -> Callable[[Reader], T]:
     """A variant of ``read`` that caches results by content. ``path`` is the path of these parts in a
     document. With ``only``, ``read`` may use just these fields, and parts may differ in all others.
 
@@ -227,7 +226,7 @@ def once(read: Callable[[Reader], T], path: str = "", only: Fields | None = None
             packed = marshal.dumps(_pick(part.data, only), 0)  # other mappings than dict: a ValueError
             if len(packed) <= _WORTH_IT:
                 return remembered(packed)
-        except (ValueError, BadObject):
+        except ValueError, BadObject:
             pass
         return read(part)
 
@@ -261,7 +260,7 @@ def _pick(value: Any, fields: Fields | None) -> Any:
 def shared(text: str) -> str:
     """Return an equal string that was read recently, or this one.
 
-    This is for values without a bound on their number: Python 3.12 never frees what `sys.intern` returns.
+    This is for values without a bound on their number.
     """
     return _recent(text) if len(text) <= _SHORT else text
 

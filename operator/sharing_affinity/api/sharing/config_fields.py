@@ -54,7 +54,7 @@ def fields_of(expression: str) -> tuple[Field, ...]:
     """Find the innermost fields that an expression reads, beside ``apiVersion`` and ``kind``."""
     try:
         found = dict.fromkeys(_fields(parse(expression, {})[0], ()))
-    except (CelError, RecursionError):
+    except CelError, RecursionError:
         return ()
     outer = {field.path[:end] for field in found for end in range(len(field.path))}
     return tuple(islice((field for field in found if field.path not in outer), _COMPARED))

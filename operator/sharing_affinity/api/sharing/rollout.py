@@ -76,7 +76,7 @@ def decode(text: str) -> Rollout | None:
     try:
         content = json.loads(text)
         extractors = read_extractors(Reader(content, "", _DOCUMENT), unknown)
-    except (ValueError, AttributeError):
+    except ValueError, AttributeError:
         return None
     if not extractors or unknown or extractor_problems(extractors):
         return None

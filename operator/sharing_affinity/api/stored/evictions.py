@@ -32,7 +32,7 @@ def read(text: object) -> PlannedEviction | None:
         if stored.integer("version") != _VERSION:
             return None
         return PlannedEviction(read_destination(stored), stored.integer("deadline"), stored.flag("keepsNode"))
-    except (BadObject, ValueError, TypeError, RecursionError):
+    except BadObject, ValueError, TypeError, RecursionError:
         return None
 
 

@@ -70,7 +70,7 @@ def read(metadata: Reader) -> OpenMove | None:
         return None
     try:
         return _decode(Reader.document_of(json.loads(metadata.obj("annotations").text(ANNOTATION)), "move"))
-    except (BadObject, ValueError, TypeError, RecursionError):
+    except BadObject, ValueError, TypeError, RecursionError:
         return None
 
 

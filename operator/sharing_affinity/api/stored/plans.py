@@ -61,7 +61,7 @@ def read_plan(condition: Reader) -> StoredPlan:
     since = parse_time(condition.text("lastTransitionTime")) or 0.0
     try:
         return _decode(since, Reader.document_of(json.loads(condition.text("message")), "Pod"))
-    except (BadObject, ValueError, TypeError, RecursionError):
+    except BadObject, ValueError, TypeError, RecursionError:
         return StoredPlan(since, evicted=True)
 
 

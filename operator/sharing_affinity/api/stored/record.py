@@ -97,7 +97,7 @@ def decode(text: str) -> Record | None:
         return None
     try:
         raw = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     if not isinstance(raw, dict) or not isinstance(raw.get("results"), list):
         return None

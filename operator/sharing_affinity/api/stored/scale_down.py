@@ -52,7 +52,7 @@ def read(annotations: Mapping[str, Any]) -> Annotations:
         stored = Reader.document_of(json.loads(annotations[ANNOTATION]), "keeps-node")
         if stored.integer("version") == _VERSION and (key := stored.text("annotation")) in KEEPING:
             return Annotations(present, key, stored.text("before") if stored.has("before") else None)
-    except (BadObject, ValueError, TypeError, RecursionError):
+    except BadObject, ValueError, TypeError, RecursionError:
         pass
     return Annotations(present)
 

@@ -7,7 +7,7 @@ import asyncio
 import re
 import sys
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from sharing_affinity.api.names import VIEW_ROLE
 from sharing_affinity.cli._flags._arguments import impersonation
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from sharing_affinity.kube.client import Client
     from sharing_affinity.kube.kinds import Kind
 
-T = TypeVar("T")
 
 _MEANS: Final = {
     "Node": "nodes are those that slices name; their labels, taints and free resources are not considered",
@@ -43,7 +42,7 @@ ADMIN_ROLE: Final = "sharing-affinity-admin"
 IN_ONE_NAMESPACE: Final = "With rights in one namespace, run `sharing-affinity explain pods -n NAMESPACE`"
 
 
-def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
+def ask[T](args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
     """Run ``work`` with a client for the cluster that the arguments name.
 
     Raises `CommandError` if there is no access to it.
@@ -53,19 +52,15 @@ def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
     from sharing_affinity.kubeconfig.login import Login
     from sharing_affinity.process import logs
 
-    # Not the task's result: `asyncio.run` of Python 3.11 formats that twice, and it can be a whole cluster.
-    answers: list[T] = []
-
-    async def run() -> None:
+    async def run() -> T:
         async with CommandClient(Login(args.kubeconfig, args.context, impersonation(args))) as client:
-            answers.append(await work(client))
+            return await work(client)
 
     logs.configure("text", "error")
     try:
-        asyncio.run(run())
+        return asyncio.run(run())
     except (AccessError, ApiError, NoAnswerError, RestoredError) as error:
         raise CommandError(str(error), NO_ACCESS) from error
-    return answers[0]
 
 
 def require(unseen: Iterable[Kind], needed: Collection[str], role: str = VIEW_ROLE) -> None:

@@ -134,7 +134,7 @@ class LockPods:
             before, began = self._found(), time.monotonic()
             try:
                 await self.read(await leadership.options(self._client, lease))
-            except (ApiError, NoAnswerError):
+            except ApiError, NoAnswerError:
                 continue  # as the watches do
             pause = max(_PAUSE, (time.monotonic() - began) / _SHARE)
             if self._found() != before:

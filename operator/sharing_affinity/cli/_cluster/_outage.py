@@ -7,7 +7,7 @@ import asyncio
 import contextlib
 import sys
 from collections.abc import Awaitable, Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.cli._cluster import _access
@@ -16,13 +16,11 @@ from sharing_affinity.kube.client import AccessError, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.process import terminal
 
-T = TypeVar("T")
-
 PAUSE: Final = 10.0
 """Seconds between two looks at the Lease while a command goes on."""
 
 
-def ask(args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
+def ask[T](args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> T:
     """As `_access.ask`. An outage is reported before the work, and when it begins or ends meanwhile."""
 
     async def watched(client: Client) -> T:

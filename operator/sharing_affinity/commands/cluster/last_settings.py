@@ -26,7 +26,7 @@ async def add(client: Client, sight: Sight) -> Sight:
         return sight
     try:
         views = await snapshot.read(client, [kinds.POOL_VIEWS])
-    except (ApiError, NoAnswerError):
+    except ApiError, NoAnswerError:
         return replace(sight, unseen=(*sight.unseen, kinds.POOL_VIEWS))
     return replace(sight, objects=[*sight.objects, *views])
 

@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from math import inf
-from typing import Final, TypeVar
+from typing import Final
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
@@ -44,8 +44,6 @@ from sharing_affinity.runtime.moves.owner import (
     released_pods,
 )
 from sharing_affinity.simulator.simulation import Simulation
-
-T = TypeVar("T")
 
 _PATIENCE: Final = 30.0
 """Seconds to wait for unfinished moves before further moves are planned."""
@@ -369,7 +367,7 @@ class Run:
             self._writes_events = False
 
 
-async def _whole(writes: Awaitable[T]) -> T:
+async def _whole[T](writes: Awaitable[T]) -> T:
     """Await API writes to the end even if the run is cancelled, so that no write arrives after its undo."""
     task = asyncio.ensure_future(writes)
     try:

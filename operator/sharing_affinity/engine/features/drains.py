@@ -27,7 +27,7 @@ from copy import copy
 from dataclasses import dataclass
 from functools import partial
 from math import inf
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Abort, NodeError
@@ -56,7 +56,6 @@ from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
 
-T = TypeVar("T")
 DRAINS: Final = 20
 """Maximum number of suggestions."""
 DEVICES: Final = 200
@@ -187,7 +186,7 @@ class DrainSearch:
     def _emptiable(self) -> Iterator[tuple[Lock, DeviceUse]]:
         return ((lock, device) for lock in at_once(self._state.loose_locks()) for device in lock.emptiable)
 
-    def _when_ready(self, ask: Callable[[], T]) -> T:
+    def _when_ready[T](self, ask: Callable[[], T]) -> T:
         return at_once(until_ready(ask, partial(self._state.evaluations.run, 1000)))
 
     def _add(self, lock: Lock, device: DeviceUse, simulation: WhatIf) -> bool:

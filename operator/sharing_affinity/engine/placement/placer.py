@@ -24,7 +24,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from math import inf
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from sharing_affinity.affinity.extraction import ClaimError, Extracted, SliceError, Unsatisfied, field_problem
 from sharing_affinity.affinity.locks import DeviceId
@@ -77,7 +77,6 @@ from sharing_affinity.engine.types import (
 )
 from sharing_affinity.nodes.node_fit import NodeFit
 
-T = TypeVar("T")
 DETAIL: Final = 32
 """Maximum number of further nodes whose devices are searched only to explain why a pod is refused."""
 _PAUSED: Final = 4
@@ -182,7 +181,9 @@ class Placer:
         if sum(one[0] == key[0] for one in self._paused) < _PAUSED:
             self._paused[key] = progress
 
-    def attempt(self, key: PodKey, now: float, work: Callable[[Attempt], T], soon: bool = False) -> T | None:
+    def attempt[T](
+        self, key: PodKey, now: float, work: Callable[[Attempt], T], soon: bool = False
+    ) -> T | None:
         """Call ``work`` with a placement attempt for a pending pod, and return its result. Raises `NotReady`.
 
         Returns None if the pod does not wait for the operator, or if its affinity keys have an error. With
@@ -483,7 +484,7 @@ class Placer:
                 pools = [one.candidate.pool for one in chosen if not one.leaf.spec.admin]
                 labels = labels_to_store(pod, pools)
             content = allocation(claim, chosen, selected, node.name, timestamp, new_uuid, labels)
-            results = tuple(map(_recorded, content["devices"]["results"], chosen))
+            results = tuple(map(_recorded, content["devices"]["results"], chosen, strict=True))
             identity = (*claim.key, claim.meta.uid, claim.meta.resource_version)
             record = Record("", timestamp, results)
             writes.append(ClaimWrite(*identity, content, record, consumer, claim.finalizers))

@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Container, Hashable
-from typing import TypeVar
 
 from sharing_affinity.api.sharing.node_groups import Pause
-
-Key = TypeVar("Key", bound=Hashable)
 
 
 def longer(before: Pause, first: float, doublings: int, now: float) -> Pause:
@@ -18,7 +15,7 @@ def longer(before: Pause, first: float, doublings: int, now: float) -> Pause:
     return Pause(before.failures + 1, float(now + first * 2 ** min(before.failures, doublings)))
 
 
-class Backoff(dict[Key, Pause]):
+class Backoff[Key: Hashable](dict[Key, Pause]):
     """Maps each key to its number of failures and the end of its back-off. An unknown key has none."""
 
     def __missing__(self, key: Key) -> Pause:

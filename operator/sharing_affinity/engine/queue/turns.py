@@ -8,19 +8,15 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass, field
-from typing import Generic, TypeVar
-
-Name = TypeVar("Name", bound=Hashable)
-Item = TypeVar("Item", bound=Hashable)
 
 
 @dataclass(slots=True)
-class _Lane(Generic[Item]):
+class _Lane[Item: Hashable]:
     items: OrderedDict[Item, int] = field(default_factory=OrderedDict)
     weight: int = 0
 
 
-class Turns(Generic[Name, Item]):
+class Turns[Name: Hashable, Item: Hashable]:
     """A round-robin queue with one lane for each name.
 
     Each item has a weight in bytes, and ``room`` limits their sum.

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Generic, TypeVar
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.surroundings import (
@@ -25,10 +24,8 @@ from sharing_affinity.nodes.callbacks import weakly
 from sharing_affinity.nodes.census import Census
 from sharing_affinity.nodes.selection import NAME_LABEL, Namespaces, Selection, SelectionIndex
 
-T = TypeVar("T", Service, DisruptionBudget)
 
-
-class Selecting(Generic[T]):
+class Selecting[T: (Service, DisruptionBudget)]:
     """An index of the Services or PodDisruptionBudgets by the pods that they select.
 
     They only rank nodes, so their changes requeue no pod.

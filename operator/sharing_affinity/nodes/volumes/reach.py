@@ -5,12 +5,10 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from typing import Generic, TypeVar
 
 from sharing_affinity.api import Node
 from sharing_affinity.api.parsing.selectors import NodeSelector, Term
 
-T = TypeVar("T")
 _Label = tuple[str, str] | None
 """A label that a node needs to match a term. ``None``: the term names none."""
 
@@ -24,7 +22,7 @@ def reaches(node: Node, selector: NodeSelector | None) -> bool:
 
 
 @dataclass(slots=True, eq=False)
-class Shelf(Generic[T]):
+class Shelf[T]:
     """The objects with one node selector, from small to large."""
 
     selector: NodeSelector | None
@@ -32,7 +30,7 @@ class Shelf(Generic[T]):
     items: list[T] = field(default_factory=list)
 
 
-class ReachIndex(Generic[T]):
+class ReachIndex[T]:
     """Shelves by StorageClass and node label. ``order`` gives the size and the unique name of an object."""
 
     def __init__(self, order: Callable[[T], tuple[int, str]]) -> None:

@@ -98,8 +98,7 @@ def make_registry(run: _Run) -> kopf.OperatorRegistry:
         if run.pod_webhook is not None:
             run.pod_webhook.cancel()
         if run.replica is not None:
-            # kopf has cancelled this task once. Before Python 3.11.3, a timeout in it would cancel it again.
-            await asyncio.create_task(run.replica.stop())
+            await run.replica.stop()
         # Otherwise kopf would wait for its own task, which waits for this flag.
         run.stop.set()
 
@@ -311,7 +310,7 @@ async def serve(settings: Settings, *, stop: asyncio.Event | None = None) -> Non
 def main(settings: Settings) -> None:
     """Run the operator until SIGTERM or SIGINT."""
     with contextlib.suppress(asyncio.CancelledError):
-        # uvloop and the image's Python 3.13 each save about a tenth of the CPU time for a pod. Rejected:
+        # uvloop saves about a tenth of the CPU time for a pod. Rejected:
         # orjson, which changes large integers in parameters, and reusing a parsed spec, which saves < 5 %.
         uvloop.run(serve(settings))
 

@@ -132,7 +132,7 @@ def decode(raw: Mapping[str, Any]) -> Leader:
         repacked = report.integer("repackedDevices"), report.integer("movedPods")
         obstacles, missing = report.texts("obstacles"), report.texts("missingPermissions")
         return Leader(holder, False, report.text("version"), options, obstacles, missing, repacked)
-    except (BadObject, KeyError, TypeError, ValueError):
+    except BadObject, KeyError, TypeError, ValueError:
         return Leader(holder)
 
 

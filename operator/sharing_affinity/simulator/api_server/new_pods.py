@@ -32,7 +32,7 @@ class PodDefaults:
         for document in inventory.of_kind("PriorityClass"):
             with inventory.checking(document):
                 root = Reader.document_of(document.raw, "PriorityClass")
-                fields = {
+                fields: JSON = {
                     "priority": root.integer("value"),
                     "preemptionPolicy": root.text("preemptionPolicy"),
                 }

@@ -72,7 +72,7 @@ def _json_value(text: str, offset: int) -> tuple[Any, int]:
     try:
         value, end = _decode(text, offset)
     except json.JSONDecodeError as error:
-        raise TextError(max(error.pos, offset), f"not JSON: {_cause(error)}") from None
+        raise TextError(max(error.pos, offset), f"not JSON: {error.msg}") from None
     except RecursionError:
         raise TextError(offset, TOO_DEEP) from None
     except ValueError as error:
@@ -82,14 +82,6 @@ def _json_value(text: str, offset: int) -> tuple[Any, int]:
     if _SURROGATE.search(text, offset, end):
         value = _mended(value)
     return value, end
-
-
-def _cause(error: json.JSONDecodeError) -> str:
-    """Return the decoder's message. Before Python 3.13, that does not name a trailing comma."""
-    before = error.doc[max(error.pos - 1000, 0) : error.pos]
-    if error.doc.startswith(("}", "]"), error.pos) and before.rstrip().endswith(","):
-        return "Illegal trailing comma before this bracket"
-    return error.msg
 
 
 def _next(pattern: re.Pattern[str], text: str, offset: int) -> int:

@@ -40,7 +40,7 @@ class LateOperators(Operators):
         self._flags += (f"--fence-settle={Options().fence_settle}", f"--cool-down={Options().cool_down}")
         self._process = None
 
-    def __enter__(self) -> "LateOperators":
+    def __enter__(self) -> LateOperators:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -35,7 +35,7 @@ class _Template(str):
 
     subnet: str
 
-    def having(self, subnet: str) -> "_Template":
+    def having(self, subnet: str) -> _Template:
         made = _Template(self)
         made.subnet = subnet
         return made

@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Generator, Hashable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Final, TypeVar
+from typing import Final
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import MetadataSlice, Node, Pod, ResourceSlice
@@ -38,7 +38,6 @@ from sharing_affinity.engine.state.devices.withdrawals import unpublished
 from sharing_affinity.nodes import Load
 from sharing_affinity.nodes.domains import HOSTNAME, ZONE
 
-K = TypeVar("K")
 INSTANCE_TYPE: Final = "node.kubernetes.io/instance-type"
 _PASSING_TAINTS: Final = ("node.kubernetes.io/", "node.cloudprovider.kubernetes.io/", "karpenter.sh/")
 _NEW: Final = "new node"
@@ -116,7 +115,7 @@ class Samples:
         self._common: list[Sample] = []
         self._found: dict[Constraints, list[Sample]] = {}
 
-    def refresh(self) -> Generator[None, None, None]:
+    def refresh(self) -> Generator[None]:
         state = self._state
         ranked: list[tuple[tuple[bool, int, int, str], Hashable, Node]] = []
         for index, node in enumerate(members(state, self.group), 1):
@@ -157,7 +156,7 @@ class Samples:
             self._found[constraints] = found
         return found
 
-    def _learn(self, known: dict[K, Sample], key: K, node: Node) -> None:
+    def _learn[K](self, known: dict[K, Sample], key: K, node: Node) -> None:
         before = known.pop(key, None)
         sample = self._sample(node) if node.name in self._state.nodes else None
         if before is not None and (sample is None or _is_diminished(node, sample, before)):

@@ -26,7 +26,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import partial
 from math import inf
-from typing import Final, TypeVar
+from typing import Final
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
@@ -45,7 +45,6 @@ from sharing_affinity.engine.queue.backoff import Backoff
 from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.types import Changes, LockPreemption, PodKey, closes_any_device
 
-T = TypeVar("T")
 OUTRANKED: Final = "a pod of higher priority has taken the place"
 
 
@@ -129,7 +128,9 @@ class Admission:
             and "PodDisruptionBudget" not in self._state.population.storage.unseen
         )
 
-    def attempt(self, key: PodKey, now: float, work: Callable[[Attempt], T], soon: bool = False) -> T | None:
+    def attempt[T](
+        self, key: PodKey, now: float, work: Callable[[Attempt], T], soon: bool = False
+    ) -> T | None:
         """Call ``work`` with a scheduling attempt for the pod ``key``, and return the result of ``work``.
 
         Returns None if no attempt can be made for the pod. Raises `NotReady`, also while the locks of the

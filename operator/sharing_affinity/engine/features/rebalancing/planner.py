@@ -17,7 +17,7 @@ from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from functools import partial
 from math import inf
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
@@ -36,8 +36,6 @@ from sharing_affinity.engine.features.rebalancing.stays import Stays
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
-
-T = TypeVar("T")
 
 
 class RebalancePlan(NamedTuple):
@@ -115,7 +113,7 @@ class Planner:
     def _is_full(self) -> bool:
         return len(self._moves) >= self._most
 
-    def _evaluated(self, ask: Callable[[], T]) -> T:
+    def _evaluated[T](self, ask: Callable[[], T]) -> T:
         """Return the result of ``ask``, and repeat the call until its CEL expressions are evaluated."""
         return at_once(until_ready(ask, partial(self._state.evaluations.run, 1000)))
 

@@ -281,7 +281,7 @@ class TakeBack(Feature):
     def _is_going_on(self, emptying: Emptying) -> bool:
         """Check whether a move off these devices is open, or their pods or claims are about to go."""
         state = self._state
-        if not state.workload_objects.open_moves.released.keys().isdisjoint(emptying.workloads):
+        if not emptying.workloads.isdisjoint(state.workload_objects.open_moves.released):
             return True
         if any(has_left_overs(state, device) for device in emptying.devices):
             return True

@@ -156,7 +156,7 @@ class Narrowed(Tier):
 def listed(names: Sequence[str], members: Sequence[str]) -> Iterator[str]:
     """Iterate over the ``names`` that are also in the sorted list ``members``, with no Python loop."""
     starts, ends = (map(find, repeat(members), names) for find in (bisect_left, bisect_right))
-    return compress(names, map(ne, starts, ends))
+    return compress(names, map(ne, starts, ends, strict=True))
 
 
 def _has(names: Sequence[str], name: str) -> bool:

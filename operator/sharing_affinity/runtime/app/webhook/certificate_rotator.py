@@ -143,7 +143,7 @@ def read(secret: Mapping[str, Any]) -> Material | None:
             base64.b64decode(content.get(name) or "", validate=True)
             for name in ("tls.crt", "tls.key", "ca.crt")
         ]
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return None
     return Material(*values) if all(values) else None
 

@@ -18,7 +18,7 @@ from collections import deque
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import product
-from typing import Final, TypeVar
+from typing import Final
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.nodes import PodToleration
@@ -55,7 +55,6 @@ from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.nodes.domains import ZONE
 
-T = TypeVar("T")
 _Only = Mapping[str, Collection[PodKey]]
 """By name of a node group, the only pods that the group may plan nodes for."""
 _PATIENCE: Final = 5000
@@ -247,7 +246,7 @@ class _Packing:
         self._state.evaluations.run()
         self._sample_devices.work()
 
-    def _when_ready(self, pod: Pod, ask: Callable[[], T]) -> Steps[T | None]:
+    def _when_ready[T](self, pod: Pod, ask: Callable[[], T]) -> Steps[T | None]:
         steps = until_ready(ask, self._evaluate)
         try:
             for _ in range(_PATIENCE):
