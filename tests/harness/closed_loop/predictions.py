@@ -120,20 +120,38 @@ def _could_preempt(cluster, waiter):
 
 
 def of_drains(cluster):
-    """The first drain that `capacity` suggests moves each pod to the node that it names."""
-    for drain in DrainSearch(cluster.engine.preemption.plans, cluster.now, repacking=False).run().drains[:1]:
-        played = cluster.fork(autoscaling=False)
-        cordon = cordon_of(DeviceName(*drain.device.id), "resource.k8s.io/v1")
-        played.show({**cordon, "metadata": o.meta(cordon["metadata"]["name"])})
-        asks = [played.asks_of[name] for (_, name), _ in drain.moves]
-        for pod in [*played.waiting(), *(name for (_, name), _ in drain.moves)]:
-            played.end_pod(pod)
-        replacements = [played.create(ask) for ask in asks]
-        played.run()
-        played.now += 2 * durations.READ_RECHECK  # a pod may have waited for a read of its workload
-        played.run()
-        nodes = [played.node_of(pod) for pod in replacements]
-        require(nodes == [move.node for move in drain.moves], "a drain moves its pods", drain.moves, nodes)
+    """The first drain that `capacity` suggests moves each pod, and to the node that it names.
+
+    The drain is played without the waiting pods, which would race with the replacements. With Spread, those
+    pods also decide whether a replacement packs. So there the nodes are those of a question without them.
+    """
+    if cluster.engine.state.spreading and cluster.waiting():
+        named, nodes = _first_drain(cluster)
+        require(all(nodes), "a drain moves its pods", named, nodes)
+        cluster = cluster.fork(autoscaling=False)
+        for pod in cluster.waiting():
+            cluster.end_pod(pod)
+        cluster.run()
+    named, nodes = _first_drain(cluster)
+    require(nodes == named, "a drain moves its pods", named, nodes)
+
+
+def _first_drain(cluster):
+    """Play the first drain in a copy. Returns the nodes that it names, and those of the replacements."""
+    drains = DrainSearch(cluster.engine.preemption.plans, cluster.now, repacking=False).run().drains
+    if not drains:
+        return [], []
+    drain, played = drains[0], cluster.fork(autoscaling=False)
+    cordon = cordon_of(DeviceName(*drain.device.id), "resource.k8s.io/v1")
+    played.show({**cordon, "metadata": o.meta(cordon["metadata"]["name"])})
+    asks = [played.asks_of[name] for (_, name), _ in drain.moves]
+    for pod in [*played.waiting(), *(name for (_, name), _ in drain.moves)]:
+        played.end_pod(pod)
+    replacements = [played.create(ask) for ask in asks]
+    played.run()
+    played.now += 2 * durations.READ_RECHECK  # a pod may have waited for a read of its workload
+    played.run()
+    return [move.node for move in drain.moves], [played.node_of(pod) for pod in replacements]
 
 
 def of_commands(cluster):
