@@ -17,7 +17,7 @@ LEFT_OUT = {
     "e2e": "needs nodes, so root or Docker; make test-all",
     "faults": "needs a compiled Kubernetes; make test-all",
     "long": "too slow for every change; make test-long runs all its groups",
-    "1.38": "needs a second Go and a second Kubernetes; make test-long",
+    "1.38": "needs a second Kubernetes; make test-long",
 }
 
 

@@ -176,15 +176,14 @@ def test_the_forecast_needs_no_packages(tmp_path):
     assert "minutes" in said
 
 
-def test_only_kubernetes_1_38_needs_a_second_go():
-    modules = [path.parent for folder in ("e2e", "tests") for path in (ROOT / folder).rglob("go.mod")]
-    newer = {str(module.relative_to(ROOT)) for module in modules if versions.go_needed(module) > (1, 26, 8)}
-    assert newer == {"e2e/go/k8s-1.38", "tests/oracle/1.38"}
+def test_one_go_builds_all_modules():
+    modules = [path.parent for name in ("e2e", "examples", "tests") for path in (ROOT / name).rglob("go.mod")]
+    assert {versions.go_needed(module)[:2] for module in modules} == {(1, 27)}
 
 
 def test_a_host_without_go_is_told_what_to_install(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(ClusterError, match=r"install Go 1\.21 or newer"):
+    with pytest.raises(ClusterError, match=r"install Go 1\.27 or newer"):
         toolchain.find_go()
 
 
@@ -199,7 +198,7 @@ def test_the_stages_of_ci_build_one_kubernetes_and_no_karpenter(monkeypatch):
     monkeypatch.setattr(interrupts, "end_in_order", lambda: None)
     programs.prepare({"differential", "integration", "faults"})
     assert {"kubernetes-1.37", "oracle", "cni"} <= {one.name for one in built}
-    assert max(versions.go_needed(one.module) for one in built) < (1, 27)
+    assert not any("1.38" in str(one.module) for one in built)
     only_long = {versions.kubernetes("1.36"), versions.KARPENTER, versions.NVIDIA_DRIVER, versions.CPU_DRIVER}
     assert only_long.isdisjoint(built)
     programs.prepare({"long"})

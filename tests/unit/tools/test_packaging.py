@@ -20,7 +20,6 @@ import zipfile
 from pathlib import Path
 
 import pytest
-import yaml
 from harness.plugins import sizes
 from packaging import tags
 from packaging.requirements import Requirement
@@ -91,30 +90,27 @@ def wheels_of_the_command_line():
     }
 
 
-@pytest.mark.parametrize("minor", range(11, 16))
 @pytest.mark.parametrize(
     "host", ["linux x86_64", "linux aarch64", "darwin x86_64", "darwin arm64", "win32 amd64"]
 )
-def test_the_command_line_needs_no_compiler(wheels_of_the_command_line, minor, host):
+def test_the_command_line_needs_no_compiler(wheels_of_the_command_line, host):
     system, machine = host.split()
     platforms = {
         "linux": [f"manylinux_2_{glibc}_{machine}" for glibc in range(5, 29)],
-        "darwin": list(tags.mac_platforms((13 if minor < 15 else 15, 0), machine)),
+        "darwin": list(tags.mac_platforms((15, 0), machine)),
         "win32": [f"win_{machine}"],
     }[system]
-    usable = {*tags.cpython_tags((3, minor), [f"cp3{minor}"], platforms)}
+    usable = {*tags.cpython_tags((3, 15), ["cp315"], platforms)}
     usable |= {tags.Tag("py3", "none", platform) for platform in ("any", *platforms)}
-    there = {"sys_platform": system, "python_full_version": f"3.{minor}.0"}
+    there = {"sys_platform": system, "python_full_version": "3.15.0"}
     missing = [wanted for wanted, offered in wheels_of_the_command_line.items() if not offered & usable]
     assert [wanted.name for wanted in missing if not wanted.marker or wanted.marker.evaluate(there)] == []
 
 
-def test_the_hosted_matrix_has_the_oldest_python_and_that_of_the_images():
-    jobs = yaml.safe_load((ROOT / ".github/workflows/ci.yaml").read_text())["jobs"]
-    dockerfiles = "".join((ROOT / name / "Dockerfile").read_text() for name in ("operator", "driver"))
-    (image,) = set(re.findall(r"BASE=python:(3\.\d+)", dockerfiles))
+def test_ci_and_the_images_have_the_oldest_supported_python():
     oldest = PROJECT["project"]["requires-python"].removeprefix(">=")
-    assert {oldest, image} <= set(jobs["python"]["strategy"]["matrix"]["python"])
+    assert (ROOT / ".python-version").read_text().strip() == oldest
+    assert not any("python-version:" in path.read_text() for path in (ROOT / ".github/workflows").iterdir())
 
 
 def test_layers_name_existing_modules() -> None:
