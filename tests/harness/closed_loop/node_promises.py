@@ -125,5 +125,9 @@ def _add_planned_nodes(played, needs, served):
     # A volume for one pod goes to the first of its pods that finds a node, whichever the plan had.
     taken = {played.asks_of[pod].volume for pod in played.ran.keys() - before if pod in played.asks_of}
     left = [ask for ask in left if not (ask.volume and ask.volume in taken)]
+    # So does the rest of a lock limit: the queue serves by age, and a plan takes equal pods together.
+    instead = Counter(asks[pod] for pod in played.ran.keys() - before if pod in asks) - wanted
+    spent = {ask.namespace for ask in instead if ask.wants and played.scene().headroom(ask.namespace) <= 0}
+    left = [ask for ask in left if ask.namespace not in spent]
     gangs = all(ask.gang for ask in left)
     require(not left, "a gang with planned nodes starts" if gangs else "pods with planned nodes run", left)
