@@ -7,6 +7,8 @@ extension's functions grow with the square of the list for whatever compares all
 from __future__ import annotations
 
 import functools
+import itertools
+import math
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -205,8 +207,16 @@ def sort_by_keys(items: Any, keys: Any) -> Any:
     def by_key(left: int, right: int) -> int:
         return _order(sorted_keys[left], sorted_keys[right]) or 0
 
+    def is_nan(index: int) -> bool:
+        key = sorted_keys[index]
+        return isinstance(key, float) and math.isnan(key)
+
+    # NaN has no order. Upstream sorts up to 12 elements by insertion, in which no element passes a NaN.
     values = list(items)
-    return [values[index] for index in sorted(range(len(values)), key=functools.cmp_to_key(by_key))]
+    result: list[Any] = []
+    for _, stretch in itertools.groupby(range(len(values)), key=is_nan):
+        result += [values[index] for index in sorted(stretch, key=functools.cmp_to_key(by_key))]
+    return result
 
 
 def sort(items: Any) -> Any:
