@@ -5,6 +5,8 @@ from __future__ import annotations
 import fcntl
 import os
 import socket
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -60,15 +62,22 @@ class TestNames:
         assert not path.exists()
 
 
+KILLED_INSTANCE = """
+import os, socket, sys
+from pathlib import Path
+from affinity_driver.kubeletplugin.sockets import Instance
+
+stale = Path(sys.argv[1])
+Instance(stale.parent, "old", [stale]).claim()
+socket.socket(socket.AF_UNIX).bind(str(stale))
+os._exit(0)
+"""
+
+
 class TestInstance:
     def test_sockets_of_a_killed_instance_are_removed_by_the_next(self, tmp_path: Path) -> None:
         stale = tmp_path / "dra-old.sock"
-        child = os.fork()
-        if child == 0:
-            Instance(tmp_path, "old", [stale]).claim()
-            socket.socket(socket.AF_UNIX).bind(str(stale))
-            os._exit(0)
-        os.waitpid(child, 0)
+        subprocess.run([sys.executable, "-c", KILLED_INSTANCE, stale], check=True, timeout=60)
         assert stale.is_socket()
         instance = Instance(tmp_path, "new", [tmp_path / "dra-new.sock"])
         assert instance.claim() == [stale]
