@@ -13,7 +13,7 @@ from sharing_affinity.api import BadObject, KubernetesVersion, Node, Pod, parse_
 from sharing_affinity.api.apps.added_labels import read_added_labels
 from sharing_affinity.api.apps.controllers import Controller, claim_sources, parse_controller
 from sharing_affinity.api.apps.stateful_sets import StatefulUpdate
-from sharing_affinity.api.core.replicas import read_containers
+from sharing_affinity.api.core.replicas import read_replica
 from sharing_affinity.api.parsing.raw_objects import valid as valid
 from sharing_affinity.api.parsing.reader import Reader, format_time
 from sharing_affinity.api.parsing.selectors import read_label_selector
@@ -188,9 +188,10 @@ class Workload:
 
     def view(self, spec: JSON) -> Pod:
         """A pod with this spec. A problem is one of the template."""
+        raw = {"metadata": {"name": self.name, "labels": self.labels}, "spec": spec}
         try:
-            read_containers(Reader(spec, "spec", self.root.document))  # read only in pods with a controller
-            return parse_pod({"metadata": {"name": self.name, "labels": self.labels}, "spec": spec})
+            read_replica(Reader(raw, "", self.root.document))  # read only in pods with a controller
+            return parse_pod(raw)
         except BadObject as error:
             raise self.template.fail(error.path, error.problem) from None
 

@@ -5,6 +5,7 @@ tests/integration/cli/test_refusals.py compares them with a real server.
 
 import json
 from pathlib import Path
+from typing import Any
 
 import pytest
 import yaml
@@ -154,6 +155,21 @@ def test_a_number_as_the_name_of_a_container_is_bad_input(cli):
     at(raws[0], POD)["containers"][0]["name"] = 1
     code, err = check(cli, raws)
     assert (code, f'{POD}.containers[0].name: is a number, not a string; write "1"' in err) == (2, True)
+
+
+@pytest.mark.parametrize(
+    ("volume", "problem"),
+    [
+        ({"name": 1, "emptyDir": {}}, "name: is a number, not a string"),
+        ({"name": "data", "emptyDir": []}, "emptyDir: is a list, not an object"),
+        ({"name": "data", "hostPath": {"path": 1}}, "hostPath.path: is a number, not a string"),
+    ],
+)
+def test_a_wrong_type_in_a_volume_is_bad_input(cli: Any, volume: dict[str, Any], problem: str) -> None:
+    raws = objects()
+    at(raws[0], POD)["volumes"] = [volume]
+    code, err = check(cli, raws)
+    assert (code, f"{POD}.volumes[0].{problem}" in err) == (2, True)
 
 
 def test_a_misspelt_kind_fails(cli):
