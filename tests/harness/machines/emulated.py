@@ -12,6 +12,7 @@ from pathlib import Path
 from e2e import build, paths, versions
 from e2e.images import archives
 from harness.machines import debian, image_python
+from tools import bootstrap
 
 PROGRAMS = ("mmdebstrap", "mke2fs", "qemu-system-x86_64")
 PACKAGES = (
@@ -47,8 +48,9 @@ def run(folder: Path, repository: Path, command: str, seconds: float) -> str:
     packages = f"{PACKAGES},{image_python.PACKAGES}"
     debian.unpack(debian.file_system("emulated", packages, [image_python.hook()]), root)
     subprocess.run(["git", "clone", "--quiet", f"file://{repository}", str(root / "clone")], check=True)
-    # The cluster tool needs some of the operator's wheels.
-    wheels = archives._wheels_layer(archives._requirements(archives.OPERATOR, repository), "x86_64")
+    # The machine has no network, so the packages of the cluster tool come along.
+    requirements = bootstrap.export(*bootstrap.PARTS["cli"], "--extra=operator", project=repository)
+    wheels = archives._wheels_layer(requirements, "x86_64")
     subprocess.run(["tar", "--extract", "--file=-"], input=wheels, cwd=root, check=True)
     archives.test_archive()
     parts = (versions.kubernetes(versions.DEFAULT_MINOR), *versions.for_nodes())
