@@ -229,14 +229,11 @@ def test_an_unreachable_server_is_named_without_internals(cli: Cli) -> None:
     )
 
 
-def test_completion_for_kubectl(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    from sharing_affinity.cli import completion
-
-    for name in ("_ARGCOMPLETE", "_ARGCOMPLETE_IFS", "_ARGCOMPLETE_DFS", "COMP_LINE", "COMP_POINT"):
-        monkeypatch.setenv(name, "")  # restored after the test
-    monkeypatch.setattr("sys.argv", ["kubectl_complete-sharing_affinity", "lo"])
-    completion.for_kubectl()
-    assert capsys.readouterr().out.splitlines() == ["locks\tshow which devices are locked, and by whom", ":4"]
+def test_completion_for_kubectl() -> None:
+    """In a process of its own, because argcomplete takes over file descriptor 9."""
+    program = Path(sys.executable).with_name("kubectl_complete-sharing_affinity")
+    found = subprocess.check_output([program, "lo"], text=True, timeout=120)
+    assert found.splitlines() == ["locks\tshow which devices are locked, and by whom", ":4"]
 
 
 def test_files_may_stand_before_the_flag_for_files(cli):
