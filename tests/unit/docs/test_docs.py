@@ -107,14 +107,20 @@ def test_output_leaves_out_only_whole_lines(page: Path) -> None:
     assert [line for line in lines if line != "..." and GAP.search(line)] == []
 
 
-@pytest.mark.parametrize("name", ["README.md", "docs/concepts.md"])
-def test_the_first_example_is_the_file_that_it_names(name: str) -> None:
-    shown = set(re.findall(r"```yaml\n(.*?)```", (ROOT / name).read_text(), re.DOTALL))
+def test_the_first_example_is_the_file_that_it_names() -> None:
+    shown = set(re.findall(r"```yaml\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL))
     assert {yaml.safe_load(text)["kind"] for text in shown} >= {
         "ResourceClaimTemplate",
         "SharingAffinityDriver",
     }
     assert shown <= set((ROOT / "examples/two-subnets.yaml").read_text().split("---\n"))
+
+
+def test_the_config_in_concepts_is_that_of_the_file_that_it_names() -> None:
+    (shown,) = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/concepts.md").read_text(), re.DOTALL)
+    objects = yaml.safe_load_all((ROOT / "examples/nvidia-time-slicing.yaml").read_text())
+    (template,) = (one for one in objects if one["metadata"]["name"] == "short")
+    assert yaml.safe_load(shown)["config"] == template["spec"]["spec"]["devices"]["config"]
 
 
 def test_reference_pages_follow_the_code() -> None:
