@@ -93,11 +93,12 @@ def test_archive(architecture: str = "") -> Path:  # noqa: PT028 - no test
     program = test_program()
     native = sys.platform == "linux" and architecture == versions.go_architecture()
     archive = program.with_name("test.tar" if native else f"test_linux_{architecture}.tar")
-    if not archive.exists():
-        layer = Layer()
-        layer.file("test", program.read_bytes() if native else _test_program_for(architecture), 0o755)
-        config = ImageConfig(architecture, ["/test"], ["pause"])
-        write_archive(archive, [images.TEST], [layer.content()], config)
+    with exclusive(paths.cache_dir() / "test-image.lock", "another process is making the test image"):
+        if not archive.exists():
+            layer = Layer()
+            layer.file("test", program.read_bytes() if native else _test_program_for(architecture), 0o755)
+            config = ImageConfig(architecture, ["/test"], ["pause"])
+            write_archive(archive, [images.TEST], [layer.content()], config)
     return archive
 
 

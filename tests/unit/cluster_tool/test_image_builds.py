@@ -1,6 +1,8 @@
 """Which way makes an image, and for which architecture. A script stands in for the program docker."""
 
 import os
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -9,7 +11,7 @@ import pytest
 from e2e import debian, versions
 from e2e.errors import ClusterError
 from e2e.images import archives, docker, python
-from e2e.oci import ImageConfig
+from e2e.oci import ImageConfig, write_archive
 
 # What it saves is the command line of the build, and the index that the build was given.
 # Like Docker from snap, it cannot write to a file in the cache.
@@ -129,6 +131,27 @@ def test_an_image_gets_the_pins_for_its_own_python():
     )
     chosen = archives._for_image(exported, "aarch64")
     assert chosen.splitlines() == ["one==2 --hash=sha256:a", "two==1 --hash=sha256:b"]
+
+
+def test_clusters_that_start_together_write_the_test_image_once(host, monkeypatch):
+    program, together, written = host.root / "test", threading.Barrier(4), []
+    program.write_bytes(bytes(8 << 20))
+
+    def built_program():
+        together.wait()
+        return program
+
+    def write_and_count(target, *contents):
+        written.append(target)
+        write_archive(target, *contents)
+
+    monkeypatch.setattr(archives.sys, "platform", "linux")
+    monkeypatch.setattr(archives, "test_program", built_program)
+    monkeypatch.setattr(archives, "write_archive", write_and_count)
+    with ThreadPoolExecutor(together.parties) as pool:
+        starts = [pool.submit(archives.test_archive) for _ in range(together.parties)]
+    assert {start.result() for start in starts} == {host.root / "test.tar"}
+    assert written == [host.root / "test.tar"]
 
 
 @pytest.mark.parametrize("address", ["localhost:3141", "127.0.0.1:3141", "[::1]"])
