@@ -1,4 +1,4 @@
-"""Stand-ins for the two images that the quick start pulls from Docker Hub, for machines without a registry.
+"""Stand-ins for the images that the tests on kind pull from Docker Hub, for machines without a registry.
 
 They are made as root from Debian's packages and the pinned Go modules, and kept in the cache.
 The list below says how they differ from the originals. Keep it complete.
@@ -21,5 +21,6 @@ In place of each of these, the tests have:
 * `registry.k8s.io/pause`: a test program, which the node already has.
 * `python:3.15-slim-trixie`: Debian 13 with conda-forge's Python 3.15. It trusts the host's certificate
   authorities.
+* `python:3.13-slim-trixie`, the base of the old releases: the same, with Debian's own Python 3.13.
 * the released kind and kubectl: kind 0.33.0 built from source, and the node's kubectl.
 """
