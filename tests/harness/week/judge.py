@@ -41,7 +41,7 @@ class _Share:
 
 @dataclass(slots=True)
 class Judge:
-    """``keyed``: devices are locked to one subnet."""
+    """``keyed``: the operator runs, so devices are locked to one subnet."""
 
     keyed: bool
     double: list[str] = field(default_factory=list)
@@ -146,7 +146,7 @@ class Judge:
                 "allocation": status.get("allocation"),
                 "reservation": status.get("reservedFor"),
                 "record": RECORD in (metadata.get("annotations") or {}),
-                "finalizer": FINALIZER in (metadata.get("finalizers") or ()),
+                "finalizer": self._leaks_finalizer(metadata),
                 "owner": metadata.get("ownerReferences"),
             }
             if names := [name for name, there in left.items() if there]:
@@ -155,6 +155,17 @@ class Judge:
             if row.get("lock") or row.get("holderCount"):
                 found.append(f"device {name} is locked")
         return sorted(found)
+
+    def _leaks_finalizer(self, metadata: Json) -> bool:
+        """Whether a claim without pods has a finalizer that somebody should have removed.
+
+        kube-scheduler and kube-controller-manager write finalizer and allocation in two requests. If the
+        second one fails, Kubernetes removes the finalizer only when the claim is used again, or deleted. The
+        operator must not wait for that.
+        """
+        if FINALIZER not in (metadata.get("finalizers") or ()):
+            return False
+        return self.keyed or "deletionTimestamp" in metadata
 
 
 def _share(claim: Json, result: Json) -> _Share:

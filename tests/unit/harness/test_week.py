@@ -126,6 +126,20 @@ def test_remaining_claims_and_locks_are_reported() -> None:
 
 
 @pytest.mark.parametrize(
+    ("keyed", "deleted", "leaks"),
+    [(True, False, True), (True, True, True), (False, True, True), (False, False, False)],
+)
+def test_only_kubernetes_alone_may_leave_a_finalizer_until_the_deletion(keyed, deleted, leaks):
+    metadata = {"namespace": "t", "name": "free", "uid": "free", "finalizers": [FINALIZER]}
+    if deleted:
+        metadata["deletionTimestamp"] = "2027-01-01T00:00:00Z"
+    judge = Judge(keyed=keyed)
+    judge.see_claims([({"metadata": metadata}, True)])
+
+    assert judge.leaks() == (["claim t/free has finalizer"] if leaks else [])
+
+
+@pytest.mark.parametrize(
     ("story", "refused"),
     [
         ("a bound clear", ""),
