@@ -6,6 +6,8 @@ import pytest
 
 from affinity_driver import cli as driver_cli
 from sharing_affinity.cli import make_parser
+from sharing_affinity.cli._flags._engine_options import options_of
+from sharing_affinity.engine import Options
 
 
 @pytest.mark.parametrize(
@@ -71,3 +73,26 @@ def test_boolean_flags_of_the_driver(capsys: pytest.CaptureFixture[str]) -> None
     with pytest.raises(SystemExit):
         driver_cli.parser().parse_args([*run, "--pkey=no"])
     assert "--pkey: must be true or false" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("flags", "leader", "moves", "repacks"),
+    [
+        ("", None, False, False),
+        ("--move-pods", None, True, False),
+        ("--repack", None, True, True),
+        ("--repack=false", None, False, False),
+        ("--repack --move-pods=false", None, False, False),
+        ("--move-pods=false --repack", None, False, False),
+        ("", Options(move_pods=True), True, False),
+        ("", Options(repack=True), True, True),
+        ("--repack", Options(), True, True),
+        ("--repack=false", Options(move_pods=True), True, False),
+        ("--move-pods=false", Options(repack=True), False, False),
+    ],
+)
+def test_moves_are_off_unless_a_flag_or_the_leader_turns_them_on(
+    flags: str, leader: Options | None, moves: bool, repacks: bool
+) -> None:
+    options = options_of(make_parser()[0].parse_args(["simulate", *flags.split()]), leader)
+    assert (options.move_pods, options.repack) == (moves, repacks)

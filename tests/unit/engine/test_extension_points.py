@@ -7,7 +7,7 @@ import pytest
 from harness.engine.node_groups import node_group
 from harness.engine.rollouts import Rolling
 
-ALWAYS = {"rollouts", "giving way", "take_back"}
+ALWAYS = {"rollouts", "giving way"}
 
 
 def features_called(world, holder="holder", pending="waiter"):
@@ -35,15 +35,12 @@ def features_called(world, holder="holder", pending="waiter"):
     [
         ({}, set()),
         ({"mode": "evict"}, {"preemption"}),
-        ({"repack": True}, {"preemption", "repacking", "moves"}),
+        ({"move_pods": True}, {"take_back"}),
+        ({"repack": True}, {"preemption", "repacking", "moves", "take_back"}),
     ],
 )
 def test_only_the_features_that_flags_enable_are_called(options, features):
     assert features_called(Rolling(**options)) == {*ALWAYS, *features}
-
-
-def test_moves_are_not_planned_if_they_are_turned_off():
-    assert features_called(Rolling(move_pods=False)) == ALWAYS - {"take_back"}
 
 
 def test_the_node_group_feature_is_called_only_while_a_node_group_exists():

@@ -39,13 +39,13 @@ def add_mode(parser: argparse._ActionsContainer) -> None:
         "--move-pods",
         **OPTIONAL_VALUE,
         help="for a waiting pod, move replicas of a driver with Spread together; the new pod starts first. "
-        "false turns all moves off, also those of --repack (default: true)",
+        "--repack implies it; an explicit false turns all moves off, also those of --repack (default: false)",
     )
     parser.add_argument(
         "--repack",
         **OPTIONAL_VALUE,
-        help="also move the replicas of a driver with Pack, and those that have to end before their "
-        "replacement starts (default: false)",
+        help="turn moves on, also for the replicas of a driver with Pack, and those that have to end before "
+        "their replacement starts (default: false)",
     )
     parser.add_argument(
         "--repack-moves",
@@ -84,4 +84,6 @@ def options(args: argparse.Namespace) -> dict[str, Any]:
         given["lock_preemption"] = LockPreemption(args.lock_preemption)
     if given.get("move_pods") is False:
         given["repack"] = False
+    elif given.get("repack"):
+        given["move_pods"] = True  # also over the settings of a leader
     return given

@@ -16,7 +16,7 @@ OPTIONS = Options(
     False, False, frozenset({"a", "b"}), True, 1.5, 2.0, withhold_failing=True, grace=7.0, reopen_after=9.0
 )
 OPTIONS = replace(OPTIONS, packing=False, clean_reserve=0.25, scoring_strategy=ScoringStrategy.MOST_ALLOCATED)
-OPTIONS = replace(OPTIONS, spread_devices=2, repack=True, repack_moves=5)
+OPTIONS = replace(OPTIONS, spread_devices=2, move_pods=True, repack=True, repack_moves=5)
 
 
 def lease(holder, written):
@@ -53,3 +53,11 @@ def test_lease_stores_the_scoring_strategy_in_the_format_of_earlier_versions(
 )
 def test_leader_report_in_the_lease_is_ignored_if_damaged_or_from_another_process(written):
     assert decode(lease("one", written)) == Leader("one")
+
+
+@pytest.mark.parametrize("repack", [False, True])
+def test_leader_that_reports_no_setting_for_moves_makes_none(repack):
+    report = json.loads(encode("one", Options(repack=repack), [])[ANNOTATION])
+    del report["movePods"]
+    found = decode(lease("one", {ANNOTATION: json.dumps(report)}))
+    assert found.options == Options(move_pods=False, repack=repack)
