@@ -130,7 +130,7 @@ def test_mistakes_are_explained_and_corrected_with_the_role_edit(teams):
             eventually("the end of the rollout", lambda pod=pod: site.gone(pod))
             healthy = alice.explain(f"deployment/{name}")
             assert healthy.returncode == 0
-            assert re.search(rf"/eth\d +{site.driver} +subnet=blue\n", healthy.stdout), healthy.stdout
+            assert re.search(rf"/eth\d +{site.driver} +subnet=blue +unknown ", healthy.stdout), healthy.stdout
             assert theirs() == before
 
 
@@ -176,3 +176,43 @@ def test_with_view_the_answer_comes_from_pod_claims_and_events(kubeconfig, site)
         answer = alice.answer("waiter")
         assert answer["node"] == node
         assert [(one["device"], one["setting"]) for one in answer["devices"]] == [("eth1", {"subnet": "b"})]
+
+
+def test_a_tenant_sees_its_own_neighbours_and_no_figure_that_lacks_the_others(teams, tmp_path):
+    kubeconfig, site, neighbour = teams
+    site.publish(site.node("n1"), ["eth1"], slots=4, extractors=[SUBNET])
+    alice = Tenant(site, "view")
+
+    def sharing(done):
+        schemas.validator("explain").validate(content := json.loads(done.stdout))
+        (device,) = content["devices"]
+        return device["capacity"], [one["name"] for one in device["neighbours"]]
+
+    def dump(kubectl, *words):
+        (path := tmp_path / "dump.yaml").write_text(kubectl("get", *words, "-o", "yaml"))
+        return "-f", str(path)
+
+    def as_administrator(*words):
+        return command(site.cluster.kubeconfig, "-n", site.namespace, "explain", *words)
+
+    with running(kubeconfig, "--fence-settle=0"):
+        for team, pod in ((neighbour, "payroll"), (site, "web"), (site, "worker")):
+            team.run(pod, "red")
+            start(team, pod)
+        kinds = "nodes,deviceclasses,resourceslices,sharingaffinityslices,resourceclaims,pods"
+        for source in ((), dump(site.cluster.kubectl, kinds, "-A")):
+            whole = {"slots": {"consumed": "3", "total": "4"}}, ["payroll", "worker"]
+            assert sharing(as_administrator("pod", "web", *source, "-o", "json")) == whole
+            assert re.search(
+                r" 3/4 +neighbour/payroll, worker\n", as_administrator("pod", "web", *source).stdout
+            )
+        assert " 3/4 " in command(site.cluster.kubeconfig, "locks").stdout
+
+        for source in ((), dump(alice.kubectl, "resourceclaims,pods")):
+            forms = (alice.explain("pod", "web", *source, "-o", form) for form in ("json", "table", "wide"))
+            data, *tables = forms
+            assert sharing(data) == (None, ["worker"])
+            for done in (data, *tables):
+                assert done.returncode == 0, done.stderr
+                assert not re.search(r"payroll|neighbour\b|\d/4", done.stdout + done.stderr)
+            assert all(re.search(r" unknown +worker\n", done.stdout) for done in tables)

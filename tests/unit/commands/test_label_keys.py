@@ -86,7 +86,7 @@ def test_explain_shows_the_namespace_of_a_lock(cli):
     w.start("running", None)
     w.show(o.claim("next", None), o.pod("next"))
     for pod in "running", "next":
-        assert text(cli, w, "explain", "pod", pod).endswith("@namespace=default")
+        assert f" {o.DRIVER} @namespace=default " in text(cli, w, "explain", "pod", pod) + " "
 
 
 def test_pod_that_lacks_only_capacity_gets_no_warning_about_locks(cli):

@@ -10,7 +10,7 @@ from typing import Any, Final
 from sharing_affinity.api.findings import CORRECTABLE, Actor, Cause
 from sharing_affinity.api.keys import NAMESPACE_KEY, key_map, render, some
 from sharing_affinity.api.name_order import natural_order
-from sharing_affinity.cli._printing import claim_keys, plans, rankings
+from sharing_affinity.cli._printing import claim_keys, neighbours, plans, rankings
 from sharing_affinity.commands.explain.explanation import OUTAGE, is_fine
 from sharing_affinity.process import tables, terminal
 
@@ -81,6 +81,8 @@ def show(
         settings = [device["setting"] for one in alike or [content] for device in one["devices"]]
         if "reported" in content and None in settings:
             print(terminal.wrap(_UNRECORDED, "  ", ""))
+        for note in neighbours.notes(alike or [content]):
+            print(terminal.wrap(note, "  ", ""))
         show_ranking(content)
         return
     nodes, rest = content["nodes"], content["rest"]
@@ -171,12 +173,18 @@ def _show_devices(pods: Sequence[Mapping[str, Any]], wide: bool) -> None:
     if not counts:
         return
     print()
-    header = ("REQUEST", "DEVICE", "DRIVER", "SETTING")
+    held = {_device_row(one): one for pod in pods for one in pod["devices"] if "neighbours" in one}
+    header = ("REQUEST", "DEVICE", "DRIVER", "SETTING", *(neighbours.COLUMNS if held else ()))
+    own = {(pod["namespace"], pod["name"]) for pod in pods}
+
+    def sharing(row: tuple[str, str, str, str]) -> tuple[str, ...]:
+        return neighbours.cells(held.get(row), own, wide=wide) if held else ()
+
     if not pods[1:]:
-        tables.show("", header, counts)
+        tables.show("", header, [(*row, *sharing(row)) for row in counts])
         return
-    rows = [(*row[:3], str(count), row[3]) for row, count in sorted(counts.items())]
-    tables.show("", (*header[:3], "PODS", header[3]), rows if wide else rows[:_DEVICES])
+    rows = [(*row[:3], str(count), row[3], *sharing(row)) for row, count in sorted(counts.items())]
+    tables.show("", (*header[:3], "PODS", *header[3:]), rows if wide else rows[:_DEVICES])
     if rows[_DEVICES:] and not wide:
         print(f"and {len(rows) - _DEVICES} more; -o wide lists all")
 
