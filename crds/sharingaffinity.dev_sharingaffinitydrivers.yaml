@@ -143,6 +143,16 @@ spec:
                         format: int32
                         minimum: 0
                         maximum: 2147483647
+                maxExtraDevices:
+                  description: |-
+                    With Spread, how many more devices may be in use than packing would need: a number, or a percentage
+                    of the devices, rounded down. It holds for each model of device, and only with a required key or
+                    shareWithin. It never admits or refuses a claim, and a change moves no pod. Unset: 25%.
+                  x-kubernetes-int-or-string: true
+                  x-kubernetes-validations:
+                    - rule: >-
+                        type(self) == int ? self >= 0 : self.matches('^(100|[1-9]?[0-9])%$')
+                      message: must be a number of devices, or a percentage from 0% to 100%
                 shareWithin:
                   description: |-
                     Namespace: only claims of one namespace share a device. The lock gets the key `@namespace`, also

@@ -118,6 +118,11 @@ class Pool:
         return (self.driver, self.name)
 
     @property
+    def has_locks(self) -> bool:
+        """Whether a claim on one of its devices keeps claims with other values off that device."""
+        return bool(self.extractors) or self.by_namespace
+
+    @property
     def usable(self) -> bool:
         """Whether devices can be allocated, by the operator or, in ordinary pools, by kube-scheduler."""
         return self.state is PoolState.JOINED or (not self.affinity and self.complete)

@@ -7,10 +7,11 @@ pods off devices only by reservations, so that scheduling, preemption and `expla
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.engine.types import Changes, PodKey, PoolId, Unplaced
+from sharing_affinity.engine.types import Changes, PodKey, Unplaced
 
 
 class Feature:
@@ -63,9 +64,9 @@ class Feature:
         """Check whether the feature could move a pod away later, if another pod needs its device."""
         return False
 
-    def lent_devices(self) -> Mapping[PoolId, int]:
-        """Count, by pool, the devices in use whose pods the feature could all move away."""
-        return {}
+    def lent_devices(self) -> Collection[DeviceId]:
+        """Return the devices in use whose pods the feature could all move away."""
+        return ()
 
     def released_nodes(self) -> Iterable[str]:
         """Name the nodes that an autoscaler may remove although they have holders."""

@@ -20,6 +20,7 @@ from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.api.core.storage import NO_STORAGE
 from sharing_affinity.engine.evaluations import final_answer
+from sharing_affinity.engine.placement.candidates.extra_devices import SpreadLimit
 from sharing_affinity.engine.placement.candidates.node_order import choose
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
@@ -43,7 +44,7 @@ class Why(IntEnum):
     """
 
     PENDING_POD = auto()
-    OTHER_VALUES = auto()
+    MAX_EXTRA_DEVICES = auto()
     WHOLE_DEVICES = auto()
     LOCK_LIMIT = auto()
     LEAVING_NODE = auto()
@@ -55,6 +56,8 @@ class IdleReason(NamedTuple):
     why: Why
     pod: PodKey = ("", "")
     """The pending pod."""
+    limit: str = ""
+    """The value of `maxExtraDevices`."""
 
 
 def why_idle(
@@ -136,8 +139,6 @@ def _reasons_of(
             anywhere = IdleReason(Why.PENDING_POD, winner.spared)
         elif least_used.is_near_limit():
             anywhere = IdleReason(Why.LOCK_LIMIT)
-        elif least_used.keeps_reserve():
-            anywhere = IdleReason(Why.OTHER_VALUES if least_used.values_may_differ() else Why.WHOLE_DEVICES)
         usable = cache(lambda name: _usable_on(attempt, state.nodes[name]))
         reasons = {}
         for use in idle:
@@ -146,10 +147,20 @@ def _reasons_of(
                 reasons[use.id] = IdleReason(Why.RESERVATION)
             elif least_used.is_leaving(node):
                 reasons[use.id] = IdleReason(Why.LEAVING_NODE)
+            elif use.id not in usable(node.name):
+                reasons[use.id] = IdleReason(Why.UNSUITABLE)
+            elif limit := least_used.limit_on(use.id, node):
+                reasons[use.id] = min(anywhere, _reason_of(limit))
             else:
-                reasons[use.id] = anywhere if use.id in usable(node.name) else IdleReason(Why.UNSUITABLE)
+                reasons[use.id] = anywhere
         return reasons
     return None
+
+
+def _reason_of(limit: SpreadLimit) -> IdleReason:
+    if limit.limit is None:
+        return IdleReason(Why.WHOLE_DEVICES)
+    return IdleReason(Why.MAX_EXTRA_DEVICES, limit=str(limit.limit))
 
 
 def _usable_on(attempt: Attempt, node: Node) -> set[DeviceId]:

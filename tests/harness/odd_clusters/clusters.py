@@ -65,6 +65,7 @@ class Cluster:
     key: str
     reserve: float
     has_group: bool
+    extra_percent: int = 25
     cpus: dict[str, int] = field(default_factory=dict)
     marked: set[str] = field(default_factory=set)
     gpus: list[Gpu] = field(default_factory=list)
@@ -121,13 +122,15 @@ def draw(seed):
     priorities = random.choice([[0], [0], [0, 10]])
     for number in range(random.randint(1, 4)):
         cluster.pending += workload(f"new{number}", random.randint(1, 5), random.choice(priorities))
+    cluster.extra_percent = random.choice([25, 25, 50, 100])
     return cluster
 
 
 def place(cluster, pending, policy):
     """Return the pods that get GPUs, in the order of the decisions."""
     within = {"shareWithin": "Namespace"} if cluster.key == "namespace" else {}
-    driver = o.affinity_driver(KEYS[cluster.key], allocationPolicy=policy, **within)
+    extra = f"{cluster.extra_percent}%"
+    driver = o.affinity_driver(KEYS[cluster.key], allocationPolicy=policy, maxExtraDevices=extra, **within)
     world = World(driver, o.device_class(), scoring=True, clean_reserve=cluster.reserve)
     world.show(*[node_group()] * cluster.has_group, *(raw for n in cluster.cpus for raw in _node(cluster, n)))
     world.show(*(raw for pod, held in cluster.running.items() for raw in _pod(cluster, pod, held)))

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
+from math import ceil
 
-from harness.odd_clusters.clusters import DEFAULT, SHARES, place
+from harness.odd_clusters.clusters import SHARES, place
 
 
 def broken_promises(cluster):
@@ -46,7 +48,7 @@ def _had_choice(cluster, placed, unit, unused):
         in_use = {gpus[0].node for gpus in before.running.values()}
         nodes = cluster.cpus.keys() if len({gpu.node for gpu in own}) < 3 else in_use
         for node in nodes - cluster.marked:
-            room = [g for g in before.room_on(node, pod) if before.holders(g) or not _is_reserve(before, pod)]
+            room = _open_to(before, pod, node)
             room.sort(key=lambda gpu: (len(before.holders(gpu)), unit(gpu) not in unused))
             least, gained = room[: pod.gpus], {*map(unit, held)} - {*map(unit, own)}
             is_as_good = len(least) == pod.gpus and _claims(before, least) <= _claims(before, held)
@@ -68,16 +70,26 @@ def _steps(cluster, placed):
 
 def _idle_gpus_have_reasons(cluster, placed):
     for before, pod, held in _steps(cluster, placed):
-        if not (claims := _claims(before, held)) or _is_reserve(before, pod):
+        if not (claims := _claims(before, held)) or _spreads_as_with_pack(before, pod, held):
             continue
         waiting = [one for one in cluster.pending if one != pod and one not in before.running]
         rivals = [one for one in waiting if one.priority >= pod.priority]
         for node in sorted(cluster.cpus.keys() - cluster.marked):
             # A pod with several GPUs can use an idle one only together with others of its node.
-            least = sorted(before.room_on(node, pod), key=lambda gpu: len(before.holders(gpu)))[: pod.gpus]
-            is_better = least and _claims(before, least) < claims and before.is_idle(least[0])
+            least = sorted(_open_to(before, pod, node), key=lambda gpu: len(before.holders(gpu)))[: pod.gpus]
+            is_better = (
+                len(least) == pod.gpus and _claims(before, least) < claims and before.is_idle(least[0])
+            )
             if is_better and not any(_could_use(before, one, node) for one in rivals if _differs(one, pod)):
                 yield f"{pod.name} shares, although {node}/{least[0].name} is idle"
+
+
+def _spreads_as_with_pack(cluster, pod, held):
+    """While GPUs stay clean, a replica's second or third node comes before an idle GPU on its first."""
+    nodes = {gpus[0].node for one, gpus in cluster.running.items() if one.app == pod.app}
+    is_further = not pod.is_job and 0 < len(nodes) < 3 and held[0].node not in nodes
+    idle = [gpu for gpu in cluster.gpus if pod.accepts(gpu) and cluster.is_idle(gpu)]
+    return is_further and any(_stays_clean(cluster, pod, gpu) for gpu in idle)
 
 
 def _differs(other, pod):
@@ -85,16 +97,38 @@ def _differs(other, pod):
     return other.app != pod.app or pod.gpus > 1 or pod.model in ("M", "half")
 
 
-def _is_reserve(cluster, pod):
-    """Up to a fifth stays idle for other values or for claims of a whole GPU. For values, also the last."""
-    matching = [gpu for gpu in cluster.gpus if pod.accepts(gpu) and cluster.cpus[gpu.node] >= pod.cpu]
-    holders = [one for gpu in matching for one in cluster.holders(gpu)]
-    values = {one.value for one in (pod, *holders)}
-    for_values = cluster.key != "no key" and (cluster.key, values) != ("config", {DEFAULT})
-    if not (cluster.reserve and (for_values or any(one.shares == SHARES for one in holders))):
+def _open_to(cluster, pod, node):
+    """List the GPUs of a node that have room for a pod, and need not stay clean."""
+    room = cluster.room_on(node, pod)
+    return [gpu for gpu in room if cluster.holders(gpu) or not _stays_clean(cluster, pod, gpu)]
+
+
+def _stays_clean(cluster, pod, gpu):
+    """Check whether an idle GPU has to stay clean: for its model, or for the GPUs that the pod could get."""
+    present = [one for one in cluster.gpus if cluster.holders(one) or cluster.is_idle(one)]
+    matching = [one for one in present if pod.accepts(one)]
+    usable = [one for one in matching if cluster.cpus[one.node] >= pod.cpu]
+    if cluster.key == "no key" and not any(_is_filled(cluster, one) for one in matching):
         return False
-    idle, used = sum(map(cluster.is_idle, matching)), sum(bool(cluster.holders(gpu)) for gpu in matching)
-    return idle <= max(for_values, (idle + used) / 5)
+    of_model = ([one for one in gpus if one.model == gpu.model] for gpus in (present, usable))
+    return any(_spare(cluster, gpus) < pod.gpus for gpus in (usable, *of_model))
+
+
+def _is_filled(cluster, gpu):
+    return any(one.shares == SHARES for one in cluster.holders(gpu))
+
+
+def _spare(cluster, gpus):
+    """Count the idle GPUs that pods may still spread to."""
+    idle = sum(map(cluster.is_idle, gpus))
+    if cluster.key == "no key":
+        return idle - len(gpus) // 10
+    shares = Counter()
+    for gpu in gpus:
+        for holder in cluster.holders(gpu):
+            shares[holder.value] += holder.shares
+    extra = len(gpus) - idle - sum(ceil(used / SHARES) for used in shares.values())
+    return min(len(gpus) * cluster.extra_percent // 100 - extra, idle - max(1, len(gpus) // 10))
 
 
 def _could_use(cluster, pod, node):

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from sharing_affinity.api import names
+from sharing_affinity.api.apps.shares import Share, parse_share
 from sharing_affinity.api.extractors import PRECEDENCE, Extractor, read_driver_extractors, read_extractors
 from sharing_affinity.api.parsing.meta import ObjectMeta, read_meta
 from sharing_affinity.api.parsing.reader import Reader
@@ -18,6 +19,8 @@ NAMESPACE: Final = "Namespace"
 ALLOCATION_POLICY: Final = "allocationPolicy"
 PACK: Final = "Pack"
 SPREAD: Final = "Spread"
+MAX_EXTRA_DEVICES: Final = "maxExtraDevices"
+DEFAULT_MAX_EXTRA_DEVICES: Final = Share(25, is_percentage=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +52,8 @@ class AffinityDriver:
     keeps_setting: bool = False
     spreads: bool = False
     """Pods take the least used devices."""
+    max_extra_devices: Share = DEFAULT_MAX_EXTRA_DEVICES
+    """How many more devices than packing would need may be in use, for pods to spread."""
 
     @property
     def required(self) -> tuple[Extractor, ...]:
@@ -84,7 +89,7 @@ def parse_affinity_driver(raw: object) -> AffinityDriver:
     root = Reader.document_of(raw, names.DRIVER_KIND)
     spec = root.obj("spec")
     known = ("sharingAffinity", PRECEDENCE, SHARE_WITHIN, bounds.LOCK_LIMITS, bounds.ACCEPTED_VALUES)
-    unsupported = [*spec.unknown(*known, KEEPS_SETTING, ALLOCATION_POLICY)]
+    unsupported = [*spec.unknown(*known, KEEPS_SETTING, ALLOCATION_POLICY, MAX_EXTRA_DEVICES)]
     within = spec.text(SHARE_WITHIN)
     if within not in ("", NAMESPACE):
         unsupported.append(f"{spec.at(SHARE_WITHIN)}: {within}")
@@ -101,4 +106,5 @@ def parse_affinity_driver(raw: object) -> AffinityDriver:
         by_namespace=bool(within),
         keeps_setting=spec.flag(KEEPS_SETTING),
         spreads=policy == SPREAD,
+        max_extra_devices=parse_share(spec, MAX_EXTRA_DEVICES, str(DEFAULT_MAX_EXTRA_DEVICES), "devices"),
     )

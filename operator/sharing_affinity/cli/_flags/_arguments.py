@@ -155,7 +155,7 @@ def add_scoring(parser: argparse._ActionsContainer) -> None:
         type=share,
         metavar="SHARE",
         help="spread replicas by default only while this share of the usable devices stays clean, "
-        "from 0 to 1; also limits the reserve of allocationPolicy Spread (default: 0.5)",
+        "from 0 to 1 (default: 0.5)",
     )
     parser.add_argument(
         "--spread-devices",

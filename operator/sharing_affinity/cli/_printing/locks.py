@@ -21,8 +21,8 @@ from sharing_affinity.process.tables import Column
 _BAR: Final = 4
 _SETTINGS: Final = {"LOCK": "lock", "PREFERRED": "preferred", "LAST SETTING": "lastSetting"}
 _WHY_IDLE: Final = {
-    Why.PENDING_POD: "for pending pod {}",
-    Why.OTHER_VALUES: "as a reserve for other values",
+    Why.PENDING_POD: "for pending pod {pod}",
+    Why.MAX_EXTRA_DEVICES: "for other values (maxExtraDevices: {limit})",
     Why.WHOLE_DEVICES: "as a reserve for claims of a whole device",
     Why.LOCK_LIMIT: "because of a lock limit",
     Why.LEAVING_NODE: "on a node that is about to be removed",
@@ -197,5 +197,6 @@ def _summary(rows: Sequence[Row], why_idle: Mapping[DeviceId, IdleReason], *, by
         return f"{text} Some pods share a device, although another is clean."
     for reason, count in sorted(Counter(filter(None, idle)).items()):
         verb = "stays" if count == 1 else "stay"
-        text += f" {count} {verb} clean {_WHY_IDLE[reason.why].format('/'.join(reason.pod))}."
+        why = _WHY_IDLE[reason.why].format(pod="/".join(reason.pod), limit=reason.limit)
+        text += f" {count} {verb} clean {why}."
     return text

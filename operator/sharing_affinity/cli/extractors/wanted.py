@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from sharing_affinity.api import AffinityDriver, Extractor, names, parse_affinity_driver
 from sharing_affinity.api.extractors import expanded, label_keys
 from sharing_affinity.api.sharing.bounds import ACCEPTED_VALUES, LOCK_LIMITS
-from sharing_affinity.api.sharing.custom_objects import ALLOCATION_POLICY
+from sharing_affinity.api.sharing.custom_objects import ALLOCATION_POLICY, MAX_EXTRA_DEVICES
 from sharing_affinity.api.sharing.last_settings import KEEPS_SETTING
 from sharing_affinity.commands import driver_manifests
 from sharing_affinity.commands.extractors import extractors_file
@@ -40,6 +40,7 @@ class Wanted:
             ACCEPTED_VALUES: stored.accepted_values != self.manifest.accepted_values,
             KEEPS_SETTING: stored.keeps_setting != self.manifest.keeps_setting,
             ALLOCATION_POLICY: stored.spreads != self.manifest.spreads,
+            MAX_EXTRA_DEVICES: stored.max_extra_devices != self.manifest.max_extra_devices,
         }
         return " and ".join(f"spec.{name}" for name in differs if differs[name])
 

@@ -56,6 +56,7 @@ from sharing_affinity.engine.state.devices.extractor_health import ExtractorHeal
 from sharing_affinity.engine.state.devices.fill import Fill
 from sharing_affinity.engine.state.devices.holders import Holders
 from sharing_affinity.engine.state.devices.last_settings import LastSettings, Use
+from sharing_affinity.engine.state.devices.model_usage import ModelUsage
 from sharing_affinity.engine.state.devices.pool_cache import PoolCache
 from sharing_affinity.engine.state.devices.pools import PoolTracker
 from sharing_affinity.engine.state.devices.scarcity import Scarcity
@@ -146,6 +147,7 @@ class ClusterState:
         self.fill = Fill(self.nodes, self.pool_cache, self.ledger)
         self._nodes.followers.append(self.fill.node_changed)
         self.usage.followers.append(self.fill.pod_counted)
+        self.model_usage = ModelUsage(self.pools, self.ledger)
         self.large_pods = LargePods(self.pods, self.claims)
         self.failures = Failures()
 
@@ -172,6 +174,7 @@ class ClusterState:
             self.fill,
             self.exemptions,
             self.last_settings,
+            self.model_usage,
         )
         selections = self.holders.selections
         self.scarcity = Scarcity(selections, self.nodes, self.pool_cache, self.classes, self.selectors)

@@ -85,6 +85,8 @@ class SchemaChecker:
         if not path:
             self._root = schema
         kind = schema.get("type", "object")
+        if schema.get("x-kubernetes-int-or-string"):
+            kind = "string" if isinstance(value, str) else "integer"
         allowed = _KINDS[kind]
         checked: Any = value
         if not isinstance(value, allowed) or (isinstance(value, bool) and kind != "boolean"):

@@ -9,13 +9,14 @@ it, and none while pods move for it. It also waits a little for workloads that s
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from enum import Enum, auto
 from math import inf
 from typing import Final
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.api.findings import Cause, Finding
@@ -36,7 +37,7 @@ from sharing_affinity.engine.features.take_back.planner import Group, Planner
 from sharing_affinity.engine.features.take_back.survey import Survey, survey_steps
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.devices.device_index import NotReady
-from sharing_affinity.engine.types import Changes, LockPreemption, PodKey, PoolId, Reason, Unplaced
+from sharing_affinity.engine.types import Changes, LockPreemption, PodKey, Reason, Unplaced
 
 _GROUPS: Final = 64
 """The most groups of equal pending pods in one plan. If there are more, they take turns."""
@@ -97,8 +98,8 @@ class TakeBack(Feature):
     def is_reading_for(self, pod: Pod, now: float) -> bool:
         return self._lent.is_reading_for(pod, now)
 
-    def lent_devices(self) -> Mapping[PoolId, int]:
-        return self._lent.by_pool()
+    def lent_devices(self) -> Collection[DeviceId]:
+        return self._lent.devices()
 
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
         if self.is_active:
@@ -115,7 +116,7 @@ class TakeBack(Feature):
             if all(pod.meta.deleting or pod.finished for pod in self._state.pods_on(device)):
                 self._freed += 1
 
-    def claim_releasing(self, claim: Claim, now: float) -> None:
+    def claim_deallocating(self, claim: Claim, now: float) -> None:
         self._lent.changed_devices(self._state.ledger.devices_of(claim.meta.uid))
 
     def new_leader(self, now: float) -> None:

@@ -1,4 +1,4 @@
-"""Predicts which pods the operator could move later, and counts the devices that hold only such pods.
+"""Predicts which pods the operator could move later, and finds the devices that hold only such pods.
 
 The prediction has to be quick, because it is part of a placement. So it leaves out what changes by itself,
 such as a rollout. The first pods of a Deployment wait a moment for it to be read. After that, a Deployment
@@ -7,8 +7,7 @@ that is not read is taken to have the default strategy.
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable
 from math import inf
 
 from sharing_affinity.affinity.locks import DeviceId
@@ -19,7 +18,6 @@ from sharing_affinity.engine.features.moves import overlap
 from sharing_affinity.engine.features.moves.baseline import has_host_data
 from sharing_affinity.engine.features.moves.movers import lasting_objection
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.engine.types import PoolId
 
 
 class LentDevices:
@@ -28,7 +26,6 @@ class LentDevices:
     def __init__(self, state: Handle) -> None:
         self._state = state
         self._lent: set[DeviceId] = set()
-        self._by_pool: Counter[PoolId] = Counter()
         self._outdated: set[DeviceId] | None = None
         """The devices to judge again. None: all devices."""
         self._surges: dict[Ref, bool] = {}
@@ -109,8 +106,8 @@ class LentDevices:
     def forget_all(self) -> None:
         self._outdated = None
 
-    def by_pool(self) -> Mapping[PoolId, int]:
-        """Count the lent devices of each pool."""
+    def devices(self) -> Collection[DeviceId]:
+        """Return the lent devices."""
         views = self._state.workload_objects.views
         for deployment in [one for one in self._unread if one in views]:
             self._unread.remove(deployment)
@@ -120,13 +117,8 @@ class LentDevices:
             outdated = {*self._lent, *self._state.ledger.devices()}
         for device in outdated:
             pods = self._state.evictable_pods(device)
-            is_lent = bool(pods) and all(map(self.can_move, pods))
-            if is_lent and device not in self._lent:
+            if pods and all(map(self.can_move, pods)):
                 self._lent.add(device)
-                self._by_pool[device[:2]] += 1
-            elif not is_lent and device in self._lent:
-                self._lent.remove(device)
-                self._by_pool[device[:2]] -= 1
-                if not self._by_pool[device[:2]]:
-                    del self._by_pool[device[:2]]
-        return self._by_pool
+            else:
+                self._lent.discard(device)
+        return self._lent

@@ -1,4 +1,4 @@
-"""Counts the reserve of unused devices, which spreading and preferred keys must leave to other settings.
+"""Counts the reserve of unused devices, which default spreading and preferred keys leave to other settings.
 
 Only devices that the pod could get count. The index has sums over all matching devices, so the others are
 subtracted: those on nodes that are down, exclude the pod or are too small, and devices that are tainted or
@@ -68,30 +68,22 @@ def keeps_clean(state: ClusterState, pod: Pod, spec: RequestSpec, where: NodeInd
 
 def usable_devices(state: ClusterState, fit: NodeFit, spec: RequestSpec, where: NodeIndex) -> tuple[int, int]:
     """Count the devices that a request could get if they were free, and the clean ones among them."""
-    only, _ = allowed_nodes(state, pod := fit.pod, ())
-    if only is not None and len(only) <= _FEW and not where.remote:
-        nodes = (node for node in map(state.nodes.get, only) if node and node.name not in state.down_nodes)
-        names = (node.name for node in nodes if not (static_reason(pod, node) or fit.shortage(node)))
+    if not where.remote and (names := few_usable_nodes(state, fit)) is not None:
         usable = [_usable(place, spec) for _, place in _places(where, names)]
         return sum(count for count, _ in usable), sum(count for _, count in usable)
-    return _without_unusable(where, spec, _excluding(state, fit))
+    return _without_unusable(where, spec, unusable_nodes(state, fit))
 
 
-def lent_devices(state: ClusterState, fit: NodeFit, where: NodeIndex) -> int:
-    """Count the matching devices that are in use, but only by pods that the operator can move away.
-
-    Nodes that the pod of ``fit`` could never use do not count.
-    """
-    count, barred = 0, set(_excluding(state, fit))
-    for feature in state.features:
-        for pool, lent in feature.lent_devices().items():
-            place = where.places.get(pool)
-            if place is not None and place.node not in barred:
-                count += min(lent, place.devices - place.clean_devices)
-    return count
+def few_usable_nodes(state: ClusterState, fit: NodeFit) -> list[str] | None:
+    """List the nodes that a pod could use if they were empty. Returns None unless it selects few nodes."""
+    only, _ = allowed_nodes(state, pod := fit.pod, ())
+    if only is None or len(only) > _FEW:
+        return None
+    nodes = (node for node in map(state.nodes.get, only) if node and node.name not in state.down_nodes)
+    return [node.name for node in nodes if not (static_reason(pod, node) or fit.shortage(node))]
 
 
-def _excluding(state: ClusterState, fit: NodeFit) -> Iterator[str]:
+def unusable_nodes(state: ClusterState, fit: NodeFit) -> Iterator[str]:
     """Iterate over the nodes that a pod could not use even if they were empty."""
     groups, pod = state.surroundings.census.groups, fit.pod
     rules = frozenset(pod.node_selector.items()), pod.node_affinity, pod.tolerations, pod.features

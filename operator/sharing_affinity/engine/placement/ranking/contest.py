@@ -151,6 +151,16 @@ class Contest:
         table = self._scorer.table([other.node, winner.node], choices)
         return 1 in packing.rivals(table, 0, stated_spread=not self._scorer.spreads_by_default, reserve=False)
 
+    def is_held_back(self) -> bool:
+        """Check whether `maxExtraDevices` limits a replica that `Pack` might spread to a further node."""
+        is_limited = self._least_used is not None and self._least_used.is_limited
+        return is_limited and self._spreads and bool(self._scorer.replicas)
+
+    def spreads_further(self, winner: Winner, other: Winner) -> bool:
+        """Check whether ``winner`` is on a node without replicas, and spreads them better than ``other``."""
+        scores = self._scorer.table([winner.node, other.node], [(), ()])["PodTopologySpread"]
+        return winner.node.name not in self._scorer.replicas and scores[0] > scores[1]
+
     def _rank(self, entry: _Entry) -> Rank:
         """Build the sort key of a node from its scores, and from what is known of its devices so far."""
         missed, spread, total = entry.scores

@@ -3,24 +3,19 @@
 The least used devices win (`allocator/device_use.py`). Among equal ones, a replica avoids those of its
 siblings. Some devices count as more used than they are:
 
-1. The *reserve* is for pods that can join no device: those with a new value of a key, and while one claim
-   fills a device, the next such claim. It begins when a fifth of the devices is idle, or the share
-   --clean-reserve if that is less. A pod then joins one claim, two claims at a ninth, and so on. For new
-   values, the last idle device comes after all others. While more are idle, a pod takes as many as it needs.
-   A pod that can be moved later keeps no reserve, and a device with only such pods counts as idle.
-2. Idle devices come last if the namespace is near its lock limit (:mod:`thrift`).
+1. Idle devices come last if the pod would spread beyond `maxExtraDevices` (:mod:`extra_devices`). Just
+   before them come the devices in use that count as clean, because the pod would keep them in use.
+2. Idle devices also come last if the namespace is near its lock limit (:mod:`thrift`).
 3. The devices that pending pods need come after these (:mod:`lookahead`).
 4. A node that is about to be removed comes after all others.
 
 During a rolling update, the workload's old pods hardly count, because they will soon be gone.
-
-Rule 1 is tuned by `bench trace crowding`. With a fixed reserve, either more pods wait or they get less GPU
-time. It counts devices and not claims, so pods that were packed before do not stop others from spreading.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain
 from operator import itemgetter
 from typing import Final
@@ -31,22 +26,20 @@ from sharing_affinity.allocator import Solution, device_use, preference
 from sharing_affinity.allocator.model import Use
 from sharing_affinity.api import Node
 from sharing_affinity.api.core.nodes import REMOVAL_MARKS
-from sharing_affinity.api.extractors import LabelExtractor
+from sharing_affinity.engine.placement.candidates.extra_devices import SpreadLimit, limits_of
 from sharing_affinity.engine.placement.candidates.node_lists import Fitting, Tier
 from sharing_affinity.engine.placement.candidates.node_order import Choice, Supply
-from sharing_affinity.engine.placement.candidates.reserve import lent_devices, usable_devices
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking.old_pods import old_pods_by_node
 from sharing_affinity.engine.state.devices.node_index import with_preferred
 
-_IN_USE_PER_IDLE: Final = 4
-"""With this many devices in use for each idle one, an idle device counts as one claim."""
 _REPLICA: Final = 1 / 64
 """The penalty for a device with a replica of the same workload. It only breaks ties in the claim count."""
 _OLD_POD: Final = 1 / 32
 """How much of a claim an old pod of the workload counts as, during a rolling update."""
 _LAST: Final = 1 << 16
 """A penalty that ranks a device last. It exceeds the number of claims on all devices of a pod."""
+_LENT: Final = _LAST // 2
 _KEPT: Final = 2 * _LAST
 """The penalty for a device in use that pending pods need. For an idle device, it is doubled."""
 _LEAVING: Final = _LAST * _LAST
@@ -72,10 +65,17 @@ class LeastUsed:
         self._attempt, self._state, self._choice = attempt, attempt.state, choice
         self._kept = attempt.kept
         self._holding = [supply for ways in choice.supplies for supply in ways if not supply.way.spec.admin]
-        self._idle = {
-            (one.way.claim, one.way.name): _LAST if self._is_near_limit(one) else self._reserve(one)
-            for one in self._holding
-        }
+        self._limits: dict[tuple[int, str], list[SpreadLimit]] = {}
+        self._idle: dict[tuple[int, str], float] = {}
+        """By request, the number of claims that each idle device counts as."""
+        taken = _devices_by_driver(choice)
+        for supply in self._holding:
+            request = supply.way.claim, supply.way.name
+            limits = self._limits[request] = limits_of(self._state, attempt, supply.way, taken)
+            is_last = self._is_near_limit(supply) or any(limit.has_all_models for limit in limits)
+            self._idle[request] = _LAST if is_last else 0
+        self.is_limited = any(self._limits.values())
+        """Whether `maxExtraDevices` keeps the pod off some idle devices."""
         self._in_use: dict[tuple[int, str], list[tuple[Use, Tier]]] = {}
         self._old_pods = old_pods_by_node(self._state, attempt.pod)
         self._released = {name for one in self._state.features for name in one.released_nodes()}
@@ -102,7 +102,11 @@ class LeastUsed:
             if (idle_claims := self._idle.get((supply.way.claim, supply.way.name))) is None:
                 continue  # admin access
             is_open, left = name in supply.open, supply.devices
-            if self._kept and is_open and self._are_kept(supply, name):
+            if self.is_limited and is_open and not idle_claims:
+                beyond = self._beyond_limit(node)
+                if beyond and self._all_idle(supply, name, beyond.__contains__):
+                    idle_claims = _LAST
+            if self._kept and is_open and self._all_idle(supply, name, self._kept):
                 idle_claims += 2 * _KEPT
             if is_open and left == 1 and not idle_claims:  # nothing is less used
                 on_idle.append(supply)
@@ -145,11 +149,10 @@ class LeastUsed:
     def is_near_limit(self) -> bool:
         return any(map(self._is_near_limit, self._holding))
 
-    def keeps_reserve(self) -> bool:
-        return any(map(self._reserve, self._holding))
-
-    def values_may_differ(self) -> bool:
-        return any(map(self._values_may_differ, self._holding))
+    def limit_on(self, device: DeviceId, node: Node) -> SpreadLimit | None:
+        """Return the limit that keeps the pod from spreading to an idle device of a node, if there is one."""
+        limits = chain.from_iterable(self._limits.values())
+        return next((limit for limit in limits if device in limit.devices_on(node)), None)
 
     def _is_near_limit(self, supply: Supply) -> bool:
         headroom = self._attempt.headroom
@@ -157,46 +160,18 @@ class LeastUsed:
             headroom and not all(headroom.keeps_reserve(one, supply.devices) for one in headroom.limits)
         )
 
-    def _reserve(self, supply: Supply) -> float:
-        """Return how many claims an idle device counts as for a request, so that some devices stay idle.
-
-        The number grows as idle devices get scarce, and is the same on all nodes. It is 0 if the pod can be
-        moved later, or if no other key value or device-filling claim is to be expected.
-        """
-        if not (supply.way.matches and (share := self._state.options.clean_reserve)):
-            return 0
-        where, for_values = supply.way.matches[0].where, self._values_may_differ(supply)
-        if not (for_values or any(tally.filled for tally in where.tallies.values())):
-            return 0
-        devices, clean = usable_devices(self._state, self._attempt, supply.way.spec, where)
-        if not _claims_of_idle(devices, clean, share, for_values=for_values):
-            return 0
-        if any(feature.can_move(self._attempt.pod) for feature in self._state.features):
-            return 0
-        clean = min(devices, clean + lent_devices(self._state, self._attempt, where))
-        return _claims_of_idle(devices, clean, share, for_values=for_values)
-
-    def _values_may_differ(self, supply: Supply) -> bool:
-        """Check whether pods with other key values are to be expected on the devices of a request.
-
-        That is so if the request or an allocated claim has a value other than the key's default. A driver may
-        have keys that a cluster never uses. A key from a pod label is set up on purpose, so each of its
-        values counts.
-        """
-        claims, way = self._attempt.pod_claims, supply.way
-        for matches in way.matches:
-            for extractors, pools in matches.sets.items():
-                pool, where = self._state.pools[next(iter(pools))], matches.where
-                keys = (*pool.extractors, *pool.preferred)
-                defaults = {(key.name, key.default) for key in keys if not isinstance(key, LabelExtractor)}
-                own = [lock for driver, lock in supply.lock if driver == pool.driver]
-                own.append(claims.preferred.get((pool.driver, claims.ours[way.claim].meta.uid, way.name), ()))
-                held = [
-                    one[extractors].locked for one in (where.tallies, where.openings) if extractors in one
-                ]
-                if not all(map(defaults.issuperset, chain(own, *held))):
-                    return True
-        return False
+    def _beyond_limit(self, node: Node) -> dict[DeviceId, float]:
+        """Return the penalties for the devices of a node that `maxExtraDevices` keeps the pod off."""
+        penalties: dict[DeviceId, float] = {}
+        lent = self._state.model_usage.lent
+        for limit in chain.from_iterable(self._limits.values()):
+            if lent or not limit.has_all_models:
+                for device in limit.devices_on(node):
+                    if self._state.ledger.occupancy(device).holds:
+                        penalties[device] = _LENT
+                    elif not limit.has_all_models:
+                        penalties[device] = _LAST
+        return penalties
 
     def _further_claims(self, node: Node) -> dict[DeviceId, float]:
         state, owner, kept = self._state, self._attempt.pod.owner, self._kept
@@ -208,17 +183,20 @@ class LeastUsed:
             for device in state.devices_of(pod):
                 if device[0] in state.spreading:
                     further[device] = further.get(device, 0) + _OLD_POD - 1
+        if self.is_limited:
+            for device, penalty in self._beyond_limit(node).items():
+                further[device] = further.get(device, 0) + penalty
         if kept:
             for device in filter(kept, self._attempt.matching_devices(node)):
                 further[device] = _KEPT if state.ledger.occupancy(device).holds else 2 * _KEPT
         return further
 
-    def _are_kept(self, supply: Supply, node: str) -> bool:
-        """Check whether pending pods need all idle devices that a request matches on a node."""
-        kept, occupancy = self._kept, self._state.ledger.occupancy
+    def _all_idle(self, supply: Supply, node: str, passes: Callable[[DeviceId], object]) -> bool:
+        """Check whether ``passes`` is true for all idle devices that a request matches on a node."""
+        occupancy = self._state.ledger.occupancy
         stocks = supply.way.matches[0].where.stocks.get(node, ())
         devices = ((*stock.pool.id, name) for stock in stocks for name in stock.matching)
-        return bool(kept and stocks and all(kept(one) for one in devices if not occupancy(one).holds))
+        return bool(stocks and all(passes(one) for one in devices if not occupancy(one).holds))
 
     def _tiers(self, supply: Supply) -> Iterator[tuple[Use, Tier]]:
         """Yield groups of nodes where a request may join a device in use, each after the use of that device.
@@ -241,17 +219,17 @@ class LeastUsed:
                         yield (missed, count), tier
 
 
-def _claims_of_idle(devices: int, idle: int, share: float, *, for_values: bool) -> float:
-    """Return how many claims an idle device counts as, if ``idle`` of all ``devices`` are idle.
-
-    That is 0 while more than a fifth of the devices, or more than the fraction ``share``, is idle. It then
-    grows as they get fewer. With ``for_values``, the last idle device ranks behind all others, so that it
-    stays for a new key value.
-    """
-    if idle <= for_values:
-        return _LAST
-    claims = (devices - idle) / (_IN_USE_PER_IDLE * idle)
-    return claims if claims >= 1 and idle <= share * devices else 0
+def _devices_by_driver(choice: Choice) -> dict[str, int]:
+    """Count the devices that a pod may need of each driver."""
+    devices = Counter[str]()
+    for ways in choice.supplies:
+        most = Counter[str]()
+        for supply in ways:
+            if not supply.way.spec.admin:
+                drivers = {driver for matches in supply.way.matches for driver, _ in matches.sets}
+                most |= Counter(dict.fromkeys(drivers, max(supply.devices, 1)))
+        devices += most
+    return devices
 
 
 def _clean(supply: Supply, node: str) -> int:

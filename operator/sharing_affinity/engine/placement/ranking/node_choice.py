@@ -85,7 +85,7 @@ def _best_fitting(attempt: Attempt, choice: Choice) -> Winner | None:
 
 def _best_scored(attempt: Attempt, choice: Choice) -> Winner | None:
     """Return the node with the best rank. If pods fail to start on its device, rank again without it."""
-    first = Contest(attempt, choice).winner()
+    first = _best_ranked(attempt, choice)
     if first is None or not is_to_avoid(attempt, first.solution):
         return first
     if attempt.state.options.packing:
@@ -96,6 +96,17 @@ def _best_scored(attempt: Attempt, choice: Choice) -> Winner | None:
             if second and contest.meets_preferences(second, first) and (accepted := avoidance.accept(second)):
                 return accepted
     return _on_its_node(attempt, choice, first)
+
+
+def _best_ranked(attempt: Attempt, choice: Choice) -> Winner | None:
+    """Return the node with the best rank. A replica beyond `maxExtraDevices` still spreads as with `Pack`."""
+    contest = Contest(attempt, choice)
+    winner = contest.winner()
+    if winner is not None and contest.is_held_back():
+        packed = Contest(attempt.packing(), choice).winner()
+        if packed is not None and contest.spreads_further(packed, winner):
+            return _least_used(attempt, choice, packed)
+    return winner
 
 
 def _least_used(attempt: Attempt, choice: Choice, first: Winner) -> Winner:

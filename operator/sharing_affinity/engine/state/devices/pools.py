@@ -28,6 +28,7 @@ from sharing_affinity.engine.state.devices.device_index import DeviceIndex
 from sharing_affinity.engine.state.devices.fill import Fill
 from sharing_affinity.engine.state.devices.holders import Holders
 from sharing_affinity.engine.state.devices.last_settings import LastSettings
+from sharing_affinity.engine.state.devices.model_usage import ModelUsage
 from sharing_affinity.engine.state.devices.pool_cache import PoolCache, Refreshed
 from sharing_affinity.engine.state.devices.withdrawals import Withdrawals
 from sharing_affinity.engine.types import Changes, Options, PoolId
@@ -50,8 +51,9 @@ class PoolTracker:
         fill: Fill,
         exemptions: Exemptions,
         last_settings: LastSettings,
+        model_usage: ModelUsage,
     ) -> None:
-        self._last_settings = last_settings
+        self._last_settings, self._model_usage = last_settings, model_usage
         self._pool_cache, self._holders, self._device_index = pool_cache, holders, device_index
         self._claims, self._assumptions, self._fill = claims, assumptions, fill
         self.pools, self._exemptions = pool_cache.pools, exemptions
@@ -174,6 +176,7 @@ class PoolTracker:
         before, after = pool.before, pool.after
         self._device_index.pool_changed(pool.id)
         self._last_settings.pool_changed(pool.id)
+        self._model_usage.pool_changed(pool.id)
         for follow in self.followers:
             follow(pool)
         for version in filter(None, (before, after)):
@@ -196,6 +199,7 @@ class PoolTracker:
             pool = self.pools.get(pool_id)
             if pool is None or pool.affinity:  # the index locates no others
                 self._device_index.pool_touched(pool_id)
+                self._model_usage.pool_touched(pool_id)
                 self._fill.devices_changed(pool.node_name if pool is not None else "")
                 self.withdrawals.changed(pool_id)
         return devices

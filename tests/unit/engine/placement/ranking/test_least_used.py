@@ -7,7 +7,7 @@ from harness.builders import gpus
 from harness.builders import objects as o
 from harness.engine.node_groups import POOL, node_group
 from harness.engine.placements import HOST, prefers_node
-from harness.engine.spreading import CARD, HALF, SPREAD, WHOLE, Cards, Gpus, asks, nodes_of
+from harness.engine.spreading import SPREAD, WHOLE, Gpus, asks, nodes_of
 from harness.engine.warm import Warm
 from harness.engine.worlds import devices
 
@@ -17,14 +17,13 @@ from sharing_affinity.engine import Placed, Unplaced
 from sharing_affinity.engine.types import ScoringStrategy
 
 PREFERRED = o.SUBNET | {"preferred": True}
-
-
+HALF_EXTRA = SPREAD | {"maxExtraDevices": "50%"}
 KEYS = {
     "no key": ((), SPREAD),
-    "a config": ((o.SUBNET,), SPREAD),
+    "a config": ((o.SUBNET,), HALF_EXTRA),
     "a preferred key": ((PREFERRED,), SPREAD),
-    "a label": (({"name": "app", "podLabel": "app"},), SPREAD),
-    "shareWithin": ((), SPREAD | {"shareWithin": "Namespace"}),
+    "a label": (({"name": "app", "podLabel": "app"},), HALF_EXTRA),
+    "shareWithin": ((), HALF_EXTRA | {"shareWithin": "Namespace"}),
 }
 STRATEGIES = [{}, {"scoring_strategy": ScoringStrategy.MOST_ALLOCATED}]
 
@@ -44,7 +43,7 @@ def test_allocation_policy_defaults_to_pack(spec):
 
 def test_spread_policy_applies_to_a_driver_that_publishes_its_own_extractors():
     w = Warm(2, each=4, keeps=False)
-    w.show(o.affinity_driver([], **SPREAD))
+    w.show(o.affinity_driver([], **HALF_EXTRA))
     assert len({w.start("A") for _ in range(4)}) == 4
 
 
@@ -52,7 +51,7 @@ def test_changed_allocation_policy_applies_to_new_pods_while_old_pods_run():
     w = Gpus(1, 8, (o.SUBNET,), spec={})
     w.start(8)
     w.show(o.affinity_driver(**SPREAD))
-    assert w.start(5) == [f"n000/d{index}" for index in range(2, 7)]
+    assert w.start(3) == ["n000/d2", "n000/d3", "n000/d4"]
     w.show(o.affinity_driver())
     assert w.start(2) == ["n000/d2"] * 2
 
@@ -113,73 +112,21 @@ def test_spread_policy_finds_the_least_used_device_in_a_large_cluster(device):
 # --- devices that stay idle ---
 
 
-def test_spread_policy_keeps_the_last_idle_device_for_another_key_value():
-    w = Gpus(2, 2, (o.SUBNET,))
-    w.start(12)
-    assert w.crowds() == [4, 4, 4]
-    assert w.start(subnet="B") == ["n001/d1"]
-
-
-def test_spread_policy_keeps_fewer_devices_idle_as_the_others_fill():
-    w, idle = Gpus(5, 8, (o.SUBNET,)), {}
-    for _ in range(120):
-        w.start()
-        idle.setdefault(w.crowds()[0], 40 - len(w.claims))
-    assert idle == {1: 39, 2: 8, 3: 4, 4: 3}
-
-
 def test_spread_without_keys_keeps_a_device_idle_only_while_a_claim_uses_a_whole_device():
-    w = Gpus(1, 8)
+    w = Gpus(1, 10)
     w.start(requests=WHOLE)
     whole = w.placed.pod[1]
-    assert len(set(w.start(7))) == 6
+    assert len(set(w.start(9))) == 8
     w.release(whole)
-    assert w.start(2) == ["n000/d0", "n000/d7"]
+    assert w.start(2) == ["n000/d0", "n000/d9"]
 
 
 def test_a_claim_of_all_memory_keeps_no_device_idle_if_others_can_join_it():
     memory = {"memory": {"value": "80Gi", "requestPolicy": {"default": "0"}}}
-    w = Gpus(1, 8, device=o.device() | {"capacity": memory})
+    w = Gpus(1, 10, device=o.device() | {"capacity": memory})
     w.start(requests=asks(memory="80Gi"))
-    w.start(7)
-    assert w.crowds() == [1] * 8
-
-
-def test_devices_that_the_pod_cannot_use_do_not_count_as_idle_reserve():
-    w = Gpus(4, 2, (o.SUBNET,))
-    assert w.start(2, nodeSelector={HOST: "n001"}) == ["n001/d0"] * 2
-
-
-@pytest.mark.parametrize(("nodes", "count", "used"), [(1, 4, 8), (2, 8, 16), (1, 2, 4)])
-def test_idle_reserve_does_not_stop_pods_with_many_devices_from_spreading(nodes, count, used):
-    w = Gpus(nodes, 8, (o.SUBNET,))
-    assert len(set(w.start(2, requests=asks(count)))) == used
-
-
-@pytest.mark.parametrize(("reserve", "idle"), [(1, 8), (0.5, 8), (0.1, 4), (0.01, 1), (0, 0)])
-def test_small_clean_reserve_option_caps_the_devices_that_spread_keeps_idle(reserve, idle):
-    w = Gpus(5, 8, (o.SUBNET,), clean_reserve=reserve)
-    w.start(44)
-    assert 40 - len(w.claims) == idle
-
-
-@pytest.mark.parametrize("key", [o.SUBNET, PREFERRED])
-def test_spread_keeps_a_device_idle_for_a_config_key_only_while_a_claim_sets_the_key(key):
-    w = Gpus(1, 3, (key | {"default": "none"},))
-    assert len(set(w.start(3, subnet=None))) == 3
-    w = Gpus(1, 3, (key | {"default": "none"},))
-    w.start()
-    assert w.start(2, subnet=None) == ["n000/d1"] * 2
-
-
-def test_spread_keeps_a_device_idle_for_a_label_key_even_before_a_pod_sets_the_label():
-    assert Gpus(1, 2, ({"name": "tier", "podLabel": "tier", "default": "none"},)).start(2) == ["n000/d0"] * 2
-
-
-def test_partition_that_overlaps_a_used_one_does_not_count_as_idle_reserve():
-    w = Cards(2, (o.SUBNET,))
-    w.start(requests=CARD)
-    assert w.start(2, requests=HALF) == ["n000/d1-a"] * 2
+    w.start(9)
+    assert w.crowds() == [1] * 10
 
 
 @pytest.mark.parametrize("nodes", [1, 8])
@@ -227,11 +174,11 @@ def test_among_equally_used_devices_a_replica_avoids_those_of_its_siblings():
     assert w.start(app="web", replica=True) != first
 
 
-def test_spreading_over_gpus_leaves_a_nic_for_another_subnet():
-    w = Gpus(3, 1)
+def test_spreading_over_gpus_keeps_the_limit_of_the_nics_that_the_pods_need_too():
+    w = Gpus(4, 1)
     w.show(o.affinity_driver(driver="nic.example.com"))
     w.show(o.device_class("nic", selectors=[o.cel('device.driver == "nic.example.com"')]))
-    for node in ("n000", "n001", "n002"):
+    for node in ("n000", "n001", "n002", "n003"):
         w.show(o.device_slice([o.device()], name=f"{node}-nic", pool=node, driver="nic.example.com"))
     claim = {
         "requests": [o.request("gpu"), o.request("nic", "nic")],
@@ -251,10 +198,9 @@ def test_preferred_node_affinity_outranks_the_spread_policy():
 @pytest.mark.parametrize("nodes", [1, 2])
 def test_preferred_key_outranks_the_spread_policy(nodes):
     w = Gpus(nodes, 2 // nodes, (PREFERRED,))
-    first = w.start(3)
-    assert len(set(first)) == 1
-    assert w.start(subnet="B") != first[:1]
-    assert w.start() == first[:1]
+    first = w.start()
+    assert w.start(subnet="B") != first
+    assert w.start(3) == first * 3
 
 
 def test_spread_prefers_idle_devices_and_among_them_one_with_the_setting_loaded():
