@@ -1,4 +1,4 @@
-"""``sharing-affinity rebalance``: move running pods off mixed devices, and onto less used ones."""
+"""``sharing-affinity rebalance``: move pods for waiting pods, off mixed devices, and onto idle ones."""
 
 from __future__ import annotations
 
@@ -33,9 +33,10 @@ without access to the cluster. Ctrl-C undoes the open moves, and ends with 130.
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     parser = subparsers.add_parser(
         "rebalance",
-        help="move running pods off mixed or crowded devices",
-        description="Replace the pods of mixed devices, and with allocationPolicy Spread those of crowded "
-        "ones. A Deployment's new pod starts first, and no workload is edited. PodDisruptionBudgets apply. "
+        help="move pods for waiting pods, and off mixed or crowded devices",
+        description="Move running pods together if that lets waiting pods start. Then replace the pods of "
+        "mixed devices, and with allocationPolicy Spread move pods of crowded devices to idle ones. A "
+        "Deployment's new pod starts first, and no workload is edited. PodDisruptionBudgets apply. "
         f"Needs ClusterRole {ROLE}.",
         epilog=_EPILOG,
     )
@@ -73,15 +74,14 @@ def run(args: argparse.Namespace) -> int:
         raise CommandError("-f needs --dry-run")
     scope = Scope(args.driver, args.namespace, args.allow_downtime, args.delete_emptydir_data)
     most = math.inf if args.max_moves is None else args.max_moves
-    plan, begun = (_of_files if args.filename else _of_cluster)(args, scope, most)
+    plan = (_of_files if args.filename else _of_cluster)(args, scope, most)
     moves.show(plan, scope, args.output, dry_run=args.dry_run)
-    if begun >= most:
+    if plan.is_cut:
         print("--max-moves is reached, so further pods were not looked at", file=sys.stderr)
     return FINDINGS if plan.after.mixed_devices or scope.failed else GOOD
 
 
-def _of_files(args: argparse.Namespace, scope: Scope, most: float) -> tuple[RebalancePlan, int]:
-    """Return the plan, and the number of moves that count for ``--max-moves``."""
+def _of_files(args: argparse.Namespace, scope: Scope, most: float) -> RebalancePlan:
     from sharing_affinity.cli import simulate
     from sharing_affinity.commands.rebalance import planning
     from sharing_affinity.simulator import missing_objects
@@ -93,12 +93,11 @@ def _of_files(args: argparse.Namespace, scope: Scope, most: float) -> tuple[Reba
     _check(simulation, scope)
     warn(missing_objects.volumes_of_running_pods(simulation))
     scope.idle_workloads = planning.idle_among((one.raw for one in simulation.objects), simulation)
-    plan = planning.planner_for(simulation, scope).plan(most)
-    return plan, len(plan.moves)
+    return planning.planner_for(simulation, scope).plan(most)
 
 
-def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> tuple[RebalancePlan, int]:
-    """As `_of_files`. Unless this is a dry run, the plan has the moves that were made."""
+def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> RebalancePlan:
+    """Return the plan of a dry run, or else the moves that were made."""
     import asyncio
 
     from sharing_affinity.cli._cluster import _outage
@@ -108,12 +107,11 @@ def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> tuple[Re
     from sharing_affinity.kube.kinds import PODS
     from sharing_affinity.process.interruption import cancelled_by_signals
 
-    async def work(client: Client) -> tuple[RebalancePlan, int]:
+    async def work(client: Client) -> RebalancePlan:
         load = _Loader(client, args, scope).load
         if args.dry_run:
             await planning.read_workloads(client, simulation := await load(), scope)
-            plan = planning.planner_for(simulation, scope).plan(most)
-            return plan, len(plan.moves)
+            return planning.planner_for(simulation, scope).plan(most)
 
         async def outage() -> Finding | None:
             return leadership.outage(await leadership.find(client, args.lease, quick=True))
@@ -121,7 +119,7 @@ def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> tuple[Re
         needed = (("patch", PODS, scope.namespace), ("create", rights.EVICTIONS, scope.namespace))
         await rights.require(client, needed, ROLE)
         run = procedure.Run(client, load, outage, scope, args.timeout, _tell)
-        return await cancelled_by_signals(run.until_balanced(most)), run.begun
+        return await cancelled_by_signals(run.until_balanced(most))
 
     try:
         return _outage.ask(args, work)
@@ -138,12 +136,11 @@ class _Loader:
 
     async def load(self) -> Simulation:
         from sharing_affinity.cli._cluster import _access, _live
-        from sharing_affinity.commands.cluster import partial_view
-        from sharing_affinity.commands.rebalance import planning
+        from sharing_affinity.commands.rebalance import planning, remedy
 
         _, simulation, _ = await _live.load(self._client, "", self._args, running=True)
         role = _access.ADMIN_ROLE if self._args.dry_run else ROLE
-        if unseen := simulation.unseen & {"Node", "PodDisruptionBudget", "Service", partial_view.SETTINGS}:
+        if unseen := simulation.unseen & remedy.MUST_SEE:
             problem = f"cannot read each {', '.join(sorted(unseen))}"
             raise CommandError(f"{problem}; bind ClusterRole {role}", NO_ACCESS)
         if self._is_first:

@@ -45,6 +45,21 @@ def find(objects, kind, name):
     return next(raw for raw in objects if (raw["kind"], raw["metadata"]["name"]) == (kind, name))
 
 
+def pending(name="late", tier="late", slots="1", count=1, **spec):
+    pod = o.pod(name, **spec)
+    pod["metadata"]["labels"][LABEL] = tier
+    return [pod, o.claim(name, requests=[o.request(slots=slots, count=count)])]
+
+
+def finish(objects, move):
+    """Put the pod on its destination, where it stands for its replacement."""
+    name, ((_, pool, device),) = move.pod.meta.name, move.destination.devices
+    find(objects, "Pod", name)["spec"]["nodeName"] = move.destination.node
+    allocation = find(objects, "ResourceClaim", name)["status"]["allocation"]
+    allocation["devices"]["results"][0] |= {"pool": pool, "device": device}
+    allocation.pop("nodeSelector", None)
+
+
 def release(objects, name, node, gpu="gpu0", **fields):
     """Take a pod from its ReplicaSet, as `rebalance` does for a move to a GPU."""
     metadata = find(objects, "Pod", name)["metadata"]

@@ -33,8 +33,8 @@ def plain(name, kind="ReplicaSet", **spec):
     return pod
 
 
-def answer(cli, *objects, code):
-    return cli.answer("explain", "node", "n0", "-f", cli.file(*objects), code=code)
+def answer(cli, *objects, code, flags=()):
+    return cli.answer("explain", "node", "n0", "-f", cli.file(*objects), *flags, code=code)
 
 
 def outcomes(content):
@@ -81,7 +81,9 @@ def test_drain_of_a_device_is_suggested_for_the_waiting_and_the_blocked_pods(cli
 
 
 def test_node_can_be_drained_if_the_operator_moves_pods_together(cli):
-    content = answer(cli, *cluster("AA", "b", "cc", policy="Spread"), budget(), code=0)
+    objects = [*cluster("AA", "b", "cc", policy="Spread"), budget()]
+    assert answer(cli, *objects, code=1)["drains"]
+    content = answer(cli, *objects, code=0, flags=["--move-pods=true"])
     assert outcomes(content) == [("Placed", "n1")] * 2
     assert [pod["name"] for pod in content["moves"]] == ["offline-b-0"]
 

@@ -1,15 +1,15 @@
-"""With Spread, `simulate` moves running pods together for a pending pod, as the operator would."""
+"""With Spread and moves on, `simulate` moves pods together for a pending pod, as the operator would."""
 
 import random
 from collections import Counter
 
 import pytest
 from harness.builders import apps
-from harness.builders import objects as o
-from harness.builders.running import LABEL, TIER, dump, find, release
+from harness.builders.running import LABEL, TIER, dump, find, pending, release
 from harness.engine.preempting import budget
 
 FIRST_MODEL = {"nodeSelector": {"model": "first"}}
+MOVES = "--move-pods=true"
 RECREATE = {"strategy": {"type": "Recreate"}}
 
 
@@ -17,15 +17,9 @@ def spread(*gpus, keys=(TIER,), policy="Spread", **options):
     return dump(*gpus, policy=policy, keys=keys, **options)
 
 
-def pending(name="late", tier="late", slots="1", count=1, **spec):
-    pod = o.pod(name, **spec)
-    pod["metadata"]["labels"][LABEL] = tier
-    return [pod, o.claim(name, requests=[o.request(slots=slots, count=count)])]
-
-
 def outcome(cli, objects, *flags):
     """Return the moved pods, and the pods that still wait."""
-    answer = cli.answer("simulate", "-f", cli.file(*objects), *flags)
+    answer = cli.answer("simulate", MOVES, "-f", cli.file(*objects), *flags)
     moved = [move["name"] for move in answer.get("moves", ())]
     return moved, [pod["name"] for pod in answer["pods"] if not pod["node"]]
 
@@ -138,7 +132,13 @@ def test_pod_gives_up_its_share_to_a_further_replica_of_its_neighbours(cli):
     update = apps.workload("Deployment", "online-c", "gpu", FIRST_MODEL, replicas=4)
     update["spec"]["template"]["metadata"]["labels"][LABEL] = "online"
     answer = cli.answer(
-        "simulate", "--fail-on-pending", "-f", cli.file(*objects), "-f", cli.file(update, name="update.yaml")
+        "simulate",
+        MOVES,
+        "--fail-on-pending",
+        "-f",
+        cli.file(*objects),
+        "-f",
+        cli.file(update, name="update.yaml"),
     )
     assert [move["name"] for move in answer["moves"]] == ["online-a-0"]
 
@@ -151,7 +151,9 @@ def test_pods_move_to_a_clean_device_that_the_waiting_pod_cannot_use(cli, tier, 
 
 def test_moved_pod_takes_no_clean_device_if_it_can_join_another(cli):
     objects = [*two_models(["A"], ["", "BBB"]), *pending(**FIRST_MODEL)]
-    assert [move["newNode"] for move in cli.answer("simulate", "-f", cli.file(*objects))["moves"]] == ["n2"]
+    assert [move["newNode"] for move in cli.answer("simulate", MOVES, "-f", cli.file(*objects))["moves"]] == [
+        "n2"
+    ]
 
 
 def test_pods_of_another_tier_move_together_so_that_a_pod_can_give_up_its_share(cli):
@@ -193,9 +195,9 @@ def test_explain_counts_no_spread_out_replicas_on_devices_that_the_pod_cannot_us
     assert "than they need" not in printed
 
 
-def test_message_points_to_eviction_by_priority_if_the_holders_cannot_move(cli):
-    answer = cli.answer("simulate", "-f", cli.file(*spread("A", "A", kinds={"A": "Job"}), *pending()))
-    assert "--lock-preemption=evict" in answer["pods"][0]["message"]
+def test_message_points_to_capacity_if_the_holders_cannot_move(cli):
+    answer = cli.answer("simulate", MOVES, "-f", cli.file(*spread("A", "A", kinds={"A": "Job"}), *pending()))
+    assert "cannot be moved (see `sharing-affinity capacity`)" in answer["pods"][0]["message"]
 
 
 @pytest.mark.parametrize(("replicas", "gpus"), [(4, 4), (8, 4), (6, 6)])
@@ -207,7 +209,9 @@ def test_rolling_update_leaves_a_deployment_spread_out(cli, replicas, gpus, roll
         "Deployment", "online-a", "gpu", {"hostname": "new"}, replicas=replicas, **strategy
     )
     update["spec"]["template"]["metadata"]["labels"][LABEL] = "online"
-    answer = cli.answer("simulate", "-f", cli.file(*objects), "-f", cli.file(update, name="update.yaml"))
+    answer = cli.answer(
+        "simulate", MOVES, "-f", cli.file(*objects), "-f", cli.file(update, name="update.yaml")
+    )
     results = [claim["allocation"]["devices"]["results"][0] for claim in answer["claims"]]
     assert len(answer["pods"]) == replicas
     assert (

@@ -38,11 +38,17 @@ def show(plan: RebalancePlan, scope: Scope, form: str, *, dry_run: bool) -> None
     for reason, pods in stays.items():
         subject = f"Each of {len(pods)} pods ({some(pods)})" if pods[1:] else f"Pod {pods[0]}"
         print(terminal.wrap(f"{subject} stays: {reason}.", "  ", ""))
+    if plan.served:
+        pods = ["/".join(key) for key in plan.served]
+        verb = "would start" if dry_run else "got devices"
+        print(terminal.wrap(f"{len(pods)} waiting pod(s) {verb}: {some(pods)}.", "  ", ""))
     count, before, after = len(plan.moves), plan.before, plan.after
     figures = (
         f"Mixed devices: {before.mixed_devices}, then {after.mixed_devices}. "
         f"Pods that share: {before.sharing_pods}, then {after.sharing_pods}."
     )
+    if before.waiting_pods or after.waiting_pods:
+        figures += f" Pods that wait: {before.waiting_pods}, then {after.waiting_pods}."
     summary = "1 move" if count == 1 else f"{count} moves"
     if scope.failed:
         summary += f", and failed ones of {some(sorted(map(str, scope.failed)))}"
@@ -70,6 +76,8 @@ def _show_densities(changes: Sequence[density.Change]) -> None:
 
 
 def _why(move: Move) -> str:
+    if move.serves:
+        return f"room for {'/'.join(move.serves)}"
     if move.makes_room:
         return "room for a pod of a mixed device"
     reason = "mixed device" if move.separates else "crowded device"
@@ -92,15 +100,18 @@ def _as_json(plan: RebalancePlan, scope: Scope, *, dry_run: bool) -> dict[str, A
                 **pod_fields(move.pod.key),
                 "from": devices(move.source),
                 "to": devices(move.destination.devices),
-                "reason": "Mixed" if move.separates else "Crowded",
+                "reason": "Waiting" if move.serves else "Mixed" if move.separates else "Crowded",
+                **({"for": pod_fields(move.serves)} if move.serves else {}),
                 "downtime": not move.overlaps,
             }
             for move in plan.moves
         ],
+        "served": [pod_fields(key) for key in plan.served],
         "stays": [{**pod_fields(key), "reason": reason} for key, reason in plan.stays.items()],
         "failed": [{**workload._asdict(), "reason": reason} for workload, reason in scope.failed.items()],
         "mixedDevices": {"before": plan.before.mixed_devices, "after": plan.after.mixed_devices},
         "sharingPods": {"before": plan.before.sharing_pods, "after": plan.after.sharing_pods},
+        "waitingPods": {"before": plan.before.waiting_pods, "after": plan.after.waiting_pods},
         "density": [
             {
                 "driver": one.driver,

@@ -9,8 +9,10 @@ from typing import Any, Final
 from sharing_affinity.api import BadObject, Pod
 from sharing_affinity.commands import idle_workloads
 from sharing_affinity.commands.cluster.reader import ClusterReader
+from sharing_affinity.commands.rebalance.remedy import on_demand
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.features.moves.side_by_side import AT_ONCE, Move
+from sharing_affinity.engine.features.rebalancing.candidates import Candidates
 from sharing_affinity.engine.features.rebalancing.planner import Planner, RebalancePlan
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.reports.capacity import device_uses
@@ -36,7 +38,8 @@ def planner_for(simulation: Simulation, scope: Scope) -> Planner:
 def planner_of(engine: Engine, now: float, scope: Scope) -> Planner:
     """Return a planner for moves of running pods. Decide on the pending pods before calling this."""
     waiting = [group.pod for group in waiting_pods(engine.state) if group.category is Category.SHORTAGE]
-    return Planner(engine.handle, now, scope, waiting)
+    candidates = Candidates(engine.handle, now, scope)
+    return Planner(engine.handle, candidates, scope, waiting, on_demand(engine, candidates, scope).serve)
 
 
 class Plans:
@@ -54,10 +57,10 @@ class Plans:
         """Return a plan with at most ``most`` moves, and those of its moves that can begin now."""
         planner, best = planner_for(simulation, self._scope), self._best
         plan = planner.plan(most)
-        is_whole = len(plan.moves) < most
-        if best is not None and is_whole and _mixed_after(plan) > _mixed_after(best):
+        if best is not None and not plan.is_cut and _mixed_after(plan) > _mixed_after(best):
             again = planner_of(simulation.engine, simulation.now, self._scope)
-            plan = min(plan, again.plan(most, earlier=best.moves), key=_mixed_after)
+            if _mixed_after(other := again.plan(most, earlier=best.moves)) < _mixed_after(plan):
+                planner, plan = again, other
         if best is None or _mixed_after(plan) <= _mixed_after(best):
             self._best = plan
         return plan, planner.side_by_side(plan.moves[: 4 * AT_ONCE])
@@ -90,14 +93,18 @@ async def list_idle(client: Client, simulation: Simulation) -> tuple[list[tuple[
 
 
 async def read_workloads(client: Client, simulation: Simulation, scope: Scope) -> None:
-    """Read the controllers and templates of the pods that share a device, and of the idle workloads."""
+    """Read the controllers and templates of the pods that may move, and of the idle workloads.
+
+    A pod that has a device to itself moves only for a pending pod.
+    """
+    fewest = 1 if any(pod.claims for pod in simulation.pods.values()) else 2
     engine, objects = simulation.engine, simulation.engine.state.workload_objects
     uses = tuple(
         device_uses(
             engine.state, (pool for pool in affinity_pools(engine.state) if scope.driver in ("", pool[0]))
         )
     )
-    holds = (hold for use in uses if len(use.occupancy.holds) > 1 for hold in use.occupancy.holds)
+    holds = (hold for use in uses if len(use.occupancy.holds) >= fewest for hold in use.occupancy.holds)
     keys = (key for hold in holds for key in simulation.users.get((hold.namespace, hold.claim), ()))
     pods = [*(simulation.every_pod[key] for key in keys), *(pod for _, pod in scope.idle_workloads)]
     refs = {ref for pod in pods for ref in references(pod)}

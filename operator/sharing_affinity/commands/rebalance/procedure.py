@@ -4,7 +4,11 @@
 2. The open moves of other runs are finished too. A move that takes long holds up only its own devices.
 3. An eviction runs alone, and only while an operator leads. If its workload does not recover, the run ends.
 4. A workload of which a move fails is left alone for the rest of the run.
-5. However the run ends, it undoes the moves that are still open.
+5. No device is reserved for a waiting pod. Instead, each plan gives it the devices that are being emptied.
+   No further move begins until those for waiting pods have ended, because a plan would empty other devices
+   meanwhile. The run ends when the pods are bound, or after a limited wait.
+6. The replacement of a moved pod is not moved again.
+7. However the run ends, it undoes the moves that are still open.
 """
 
 from __future__ import annotations
@@ -26,6 +30,7 @@ from sharing_affinity.engine.features.moves.side_by_side import AT_ONCE, Move
 from sharing_affinity.engine.features.rebalancing.devices import Counts
 from sharing_affinity.engine.features.rebalancing.planner import RebalancePlan
 from sharing_affinity.engine.features.rebalancing.scope import Scope
+from sharing_affinity.engine.types import PodKey
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import AccessError, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
@@ -91,6 +96,8 @@ class Run:
         self._changes: Counter[str] = Counter()
         self._quotas: dict[str, int] = {}
         """By namespace, the number of additional pods for which the ResourceQuota has room."""
+        self._is_bound: dict[PodKey, bool] = {}
+        """The pending pods that a plan of this run has served, and whether each has got its node."""
         self._is_down = False
         self._writes_events = True
 
@@ -104,15 +111,20 @@ class Run:
             while True:
                 await self._resume()
                 was_open = bool(self._open)
-                plan, moves = await self._plan(0 if self._is_down else most - self.begun)
-                if moves and not moves[0].overlaps and not was_open:
+                plan, moves = await self._next_moves(0 if self._is_down else most - self.begun)
+                if was_open and not all(self._is_bound.values()):
+                    await self._wait(None, asyncio.ALL_COMPLETED)
+                elif moves and not moves[0].overlaps and not was_open:
                     await self._evict(moves[0])
                 elif moves and moves[0].overlaps and await self._release_all(moves):
                     await self._wait(_PATIENCE, asyncio.ALL_COMPLETED)
                 elif was_open:
                     await self._wait(None, asyncio.FIRST_COMPLETED)
                 else:
-                    return RebalancePlan(self._done, plan.stays, self._before or plan.before, plan.before)
+                    before = self._before or plan.before
+                    is_cut = plan.is_cut and not self._is_down
+                    served = [key for key, is_bound in self._is_bound.items() if is_bound]
+                    return RebalancePlan(self._done, plan.stays, before, plan.before, served, is_cut)
         finally:
             await self._undo_all()
 
@@ -142,6 +154,19 @@ class Run:
                     name = raw["metadata"]["name"]
                     self._tell(f"driver {name} is not adopted yet, so its pods stay: {condition['message']}")
 
+    async def _next_moves(self, most: float) -> tuple[RebalancePlan, list[Move]]:
+        """Plan as `_plan` does. If no move can begin yet, wait a limited time for one, or for served pods."""
+        is_told = False
+        async for _ in polls(SCHEDULING):
+            plan, moves = await self._plan(most)
+            awaits_pods = not (all(self._is_bound.values()) or self._scope.failed)
+            if moves or self._open or not (plan.moves or awaits_pods):
+                break
+            if not is_told:
+                self._tell(f"waiting up to {SCHEDULING:.0f}s for devices to be released and allocated")
+                is_told = True
+        return plan, moves
+
     async def _plan(self, most: float) -> tuple[RebalancePlan, list[Move]]:
         """Read the cluster again, and plan at most ``most`` moves.
 
@@ -163,6 +188,9 @@ class Run:
         plan, moves = self._plans.make(simulation, min(most, 4 * AT_ONCE if self._expected else inf))
         self._before = self._before or plan.before
         self._expected = self._expected or len(self._done) + len(plan.moves)
+        pods = simulation.every_pod
+        served = (key for key in (*self._is_bound, *plan.served) if key in pods)
+        self._is_bound = {key: bool(pods[key].node_name) for key in served}
         return plan, moves
 
     # --- moves whose new pod starts first ---
@@ -344,6 +372,7 @@ class Run:
 
     def _note_done(self, move: Move, new: Pod) -> None:
         self._done.append(move)
+        self._scope.replacements.add(new.meta.uid)
         count = f"{len(self._done)} of {max(self._expected, len(self._done))}"
         where = names_of(move.destination.devices)
         self._tell(f"pod {_named(new)} has replaced {move.pod.meta.name}, on {where} ({count})")
@@ -352,6 +381,8 @@ class Run:
         why = "has pods with other values of a key" if move.separates else "is crowded"
         if move.makes_room:
             why = "is needed for a pod of a mixed device"
+        elif move.serves:
+            why = "is needed for a waiting pod"
         note = (
             f"rebalance replaces pod {move.pod.meta.name} by a pod on {names_of(move.destination.devices)}, "
             f"because {names_of(move.source)} {why}"

@@ -279,11 +279,16 @@ def test_terminating_pod_does_not_make_a_device_mixed(cli):
     assert (answer["moves"], answer["mixedDevices"]["after"]) == ([], 0)
 
 
-def test_spread_balances_the_devices_and_lends_the_last_clean_one_too(cli):
+def test_spread_gives_each_idle_device_a_pod_if_no_key_is_required(cli):
     answer = foreseen(cli, dump("AAAA", "BBBB", "", "", "", policy="Spread"))
-    assert sorted(Counter(device for _, device in moves(answer)).values()) == [1, 1, 2]
+    assert sorted(Counter(device for _, device in moves(answer)).values()) == [1, 1, 1]
     without_key = foreseen(cli, dump("AAAA", "", "", "", policy="Spread", keys=()))
     assert without_key["sharingPods"] == {"before": 4, "after": 0}
+
+
+def test_no_pod_moves_between_devices_in_use_because_no_figure_would_improve(cli):
+    answer = foreseen(cli, dump("AAAA", "B", policy="Spread"))
+    assert (answer["moves"], answer["stays"]) == ([], [])
 
 
 def test_rebalance_moves_nothing_in_a_balanced_cluster(cli):
@@ -341,7 +346,7 @@ def test_rebalance_spreads_pods_over_the_devices_that_idle_workloads_do_not_need
     objects = dump("AAAA", "", "", policy="Spread", keys=())
     objects.append(apps.template("whole", needing_whole_gpus(1)[0]["spec"]))
     objects.append(apps.workload("Deployment", "nightly", "whole", replicas=0))
-    assert [device for _, device in moves(foreseen(cli, objects))] == ["gpu1", "gpu1"]
+    assert [device for _, device in moves(foreseen(cli, objects))] == ["gpu1"]
 
 
 def test_rebalance_says_that_a_pod_stays_because_of_its_preferred_node_affinity(cli):

@@ -3,22 +3,13 @@
 from math import inf
 
 import pytest
-from harness.builders.running import dump, find
+from harness.builders.running import dump, finish
 
 from sharing_affinity.commands.rebalance.planning import Plans
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.simulator import offline
 from sharing_affinity.simulator.files.documents import Document
-
-
-def finish(objects, move):
-    """Put the pod on its destination, where it stands for its replacement."""
-    name, ((_, pool, device),) = move.pod.meta.name, move.destination.devices
-    find(objects, "Pod", name)["spec"]["nodeName"] = move.destination.node
-    allocation = find(objects, "ResourceClaim", name)["status"]["allocation"]
-    allocation["devices"]["results"][0] |= {"pool": pool, "device": device}
-    allocation.pop("nodeSelector", None)
 
 
 def mixed_devices(objects):

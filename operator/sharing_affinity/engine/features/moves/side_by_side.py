@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
@@ -12,6 +13,7 @@ from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.engine.features.moves.overlap import deployment_of
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.types import PodKey
 
 AT_ONCE: Final = 25
 """The maximum number of replacement pods that start at the same time."""
@@ -21,7 +23,8 @@ class Move(NamedTuple):
     """A planned move of one pod.
 
     ``separates``: the pod leaves a mixed device. ``overlaps``: the replacement starts before the pod ends.
-    ``makes_room``: a pod of a mixed device needs its share, or its whole device.
+    ``makes_room``: a pod of a mixed device needs its share, or its whole device. ``serves``: this pending pod
+    needs them.
     """
 
     pod: Pod
@@ -31,6 +34,21 @@ class Move(NamedTuple):
     overlaps: bool
     keeps_node: bool = False
     makes_room: bool = False
+    serves: PodKey | None = None
+
+
+@dataclass(slots=True)
+class Relief:
+    """The moves for pending pods, and the pods that are ``served`` by them."""
+
+    moves: list[Move] = field(default_factory=list)
+    served: list[PodKey] = field(default_factory=list)
+    fitting: list[PodKey] = field(default_factory=list)
+    """The pending pods that fit without these moves."""
+    waiting: int = 0
+    """The number of pods that still wait."""
+    is_cut: bool = False
+    """Whether the next pod needs more moves than the caller allows."""
 
 
 def startable(state: Handle, moves: Iterable[Move], start: Callable[[Move, WhatIf], bool]) -> list[Move]:

@@ -1,9 +1,11 @@
 """Decides whether a new place is worth moving a pod, and whether another pod needs that place.
 
-A place is better if none of its devices is mixed, and the old place was mixed or, with `Spread`, had more
-other pods. An idle device counts as so many claims as the ranking says, so the reserve holds as it does for
-new pods. Each move lowers the number of pods on mixed devices or else the crowding, or makes room for
-such a move. So the moves end.
+A place is better if none of its devices is mixed, and the old place was mixed. With `Spread`, it is also
+better if it has fewer other pods, and the move puts a further device to use. A move between devices in use
+would restart a pod, and leave the pods per device as they are.
+
+An idle device counts as so many claims as the ranking says, so `maxExtraDevices` holds as it does for new
+pods.
 
 All methods raise `NotReady`, and leave the state as it was.
 """
@@ -27,13 +29,18 @@ class Benefit:
         if arrival.devices == self._devices.held_by(pod):
             return False
         had = self._devices.neighbours(pod)
-        if not separates and arrival.use >= had:
+        if not separates and (arrival.use >= had or not self._uses_more_devices(arrival)):
             return False
         with self._state.what_if() as world:
             arrival.finish(world)
             if any(map(self._state.mixed_values, arrival.devices)):
                 return False
             return separates or self._devices.neighbours(pod) < had
+
+    def _uses_more_devices(self, arrival: Arrival) -> bool:
+        old, new = set(self._devices.held_by(arrival.mover.pod)), set(arrival.devices)
+        taken = sum(not self._devices.pods_on(device) for device in new - old)
+        return taken > sum(len(self._devices.pods_on(device)) == 1 for device in old - new)
 
     def rival(self, arrival: Arrival, earlier: Collection[Arrival] = ()) -> str:
         """Return a text that names another pod that needs the destination of a move. Empty: no pod does.

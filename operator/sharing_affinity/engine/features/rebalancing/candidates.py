@@ -38,11 +38,15 @@ class Candidates:
     def __init__(self, state: Handle, now: float, scope: Scope) -> None:
         self._state, self.now, self._scope = state, now, scope
         self._movers = Movers(state, now, deletes_empty_dirs=scope.deletes_empty_dirs)
+        self.planned: set[PodKey] = set()
+        """The pods that have a move in the plan."""
         self._objections: dict[PodKey, str] = {}
         self._downtimes: dict[PodKey, str] = {}
 
     def objection(self, pod: Pod) -> str:
         """Return why a pod must not move, even if downtime is allowed. Empty: the pod may move."""
+        if pod.key in self.planned or pod.meta.uid in self._scope.replacements:
+            return "a run moves no pod twice"
         if pod.key not in self._objections:
             self._objections[pod.key] = self._objection(pod)
         return self._objections[pod.key]
@@ -68,6 +72,15 @@ class Candidates:
             over_quota = self._scope.over_quota.get(workload, "") if workload else ""
             self._downtimes[pod.key] = over_quota or overlap.downtime(self._state, pod)
         return self._downtimes[pod.key]
+
+    def may_start_first(self, pod: Pod) -> bool:
+        """Check whether a pod may move without downtime."""
+        return not (self.objection(pod) or self.downtime(pod))
+
+    def might_start_first(self, pod: Pod) -> bool:
+        """Do only the quick checks of `may_start_first`. Only False is certain."""
+        is_in_scope = self._scope.namespace in ("", pod.meta.namespace)
+        return is_in_scope and not (self._movers.evident_objection(pod) or self.downtime(pod))
 
     def any_stays(self, pods: Iterable[Pod]) -> bool:
         """Check whether any of these pods must not move, or needs downtime that this run does not allow."""

@@ -19,6 +19,7 @@ class Counts(NamedTuple):
     mixed_devices: int
     sharing_pods: int
     densities: Mapping[Tier, Density]
+    waiting_pods: int = 0
 
 
 class Devices:

@@ -54,7 +54,7 @@ class RoomMakers:
             pods = devices.pods_on(device)
             if device[0] != driver or not pods or candidates.any_is_moving(pods):
                 continue
-            if self._emptied < _EMPTIED and not any(map(self._stays, pods)):
+            if self._emptied < _EMPTIED and all(map(candidates.may_start_first, pods)):
                 self._emptied += 1
                 yield device
 
@@ -71,9 +71,6 @@ class RoomMakers:
                     continue  # an equal pod finds no place either
                 if candidates.any_is_moving([other]):
                     continue
-                if not self._stays(other):
+                if candidates.may_start_first(other):
                     self._trials += 1
                     yield other
-
-    def _stays(self, pod: Pod) -> bool:
-        return bool(self._candidates.objection(pod) or self._candidates.downtime(pod))

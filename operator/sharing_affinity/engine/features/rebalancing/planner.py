@@ -1,5 +1,6 @@
 """Chooses as few moves as possible for ``rebalance``. Each is planned as if the earlier ones had finished.
 
+0. Pods move together for the pods that wait. These then hold their devices, so no later move takes them.
 1. The pods of a mixed device are grouped by their values. All groups leave but one: a group that has to stay,
    or else the largest. Devices that need the fewest moves come first.
 2. If that is not possible, another group keeps the device. Either all pods of the other groups get a place,
@@ -7,13 +8,16 @@
 3. If a device is still mixed, pods of other devices make room for its pods (:mod:`making_room`).
 4. If a device stays mixed only for lack of room, those of its pods leave that have a place. Without the
    shares that they free, no drain could make a device clean.
-5. With `Spread`, a pod leaves the most crowded device. That is never worth downtime. This comes last, because
-   it would take the room that the first moves of step 3 have made.
+5. With `Spread`, pods leave shared devices for idle ones: the highest priority first, and then the most
+   crowded device. That is never worth downtime. This comes last, because it would take the room that the
+   first moves of step 3 have made.
+
+No pod moves twice, so the plan ends.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
+import heapq
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from functools import partial
 from math import inf
@@ -24,7 +28,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.engine.evaluations import at_once, until_ready
 from sharing_affinity.engine.features.moves.baseline import has_host_data
 from sharing_affinity.engine.features.moves.destinations import Arrival, Destinations
-from sharing_affinity.engine.features.moves.side_by_side import Move, startable
+from sharing_affinity.engine.features.moves.side_by_side import Move, Relief, startable
 from sharing_affinity.engine.features.rebalancing.benefit import Benefit
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
 from sharing_affinity.engine.features.rebalancing.devices import Counts, Devices
@@ -41,27 +45,45 @@ from sharing_affinity.engine.types import PodKey
 class RebalancePlan(NamedTuple):
     """The planned moves, and the counts of mixed devices and sharing pods before and after them.
 
-    ``stays`` has the pods whose move would help but is not planned, each with the reason.
+    ``stays`` has the pods whose move would help but is not planned, each with the reason. ``served`` has the
+    pending pods that the moves give devices.
     """
 
     moves: list[Move]
     stays: dict[PodKey, str]
     before: Counts
     after: Counts
+    served: Sequence[PodKey] = ()
+    is_cut: bool = False
+    """Whether the limit of moves has ended the plan."""
 
 
 class Planner:
-    """Plans the moves of one ``rebalance`` run. ``waiting`` are the pending pods that lack a device."""
+    """Plans the moves of one ``rebalance`` run. ``waiting`` are the pending pods that lack a device.
 
-    def __init__(self, state: Handle, now: float, scope: Scope, waiting: Iterable[PodKey]) -> None:
-        self._state, self._scope = state, scope
-        self._candidates, self._devices = Candidates(state, now, scope), Devices(state, scope.driver)
-        self._room = Room(state, now, waiting, scope.idle_workloads)
+    ``serve`` simulates at most a given number of moves for pending pods.
+    """
+
+    def __init__(
+        self,
+        state: Handle,
+        candidates: Candidates,
+        scope: Scope,
+        waiting: Iterable[PodKey],
+        serve: Callable[[WhatIf, float], Relief],
+    ) -> None:
+        self._state, self._scope, self._serve = state, scope, serve
+        self._candidates, self._devices = candidates, Devices(state, scope.driver)
+        self._room = Room(state, candidates.now, waiting, scope.idle_workloads)
         self._benefit = Benefit(state, self._devices, self._room)
         self._emptiest = Emptiest(state, self._candidates, self._devices)
         self._room_makers = RoomMakers(state, self._candidates, self._devices)
         self._world, self._most = state.what_if(), inf
         self._moves: list[Move] = []
+        self._served: list[PodKey] = []
+        self._highest_crowded_priority = self._find_highest_crowded_priority()
+        self._waiting = 0
+        self._is_cut = self._counts_on_leaving = False
 
     def plan(
         self, most: float = inf, *, explains: bool = True, earlier: Iterable[Move] = ()
@@ -74,33 +96,41 @@ class Planner:
         before, self._most = self._devices.counts(), most
         self._evaluated(lambda: self._room.next_pods)
         with self._world:
+            self._serve_waiting()
+            before = before._replace(waiting_pods=self._waiting + len(self._served))
             for move in earlier:
                 self._add(self._evaluated(partial(self._try_again, move)))
             while not self._is_full():
-                if self._separate(only_cheapest=True) or self._separate():
-                    continue
-                if not (self._separate(makes_room=True) or self._separate_partly() or self._level()):
+                if self._separate_all():
+                    self._serve_waiting()
+                if not self._level():
                     break
             stays: dict[PodKey, str] = {}
             if explains and not self._is_full():
                 reasons = Stays(self._state, self._scope, self._candidates, self._devices, self._benefit)
                 stays = reasons.find(self._evaluated, self._may_level)
-            return RebalancePlan(self._moves, stays, before, self._devices.counts())
+            after = self._devices.counts()._replace(waiting_pods=self._waiting)
+            is_cut = self._is_cut or self._is_full()
+            return RebalancePlan(self._moves, stays, before, after, self._served, is_cut)
 
     def side_by_side(self, moves: Sequence[Move]) -> list[Move]:
         """Return the first of the planned ``moves``, and the later ones that can start at the same time.
 
         These need no room that another move frees, and keep their order within a workload. If the first move
         evicts its pod before the replacement starts, it is returned alone.
+
+        A plan that gives pending pods devices counts on the room of terminating pods. So even its first move
+        may have to wait.
         """
         if not moves or not moves[0].overlaps:
             return list(moves[:1])
 
         def start(move: Move, world: WhatIf) -> bool:
             start_at = self._candidates.destinations(move.pod).start_at
-            return self._evaluated(partial(start_at, move.destination, world)) or move is moves[0]
+            return self._evaluated(partial(start_at, move.destination, world)) or move in certain
 
-        return startable(self._state, moves, start) or [moves[0]]
+        certain = [] if self._counts_on_leaving else [moves[0]]
+        return startable(self._state, moves, start) or certain
 
     def describe(self, released: Pod) -> Move:
         """Build the `Move` that an earlier run began for a pod, from the destination stored on the pod."""
@@ -117,7 +147,29 @@ class Planner:
         """Return the result of ``ask``, and repeat the call until its CEL expressions are evaluated."""
         return at_once(until_ready(ask, partial(self._state.evaluations.run, 1000)))
 
+    # --- waiting pods ---
+
+    def _serve_waiting(self) -> None:
+        relief = self._serve(self._world, self._most - len(self._moves))
+        # After earlier moves, it is due to them that a pod fits.
+        self._served += [*relief.fitting, *relief.served] if self._moves else relief.served
+        self._waiting = relief.waiting
+        self._counts_on_leaving |= bool(relief.fitting or relief.served)
+        self._note(relief.moves)
+        if relief.is_cut:  # the remaining moves should not go to less urgent work
+            self._most = len(self._moves)
+
     # --- mixed devices ---
+
+    def _separate_all(self) -> bool:
+        """Separate mixed devices for as long as that is possible. Returns whether a move was planned."""
+        planned = len(self._moves)
+        while not self._is_full():
+            if self._separate(only_cheapest=True) or self._separate():
+                continue
+            if not (self._separate(makes_room=True) or self._separate_partly()):
+                break
+        return len(self._moves) > planned
 
     def _separate(self, *, only_cheapest: bool = False, makes_room: bool = False) -> bool:
         """Go once through the mixed devices, and plan moves that leave each with pods of equal values.
@@ -140,7 +192,7 @@ class Planner:
                 trial = self._evaluated(partial(self._try_all, pods, makes_room=makes_room))
                 if makes_room and not trial:
                     trial = self._with_device_emptied(device[0], pods)
-                if trial:
+                if trial and len({move.pod.key for move, _ in trial}) == len(trial):
                     self._add(trial)
                     break
         return len(self._moves) > planned
@@ -250,22 +302,24 @@ class Planner:
     # --- crowded devices ---
 
     def _level(self) -> bool:
-        """Plan moves off shared devices, the most crowded first. Returns whether a move was planned.
+        """Plan moves from shared devices to idle ones. Returns whether a move was planned.
 
         A device is tried again after each pod that leaves it.
         """
-        by_size: dict[int, list[DeviceId]] = defaultdict(list)
+        queue: list[tuple[int, int, DeviceId]] = []
+
+        def enqueue(device: DeviceId) -> None:
+            if len(pods := self._devices.pods_on(device)) > 1:
+                heapq.heappush(queue, (-max(pod.priority for pod in pods), -len(pods), device))
+
         for device in self._devices.spreading():
-            by_size[len(self._devices.pods_on(device))].append(device)
+            enqueue(device)
         planned = len(self._moves)
         in_vain: set[Hashable] = set()
-        for size in range(max(by_size, default=0), 1, -1):
-            for device in by_size[size]:
-                if self._is_full():
-                    return True
-                pods = self._devices.pods_on(device)
-                if len(pods) == size and self._move_one(pods, in_vain):
-                    by_size[size - 1].append(device)
+        while queue and not self._is_full():
+            _, _, device = heapq.heappop(queue)
+            if self._move_one(sorted(self._devices.pods_on(device), key=lambda pod: -pod.priority), in_vain):
+                enqueue(device)
         return len(self._moves) > planned
 
     def _move_one(self, pods: Sequence[Pod], in_vain: set[Hashable]) -> bool:
@@ -276,9 +330,7 @@ class Planner:
         if self._candidates.any_is_moving(pods):
             return False
         for pod in pods:
-            if self._candidates.objection(pod) or self._candidates.downtime(pod):
-                continue
-            if not self._may_level(pod):
+            if not (self._candidates.may_start_first(pod) and self._may_level(pod)):
                 continue
             alike = pod.owner_uid, self._devices.neighbours(pod), self._devices.requests_of(pod)
             home = self._state.usage.placements().get(pod.key)
@@ -292,6 +344,11 @@ class Planner:
                 return True
             in_vain.add((alike, home) if destinations.has_ruled_out_nodes else alike)
         return False
+
+    def _find_highest_crowded_priority(self) -> float:
+        crowds = map(self._devices.pods_on, self._devices.spreading())
+        pods = (pod for crowd in crowds if len(crowd) > 1 for pod in crowd)
+        return max((pod.priority for pod in pods if self._candidates.might_start_first(pod)), default=-inf)
 
     def _may_level(self, pod: Pod) -> bool:
         return self._evaluated(partial(self._emptiest.may_be_better, pod))
@@ -307,11 +364,18 @@ class Planner:
         separates: bool,
         overlaps: bool,
     ) -> tuple[Move, Arrival] | None:
-        for only_in_use in (False, True):  # another pod may need the clean device, but not the next best
+        """Find the best place that is worth a move, and that no other pod needs.
+
+        A pod that leaves a mixed device joins others if it can, while a pod of higher priority lacks a device
+        of its own.
+        """
+        is_outranked = separates and pod.priority < self._highest_crowded_priority
+        for only_in_use in (is_outranked, not is_outranked):
             arrival = destinations.best(overlaps=overlaps, only_in_use=only_in_use)
             if arrival is None or not self._benefit.is_better(arrival, separates=separates):
-                return None
-            if not self._benefit.rival(arrival, earlier):
+                if not only_in_use:
+                    return None
+            elif not self._benefit.rival(arrival, earlier):
                 return self._move(pod, arrival, separates=separates, overlaps=overlaps), arrival
         return None
 
@@ -335,13 +399,22 @@ class Planner:
         source, keeps_node = self._devices.held_by(pod), has_host_data(self._state, pod)
         return Move(pod, source, arrival.destination, separates, overlaps, keeps_node)
 
-    def _add(self, trial: Iterable[tuple[Move, Arrival]]) -> None:
-        """Add moves to the plan, until the plan has its maximum number of moves."""
-        nodes = set()
-        for move, arrival in trial:
-            if not self._is_full():
-                arrival.finish(self._world)
-                self._moves.append(move)
-                nodes.add(arrival.node)
+    def _add(self, trial: Sequence[tuple[Move, Arrival]]) -> None:
+        """Add moves to the plan, until the plan has its maximum number of moves.
+
+        A move that only makes room is of no use alone. So its trial is added whole, or not at all.
+        """
+        allowed = int(min(len(trial), self._most - len(self._moves)))
+        if allowed < len(trial) and any(move.makes_room for move, _ in trial):
+            self._is_cut = True
+            return
+        for _, arrival in trial[:allowed]:
+            arrival.finish(self._world)
+        self._note([move for move, _ in trial[:allowed]])
+
+    def _note(self, moves: Sequence[Move]) -> None:
+        """Add moves to the plan that are simulated already."""
+        self._moves += moves
+        self._candidates.planned.update(move.pod.key for move in moves)
         self._emptiest.forget()
-        self._evaluated(partial(self._room.follow, nodes))
+        self._evaluated(partial(self._room.follow, {move.destination.node for move in moves}))

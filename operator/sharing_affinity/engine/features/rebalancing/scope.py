@@ -25,6 +25,8 @@ class Scope:
     """The kind and the next pod of each workload that has none now, such as a CronJob."""
     failed: dict[Ref, str] = field(default_factory=dict)
     """The workloads of which a move has failed, with the reason. They are left alone."""
+    replacements: set[str] = field(default_factory=set)
+    """The UIDs of the pods that have replaced a moved pod. They are not moved again."""
     over_quota: dict[Ref, str] = field(default_factory=dict)
     """The Deployments that cannot start a further pod, with the reason."""
     redundancy: dict[tuple[str, int], Redundancy] = field(default_factory=dict)

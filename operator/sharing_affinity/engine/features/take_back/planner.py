@@ -57,11 +57,17 @@ class Group(NamedTuple):
     pods: list[Pod]
 
 
-class _Step(NamedTuple):
+class Step(NamedTuple):
     """An option, with the moves of its pods."""
 
     option: Option
     moves: list[Move]
+
+
+def may_get_moves(state: Handle, pod: Pod) -> bool:
+    """Check whether other pods may move for a pending pod."""
+    is_replacement = bool(state.workload_objects.open_moves.released_beside(pod))
+    return not (pod.group or pod.node_name or is_replacement or state.reservations.awaits_victims(pod))
 
 
 class Planner:
@@ -209,7 +215,7 @@ class Planner:
                     self._arrive(group.like, pods, option.node)
                     return
 
-    def _begin(self, step: _Step, group: Group, pods: Sequence[Pod]) -> None:
+    def _begin(self, step: Step, group: Group, pods: Sequence[Pod]) -> None:
         """Add the moves of a step to the plan, and close its devices for all but the pods of ``group``."""
         option, progress = step.option, self._progress
         released = self._released_on(option.devices) if option.is_begun else []
@@ -232,7 +238,7 @@ class Planner:
 
     def _move_all(
         self, option: Option, waiting: Mover, outer: WhatIf, avoided: Collection[DeviceId] = ()
-    ) -> _Step | None:
+    ) -> Step | None:
         """Simulate the moves of an option, and keep them in ``outer`` if ``waiting`` then fits."""
         moves: list[Move] = []
         with self._state.what_if() as world:
@@ -246,11 +252,11 @@ class Planner:
             if not self._options.fits_without(waiting, option.node, ()):
                 return None  # a moved pod has stayed on the node, and takes its resources
             world.keep(outer)
-        return _Step(option, moves)
+        return Step(option, moves)
 
-    def _move_all_in_chain(self, like: Hashable, option: Option, world: WhatIf) -> list[_Step]:
+    def _move_all_in_chain(self, like: Hashable, option: Option, world: WhatIf) -> list[Step]:
         """Simulate the moves of an option, each after the moves that it needs. Returns only the latter."""
-        steps: list[_Step] = []
+        steps: list[Step] = []
         for pod in option.pods:
             if not self._options.can_start_first(pod):
                 return []
@@ -262,7 +268,7 @@ class Planner:
             steps.append(step)
         return steps
 
-    def _make_place(self, like: Hashable, pod: Pod, option: Option, outer: WhatIf) -> _Step | None:
+    def _make_place(self, like: Hashable, pod: Pod, option: Option, outer: WhatIf) -> Step | None:
         """Simulate in ``outer`` the cheapest moves after which the replacement of a running pod would fit."""
         replacement = self._destinations(pod).pending_replacement(outer)
         excluded = {*option.devices, *self._limits.origins(pod)}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from dataclasses import dataclass, field
 from enum import IntEnum, auto
 from typing import NamedTuple
@@ -59,11 +59,18 @@ def cost_of(pods: list[Pod], starting_first: int) -> Cost:
     return Cost(len(pods) - starting_first, len(pods), max(priorities), sum(priorities))
 
 
-def survey_steps(state: Handle, can_start_first: Callable[[Pod], bool]) -> Steps[Survey]:
-    """Survey the drivers whose pods may be moved. The state may change between two steps."""
+def survey_steps(
+    state: Handle, can_start_first: Callable[[Pod], bool], drivers: Container[str] | None = None
+) -> Steps[Survey]:
+    """Survey these drivers, or else those whose pods the operator moves.
+
+    The state may change between two steps.
+    """
+    if drivers is None:
+        drivers = {driver for driver, _ in state.pools} if state.options.repack else state.spreading
     uses: list[DeviceUse] = []
     for pool in sorted(state.pools):
-        if state.options.repack or pool[0] in state.spreading:
+        if pool[0] in drivers:
             uses += state.device_uses([pool])
             yield
     rooms: list[tuple[DeviceUse, Room]] = []

@@ -1,0 +1,88 @@
+"""Finds the ``rebalance`` command that would serve waiting pods, for ``explain`` and ``capacity``.
+
+It asks the planner of ``rebalance``: first without flags, and then with ``--delete-emptydir-data``.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+from math import inf
+from typing import Final, NamedTuple
+
+from sharing_affinity.api.core.local_data import LocalData
+from sharing_affinity.commands.cluster import partial_view
+from sharing_affinity.engine import Engine, PodKey
+from sharing_affinity.engine.features.moves.movers import Movers
+from sharing_affinity.engine.features.moves.side_by_side import Relief
+from sharing_affinity.engine.features.rebalancing.candidates import Candidates
+from sharing_affinity.engine.features.rebalancing.scope import Scope
+from sharing_affinity.engine.features.take_back.on_demand import OnDemand
+from sharing_affinity.engine.reports.lock_table import affinity_pools
+from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.simulator.simulation import Simulation
+
+MUST_SEE: Final = frozenset({"Node", "PodDisruptionBudget", "Service", partial_view.SETTINGS})
+"""The kinds without which no move can be planned."""
+
+
+def on_demand(engine: Engine, candidates: Candidates, scope: Scope) -> OnDemand:
+    """Return the planner of the moves for pending pods, with the rules of ``rebalance``."""
+    drivers = {driver for driver, _ in affinity_pools(engine.state) if scope.driver in ("", driver)}
+    # Its own, because the planner stops once a workload is missing that these movers have asked for.
+    movers = Movers(engine.handle, candidates.now, deletes_empty_dirs=scope.deletes_empty_dirs)
+    return OnDemand(engine.handle, movers, drivers, candidates.may_start_first, candidates.might_start_first)
+
+
+class Remedy(NamedTuple):
+    """A run of ``rebalance``, with the pods that it serves and the moves that it needs for them."""
+
+    deletes_empty_dirs: bool
+    served: frozenset[PodKey]
+    moves: int
+
+    @property
+    def command(self) -> str:
+        return "sharing-affinity rebalance" + (" --delete-emptydir-data" if self.deletes_empty_dirs else "")
+
+
+class Remedies:
+    """Plans each run only when it is first needed. The simulation must not change meanwhile."""
+
+    def __init__(self, simulation: Simulation) -> None:
+        self._simulation = simulation
+
+    def for_pod(self, key: PodKey) -> Remedy | None:
+        """Return the run with the fewest flags that serves a pod, or None."""
+        if key in self._plain.served:
+            return self._plain
+        return self._with_empty_dirs if key in self._with_empty_dirs.served else None
+
+    def best(self, world: WhatIf) -> Remedy:
+        """Return the run that serves the most pods, and simulate its moves for them in ``world``."""
+        best = max(self._plain, self._with_empty_dirs, key=lambda remedy: len(remedy.served))
+        if best.served:
+            self._simulate(world, deletes_empty_dirs=best.deletes_empty_dirs)
+        return best
+
+    @cached_property
+    def _plain(self) -> Remedy:
+        return self._remedy(deletes_empty_dirs=False)
+
+    @cached_property
+    def _with_empty_dirs(self) -> Remedy:
+        pods = self._simulation.engine.handle.pods.values()
+        if any(pod.claims and LocalData.EMPTY_DIR in pod.replica.local_data for pod in pods):
+            return self._remedy(deletes_empty_dirs=True)
+        return self._plain
+
+    def _remedy(self, *, deletes_empty_dirs: bool) -> Remedy:
+        relief = Relief()
+        if MUST_SEE.isdisjoint(self._simulation.unseen):
+            with self._simulation.engine.handle.what_if() as world:
+                relief = self._simulate(world, deletes_empty_dirs=deletes_empty_dirs)
+        return Remedy(deletes_empty_dirs, frozenset(relief.served), len(relief.moves))
+
+    def _simulate(self, world: WhatIf, *, deletes_empty_dirs: bool) -> Relief:
+        engine, scope = self._simulation.engine, Scope(deletes_empty_dirs=deletes_empty_dirs)
+        candidates = Candidates(engine.handle, self._simulation.now, scope)
+        return on_demand(engine, candidates, scope).serve(world, inf)
