@@ -27,6 +27,10 @@ LENGTH: Final = 300
 DETAILS: Final = " For details run `kubectl sharing-affinity explain pod NAME`."
 """The end of a message that sums up several nodes."""
 _IF_FLAGS: Final = "this happens only if the operator runs with the flags that you gave"
+_THINLY_USED: Final = (
+    "other pods would fit on fewer devices; `sharing-affinity capacity` shows an administrator whether "
+    "`rebalance` can free one"
+)
 _BEFORE_CORRECTIONS: Final = 400
 """Maximum length of all reasons if corrections follow, because Events are cut at 1,000 bytes."""
 
@@ -388,8 +392,8 @@ class Cause(Enum):
         Actor.NOBODY,
     )
     PODS_CANNOT_MOVE = (
-        "other pods would fit on fewer devices, but cannot be moved (see --lock-preemption=evict)",
-        "give the pod a higher priority and turn on --lock-preemption=evict, or add devices",
+        "other pods would fit on fewer devices, but cannot be moved (see `sharing-affinity capacity`)",
+        "free a device as that command says, or use a higher priority with --lock-preemption=evict",
         Actor.ADMINISTRATOR,
     )
     STALLED = (
@@ -939,6 +943,12 @@ class Variant(Enum):
         Cause.UNREADY_ROLLOUT.advice,
         Actor.OWNER,
     )
+    COULD_REBALANCE = (
+        Cause.COULD_REPACK,
+        "moving {victims} running pod(s) would start {served} waiting pod(s), including this one",
+        "run `{command}`",
+        Actor.ADMINISTRATOR,
+    )
     WOULD_CLOSE = (
         Cause.AWAITS_HOLDERS,
         "the operator would close {devices} for this pod, and {holders} holder(s) would remain",
@@ -1071,6 +1081,7 @@ def fold(
     corrections: Sequence[Correction] = (),
     lasting: bool = False,
     cordon: Finding | None = None,
+    thinly_used: bool = False,
 ) -> str:
     """A line like kube-scheduler's: the number of nodes, how many of them have which problem, and the
     advice."""
@@ -1089,6 +1100,8 @@ def fold(
     advice = [correction.text for correction in corrections]
     if first.cause not in CORRECTABLE or all(correction.passing for correction in corrections):
         advice.append(first.lasts(lasting).advice)
+    if thinly_used:
+        advice = [_THINLY_USED, *(text for text in advice if text != _STAY + _FREE_ONE)]
     # Nodes whose devices are merely full or locked must not hide these remedies.
     advice += sorted({one.advice for one in counts if one.variant in _ALWAYS_ADVISED}.difference(advice))
     if first.cause is not Cause.NODE_DOWN and Cause.NODE_DOWN() in counts:
@@ -1096,7 +1109,7 @@ def fold(
     if cordon is not None:
         general = Cause.UNSCHEDULABLE.advice, Cause.DEVICE_TAINT.advice
         advice = [cordon.sentence, *(text for text in advice if text not in general)]
-    listed = cut(listed, _BEFORE_CORRECTIONS) if corrections or cordon else listed
+    listed = cut(listed, _BEFORE_CORRECTIONS) if corrections or cordon or thinly_used else listed
     return f"0/{total} nodes are available: {listed}. {sentences(*advice)}"
 
 

@@ -34,7 +34,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "capacity",
         help="show free and stranded capacity, and what waiting pods need",
         description="Show for each driver its clean, locked and unusable devices, the capacity by lock, the "
-        "waiting pods by cause, the nodes that they need, and the drains that would serve them. Nothing "
+        "waiting pods by cause, and the moves, nodes or drains that would serve them. Nothing "
         "is changed. In a cluster, the flags that imitate the operator default to its settings.",
         epilog=_EPILOG,
     )

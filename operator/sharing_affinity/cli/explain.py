@@ -237,12 +237,14 @@ def _explain_pending(
         show_ranking,
     )
     from sharing_affinity.commands.explain.explanation import explanation
+    from sharing_affinity.commands.rebalance.remedy import Remedies
     from sharing_affinity.process import tables
 
     pending = question.pods(simulation)
     first = [pod.key for pod in sorted(pending, key=lambda pod: -pod.priority)[:_SUGGESTIONS]]
     is_table = form not in _FOR_PROGRAMS
-    pods = [explanation(simulation, pod.key, brief=is_table and pod.key not in first) for pod in pending]
+    remedies = Remedies(simulation)
+    pods = [explanation(simulation, pod.key, is_table and pod.key not in first, remedies) for pod in pending]
     if not is_table:
         sys.stdout.write(formats.as_text({"pods": pods, "unseen": unseen}, form))
     elif pods:

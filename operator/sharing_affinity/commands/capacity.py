@@ -8,6 +8,7 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 from sharing_affinity.api.findings import Actor, Cause, Variant
 from sharing_affinity.commands import advice
 from sharing_affinity.commands.cluster import unstarted_holders
+from sharing_affinity.commands.rebalance.remedy import Remedies, Remedy
 from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.drains import DrainSearch
@@ -43,11 +44,15 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
     if namespace:
         misfits = (group for group in _misfits(simulation) if group.pod[0] == namespace)
         listed = [*waiting_pods(engine.state, namespace), *misfits]
-    plan = at_once(engine.node_planner.plan(now))
-    served = Counter(plan.served.values())
     shortages = advice.shortages(engine)
     unserved = advice.by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
-    search = DrainSearch(engine.preemption.plans, now, repacking=False).run_for(unserved)
+    # Nodes and drains are only for the pods that still wait after `rebalance`.
+    with engine.handle.what_if() as world:
+        remedy = Remedies(simulation).best(world) if unserved else None
+        unserved = [pod for pod in unserved if not (remedy and pod.key in remedy.served)]
+        plan = at_once(engine.node_planner.plan(now))
+        search = DrainSearch(engine.preemption.plans, now, repacking=False).run_for(unserved)
+    served = Counter(plan.served.values())
     repacking = DrainSearch(engine.preemption.plans, now, repacking=True).run()
     names = (
         {driver for driver, _ in affinity_pools(engine.state)}
@@ -72,6 +77,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
                 **_not_shareable(group for group in waiting if group.driver == name),
                 **_served_by_operator(one for one in shortages if one.driver == name),
                 **_cordons(simulation, name),
+                **_rebalance(remedy, (one for one in shortages if one.driver == name)),
                 "scaleUp": {
                     "nodes": plan.nodes[name],
                     "pods": served[name],
@@ -103,6 +109,13 @@ def devices_only(simulation: Simulation, devices: Sequence[DeviceUse], namespace
 def _served_by_operator(shortages: Iterable[advice.Shortage]) -> JSON:
     pods = advice.by_importance(pod for one in shortages if one.is_served for pod in one.pods)
     return {"servedByOperator": [pod_fields(pod.key) for pod in pods]} if pods else {}
+
+
+def _rebalance(remedy: Remedy | None, shortages: Iterable[advice.Shortage]) -> JSON:
+    waiting = advice.by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
+    if remedy is None or not (pods := [pod_fields(pod.key) for pod in waiting if pod.key in remedy.served]):
+        return {}
+    return {"rebalance": {"for": pods, "moves": remedy.moves, "command": remedy.command}}
 
 
 def _cordons(simulation: Simulation, driver: str) -> JSON:

@@ -329,6 +329,8 @@ class Diagnosis:
     """Whether waiting does not help, because the pods in the way do not end by themselves."""
     cordon: Finding | None = None
     """A cordoned node or device that would serve the pod."""
+    thinly_used: bool = False
+    """Whether the pods in the way would fit on fewer devices, and the operator does not move them."""
 
     def counts(self) -> Counter[Finding]:
         """Count the unusable nodes by reason."""
@@ -394,6 +396,7 @@ class Unplaced:
                 corrections=self.corrections,
                 lasting=self.lasting,
                 cordon=self.diagnosis.cordon,
+                thinly_used=self.diagnosis.thinly_used and self.outlook is None,
             )
             if self.stall is not None:
                 return f"{_whole_remedies(self.stall.sentence)}. {nodes}"

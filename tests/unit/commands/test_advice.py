@@ -2,7 +2,8 @@
 
 import pytest
 from harness.builders import objects as o
-from harness.builders.running import LABEL, TIER, dump, find
+from harness.builders import running
+from harness.builders.running import LABEL, TIER, find
 from harness.cli.commands import Cli
 
 from sharing_affinity.cli._cluster._live import of_objects
@@ -14,6 +15,12 @@ from sharing_affinity.simulator import offline
 @pytest.fixture
 def cli(tmp_path, capsys):
     return Cli(tmp_path, capsys)
+
+
+def dump(*gpus, **options):
+    """A cluster whose pods have to end before their replacements start, so that `rebalance` moves none."""
+    specs = {letter: {"strategy": {"type": "Recreate"}} for letter in "".join(gpus) if letter != "J"}
+    return running.dump(*gpus, specs=specs, **options)
 
 
 def waiter(name, tier="new", request=None, **spec):
@@ -117,20 +124,29 @@ def test_pod_with_two_devices_gets_two_drains_on_one_node_or_none(cli):
 
 
 @pytest.mark.parametrize(
-    ("policy", "repack", "moves"), [("Spread", False, True), ("Pack", True, True), ("Pack", False, False)]
+    ("policy", "options", "by_operator"),
+    [
+        ("Spread", {"move_pods": True}, True),
+        ("Pack", {"move_pods": True, "repack": True}, True),
+        ("Pack", {"move_pods": True}, False),
+        ("Spread", {}, False),
+    ],
 )
-def test_no_drain_is_suggested_in_a_cluster_whose_operator_moves_pods(policy, repack, moves):
-    objects = [*dump("A", "B", "C", keys=[TIER], policy=policy), *waiter("v", "one"), *waiter("w", "two")]
-    simulation = of_objects(objects, Options(fence_settle=0.0, repack=repack), offline.EPOCH)
+def test_rebalance_is_suggested_unless_the_operator_moves_the_pods(policy, options, by_operator):
+    objects = running.dump("A", "B", "C", keys=[TIER], policy=policy)
+    objects += [*waiter("v", "one"), *waiter("w", "two")]
+    simulation = of_objects(objects, Options(fence_settle=0.0, **options), offline.EPOCH)
     simulation.engine.state.workload_objects.on_demand = False
     offline.settle(simulation)
     (driver,) = capacity.report(simulation, ())["drivers"]
     served = [pod["name"] for pod in driver.get("servedByOperator", ())]
-    assert (served, len(driver["drains"])) == ((["v", "w"], 0) if moves else ([], 2))
+    suggested = [pod["name"] for pod in driver.get("rebalance", {}).get("for", ())]
+    assert (served, suggested) == ((["v", "w"], []) if by_operator else ([], ["v", "w"]))
+    assert (driver["drains"], driver["scaleUp"]["nodes"]) == ([], 0)
 
 
 def test_drain_is_suggested_under_spread_if_the_pods_cannot_move_without_downtime(cli):
-    objects = dump("A", "B", keys=[TIER], policy="Spread", kinds=dict.fromkeys("AB", "StatefulSet"))
+    objects = running.dump("A", "B", keys=[TIER], policy="Spread", kinds=dict.fromkeys("AB", "StatefulSet"))
     assert drains(cli, *objects, *waiter("w")) == {"n0/gpu0": ["w"]}
 
 

@@ -51,12 +51,13 @@ class Dump:
             self.labels[REVISION], self.controller["status"] = "web-1", {"updateRevision": "web-1"}
 
     def outcome(self, cli):
-        """The number of moves, and of suggested drains."""
+        """The number of the operator's moves, and of the suggested drains or moves of `rebalance`."""
         self.file = cli.file(*self.objects, *self.pending)
         simulated, capacity = (
             json.loads(cli.run(*one, "-f", self.file, "-o", "json")[1]) for one in COMMANDS
         )
-        return len(simulated["moves"]), len(capacity["drivers"][0]["drains"])
+        driver = capacity["drivers"][0]
+        return len(simulated["moves"]), len(driver["drains"]) + driver.get("rebalance", {}).get("moves", 0)
 
 
 def inject_sidecar(dump):

@@ -29,6 +29,13 @@ def show_cordons(cordons: Sequence[JSON], wide: bool) -> None:
         print(terminal.wrap(text), end="\n\n")
 
 
+def show_rebalance(remedy: JSON, wide: bool) -> None:
+    pods = remedy["for"]
+    print(f"Moving {remedy['moves']} pod(s) would serve {len(pods)} pod(s), without downtime:")
+    print(f"  # for {names(pods, wide)}")
+    print(f"  {remedy['command']}", end="\n\n")
+
+
 def show_node_kinds(kinds: Sequence[JSON]) -> None:
     for kind in kinds:
         models = f" ({', '.join(kind['models'])})" if kind["models"] else ""

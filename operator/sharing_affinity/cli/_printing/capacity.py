@@ -156,6 +156,8 @@ def _show_waiting(driver: JSON, wide: bool) -> None:
         print(terminal.wrap(text))
     advice.show_served(driver.get("servedByOperator", ()), wide)
     advice.show_cordons(driver.get("cordons", ()), wide)
+    if "rebalance" in driver:
+        advice.show_rebalance(driver["rebalance"], wide)
     if kinds := driver["scaleUp"].get("kinds"):
         advice.show_node_kinds(kinds)
     elif nodes := driver["scaleUp"]["nodes"]:

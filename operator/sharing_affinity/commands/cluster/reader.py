@@ -91,14 +91,17 @@ class ClusterReader:
         """List the objects of these kinds that the caller may see, and note the kinds that are incomplete.
 
         A kind that is forbidden in the whole cluster is listed only in ``namespace``. Advisory kinds, such as
-        Services and volumes, are listed only if a pending pod with claims depends on them. With ``running``,
-        bound pods count too. The operator's own kinds count as empty before the installation.
+        Services and volumes, are listed only if a pod with claims depends on them. Without ``running``, such
+        a pod must be pending too, since others may move for it. The operator's own kinds count as empty
+        before the installation.
         """
         wanted = [replace(kind, optional=True) if kind == kinds.METADATA else kind for kind in wanted]
         asked = await snapshot.served(self.client, (kind for kind in wanted if not kind.advisory))
         found = await asyncio.gather(*(self.visible(kind, namespace, fields) for kind in asked))
         pods = [raw["spec"] for _, objects in found for raw in objects if raw["kind"] == "Pod"]
-        pods = [spec for spec in pods if spec.get("resourceClaims") and (running or not spec.get("nodeName"))]
+        pods = [spec for spec in pods if spec.get("resourceClaims")]
+        if not running and all(spec.get("nodeName") for spec in pods):
+            pods = []
         advisory = await snapshot.served(
             self.client, (kind for kind in _advisory_for(pods) if kind in wanted)
         )

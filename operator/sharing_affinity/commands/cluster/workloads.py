@@ -35,9 +35,11 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
     await read_owners(client, simulation, {namespace for namespace, _ in simulation.pods})
     locks = loose_among(tuple(device_uses(engine.state, affinity_pools(engine.state))))
     devices = [device.id for lock in locks for device in lock.emptiable]
-    if engine.take_back.is_active and any(pod.claims for pod in simulation.pods.values()):
-        # The operator may move only some pods of a device. Its plan would wait for their workloads.
-        devices += (source.id for source in at_once(survey_steps(engine.handle, lambda _: True)).sources)
+    if any(pod.claims for pod in simulation.pods.values()):
+        # The operator or `rebalance` may move only some pods of a device. A plan needs their workloads.
+        drivers = {driver for driver, _ in affinity_pools(engine.state)}
+        survey = at_once(survey_steps(engine.handle, lambda _: True, drivers))
+        devices += (source.id for source in survey.sources)
     holds = (
         hold for device in dict.fromkeys(devices) for hold in engine.handle.ledger.occupancy(device).holds
     )

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.findings import Actor, Cause, Finding, Variant
 from sharing_affinity.commands.cluster import partial_view, reservations, unstarted_holders
 from sharing_affinity.commands.explain import (
     binding_conditions,
@@ -20,6 +20,7 @@ from sharing_affinity.commands.explain import (
     stuck_holders,
 )
 from sharing_affinity.commands.explain.reported import OUTAGE as OUTAGE
+from sharing_affinity.commands.rebalance.remedy import Remedies, Remedy
 from sharing_affinity.engine import Engine, Placed, PodKey, Reason, Unplaced
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.features.advice import own_group
@@ -33,9 +34,17 @@ from sharing_affinity.simulator.simulation import Simulation, elsewhere
 
 _REPAIRED = 60.0
 """Seconds after which the operator has certainly handled a bound pod whose claim has no allocation."""
+_SERVED = (
+    Cause.PODS_MOVE, Cause.THESE_PODS_MOVE, Cause.AWAITS_MOVES, Cause.AWAITS_UNBOUND, Cause.AWAITS_VICTIMS,
+)  # fmt: skip
+"""The causes which say that the operator is making room for a pod."""
+_OUTDONE = (Cause.PODS_CANNOT_MOVE, Cause.NO_NODE_GROUP, Cause.NO_NODE_REQUESTED)
+"""The causes whose advice is needless if ``rebalance`` serves the pod."""
 
 
-def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = False) -> dict[str, Any]:
+def explanation(
+    simulation: Simulation, key: tuple[str, str], brief: bool = False, remedies: Remedies | None = None
+) -> dict[str, Any]:
     """Return the answer of ``explain`` for a pod: its result in the simulation, or else a new decision.
 
     Raises `CommandError` if there is no such pod.
@@ -43,6 +52,7 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
     `docs/schemas/explain.schema.json` has the fields. `Options.ranked` adds ``ranking``, for ``-o wide``.
     ``brief`` is far quicker: only some nodes have details, and there is no suggestion.
     If the caller sees too little for a decision, the answer is what the cluster has reported.
+    A caller that asks for several pods passes the same ``remedies``, so that moves are planned only once.
     """
     pod = simulation.every_pod.get(key)
     if pod is None:
@@ -67,8 +77,31 @@ def explanation(simulation: Simulation, key: tuple[str, str], brief: bool = Fals
     if partial_view.can_decide(simulation.unseen):
         decided = _decided(simulation, pod, dict(content), brief)
         if partial_view.holds(decided, pod, simulation.unseen):
+            if not brief and (remedy := remedy_for(decided, remedies or Remedies(simulation))):
+                _advise_only(remedy, decided)
             return decided
     return content | _reported(simulation, pod) | {"reported": True}
+
+
+def remedy_for(content: Mapping[str, Any], remedies: Remedies) -> Remedy | None:
+    """Return the run of ``rebalance`` that serves the pod of an answer, unless the operator does that."""
+    if content["reason"] != Reason.NO_NODE or "reported" in content:
+        return None
+    causes = {Cause[content[field]["cause"]] for field in ("outlook", "suggestion") if field in content}
+    return remedies.for_pod((content["namespace"], content["name"])) if causes.isdisjoint(_SERVED) else None
+
+
+def _advise_only(remedy: Remedy, content: dict[str, Any]) -> None:
+    """Suggest ``rebalance`` in an answer, and drop the advice to wait, to add devices or to evict pods."""
+    finding = Variant.COULD_REBALANCE(victims=remedy.moves, served=len(remedy.served), command=remedy.command)
+    content["suggestion"] = finding_fields(finding)
+    devices = (device for node in content["nodes"] for device in node["devices"])
+    for entry in (*content["nodes"], *devices, *content["rest"]):
+        if Cause[entry["cause"]].actor is Actor.NOBODY:
+            entry["advice"] = ""
+    for field in ("outlook", "nodeGroup"):
+        if field in content and Cause[content[field]["cause"]] in _OUTDONE:
+            del content[field]
 
 
 def _reported(simulation: Simulation, pod: Pod) -> dict[str, Any]:

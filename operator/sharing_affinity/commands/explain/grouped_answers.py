@@ -10,7 +10,8 @@ import json
 from collections.abc import Iterable
 
 from sharing_affinity.api import Pod
-from sharing_affinity.commands.explain.explanation import explanation, is_fine
+from sharing_affinity.commands.explain.explanation import explanation, is_fine, remedy_for
+from sharing_affinity.commands.rebalance.remedy import Remedies
 from sharing_affinity.simulator.preemption import pod_fields
 from sharing_affinity.simulator.simulation import JSON, Simulation
 
@@ -24,10 +25,12 @@ def groups(simulation: Simulation, pods: Iterable[Pod]) -> list[JSON]:
     Groups with a problem come first, then larger groups.
     """
     found: dict[object, JSON] = {}
+    remedies = Remedies(simulation)
     for pod in pods:
         brief = explanation(simulation, pod.key, brief=True)
-        if (key := _likeness(simulation, pod, brief)) not in found:
-            found[key] = {"pods": [], "answer": explanation(simulation, pod.key)}
+        key = _likeness(simulation, pod, brief), remedy_for(brief, remedies)
+        if key not in found:
+            found[key] = {"pods": [], "answer": explanation(simulation, pod.key, remedies=remedies)}
         found[key]["pods"].append({**pod_fields(pod.key), "node": brief["node"], "devices": brief["devices"]})
     return sorted(found.values(), key=lambda group: (is_fine(group["answer"]), -len(group["pods"])))
 

@@ -64,9 +64,9 @@ def test_pods_with_equal_answers_are_grouped_and_problems_come_first(cli):
 def test_replicas_form_one_group_although_their_claim_names_differ(cli, monkeypatch):
     whole, explain = [], grouped_answers.explanation
 
-    def counting(simulation, key, brief=False):
+    def counting(simulation, key, brief=False, remedies=None):
         whole.extend([] if brief else [key])
-        return explain(simulation, key, brief)
+        return explain(simulation, key, brief, remedies)
 
     monkeypatch.setattr(grouped_answers, "explanation", counting)
     classless = template("c", o.claim("", "a", requests=[o.request(device_class="absent")])["spec"])

@@ -65,7 +65,8 @@ def test_preflight_warns_if_a_required_key_finds_no_clean_device():
 def test_explain_suggests_repacking_before_adding_a_device(cli):
     pod = o.pod("late")
     pod["metadata"]["labels"][LABEL] = "offline"
-    objects = [*dump("A", "B", "cccc", keys=[TIER]), o.claim("late"), pod]
+    stateful = dict.fromkeys("AB", "StatefulSet")
+    objects = [*dump("A", "B", "cccc", keys=[TIER], kinds=stateful), o.claim("late"), pod]
     _, out, _ = cli.run("explain", "pod", "late", "-f", cli.file(*objects))
     first, second = out.partition("What to do:\n")[2].splitlines()
     assert "--repack" in first

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from contextlib import suppress
+from dataclasses import replace
 from itertools import islice
 from typing import Final
 
@@ -64,7 +65,20 @@ def diagnose(attempt: Attempt, choice: Choice, detail: int) -> Diagnosis:
     none = len(nodes) - len(verdicts) - sum(rest.values())
     if none > 0:
         rest[Cause.NO_DEVICE()] = none
-    return Diagnosis(tuple(verdicts[name] for name in sorted(verdicts)), len(nodes), tuple(rest.items()))
+    diagnosis = Diagnosis(tuple(verdicts[name] for name in sorted(verdicts)), len(nodes), tuple(rest.items()))
+    is_thin = _are_thinly_used(attempt.state, diagnosis) and needs_clean_device(attempt, choice, diagnosis)
+    return replace(diagnosis, thinly_used=is_thin)
+
+
+def _are_thinly_used(state: ClusterState, diagnosis: Diagnosis) -> bool:
+    """Check whether a driver with `Spread` has devices in a refused pod's way, and uses more than it needs.
+
+    Whether pods may move is for the commands to find out. If the operator moves pods, its plan says more.
+    """
+    if state.options.move_pods or not state.spreading:
+        return False
+    drivers = {one.driver for node in diagnosis.nodes for one in node.devices if one.reason.cause in _HELD}
+    return any(state.model_usage.of_driver(one).total.extra > 0 for one in drivers if one in state.spreading)
 
 
 def needs_clean_device(attempt: Attempt, choice: Choice, diagnosis: Diagnosis) -> bool:
