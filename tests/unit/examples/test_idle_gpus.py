@@ -23,3 +23,12 @@ def test_another_policy_is_named(cli, command, exit_code):
     code, printed, errors = cli.run(command, "-f", cli.file(wrong, *others))
     assert code == exit_code
     assert "spec.allocationPolicy: must be one of Pack, Spread" in printed + errors
+
+
+@pytest.mark.parametrize("command", ["lint", "simulate"])
+@pytest.mark.parametrize("limit", [-1, "4", "25 %", "101%", 0.25])
+def test_a_wrong_limit_of_extra_devices_is_named(cli, command, limit):
+    driver, *others = recipes.objects("idle-gpus", "SharingAffinityDriver", "Node")
+    wrong = driver | {"spec": driver["spec"] | {"maxExtraDevices": limit}}
+    _, printed, errors = cli.run(command, "-f", cli.file(wrong, *others))
+    assert "spec.maxExtraDevices: must be a number of devices, or a percentage" in printed + errors

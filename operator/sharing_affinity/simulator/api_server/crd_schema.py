@@ -84,9 +84,10 @@ class SchemaChecker:
         """Return all findings by path."""
         if not path:
             self._root = schema
+        if schema.get("x-kubernetes-int-or-string"):  # its rules refuse other types too
+            yield from self._rules(value, schema, path)
+            return
         kind = schema.get("type", "object")
-        if schema.get("x-kubernetes-int-or-string"):
-            kind = "string" if isinstance(value, str) else "integer"
         allowed = _KINDS[kind]
         checked: Any = value
         if not isinstance(value, allowed) or (isinstance(value, bool) and kind != "boolean"):
