@@ -30,7 +30,7 @@ from bench._real_pods import VerboseKubelets, template
 from bench._runs import DEVICES, Bench, Json, mebibytes, running, show, until
 from e2e import local
 from e2e.controlplane import FEW_CONTROLLERS
-from e2e.product import MANIFESTS, allow_evictions
+from e2e.product import MANIFESTS, allow_evictions, allow_moves
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import NODE_GROUPS
 from sharing_affinity.kubeconfig.login import Login
@@ -68,6 +68,7 @@ def main(argv: Sequence[str]) -> int:
     try:
         install(cluster)
         allow_evictions(cluster)
+        allow_moves(cluster)
         extended.turn_on(cluster)
         cluster.kubectl(*APPLY, "-k", str(MANIFESTS / "components/autoscaling"))
         missed = asyncio.run(Churn(cluster, Client(Login(str(cluster.kubeconfig))), args).endure())

@@ -159,6 +159,12 @@ def allow_evictions(cluster: Cluster) -> None:
     cluster.kubectl("patch", "clusterrole", OPERATOR_ACCOUNT, "--type=json", f"--patch-file={right}")
 
 
+def allow_moves(cluster: Cluster) -> None:
+    """Give the operator the right to move pods, until its manifests are applied again."""
+    right = MANIFESTS / "components/moves/right.yaml"
+    cluster.kubectl("patch", "clusterrole", "sharing-affinity-moves", "--type=json", f"--patch-file={right}")
+
+
 def lease_holder(cluster: Cluster) -> str:
     """The identity in the operator's Lease, or nothing."""
     lease: dict[str, Any] = cluster.request("GET", LEASE)

@@ -38,6 +38,7 @@ PREFLIGHT = Path("operator/sharing_affinity/commands/preflight/default_install.y
 _HELM_ONLY = CHART / "templates/uninstall.yaml"
 """This template is written by hand, because the manifests need no hook."""
 EVICTION = Path("manifests/components/lock-eviction/right.yaml")
+MOVES = Path("manifests/components/moves/right.yaml")
 NAMESPACE = "sharing-affinity-system"
 #: Folder to the value that switches it off, if any.
 COMPONENTS = {
@@ -52,6 +53,7 @@ COMPONENTS = {
 }
 #: Where pods may be told to run; absent from the manifests.
 PLACEMENT = ("nodeSelector", "tolerations", "affinity")
+_MOVES_PODS = 'include "sharing-affinity.movesPods" .'
 OPENING = '{{ "{{" }}'
 HEADER = "{{- /* Made by tools/chart.py from %s: change it there. */ -}}\n"
 
@@ -93,10 +95,10 @@ class _Expressions:
         """A key that stands for further items of the list before it."""
         return self._token(f"{{{{- if {condition} }}}}\n{yaml.safe_dump(items)}{{{{- end }}}}")
 
-    def list_with_first(self, key: str, condition: str, first: Json, others: list[Json]) -> str:
-        """A key with a list whose first item is there only under a condition."""
-        optional = f"{{{{- if {condition} }}}}\n{yaml.safe_dump([first])}{{{{- end }}}}"
-        return self._token(f"{key}:\n{optional}\n{yaml.safe_dump(others, sort_keys=False).rstrip()}")
+    def list_if(self, key: str, condition: str, items: list[Json]) -> str:
+        """A key with a list that is empty unless a condition holds."""
+        full, empty = yaml.safe_dump({key: items}), yaml.safe_dump({key: []})
+        return self._token(f"{{{{- if {condition} }}}}\n{full}{{{{- else }}}}\n{empty}{{{{- end }}}}")
 
     def _token(self, text: str) -> str:
         self.known.append(text)
@@ -147,12 +149,14 @@ def _template(document: Json) -> str:
             _deployment(document, name, expressions)
         case "ClusterRole" if name == "operator":
             rules = [patch["value"] for patch in yaml.safe_load((ROOT / EVICTION).read_text())]
-            moves = 'include "sharing-affinity.movesPods" .'
             evicts = 'eq (include "sharing-affinity.lockPreemption" .) "evict"'
-            evicts = f"or (and .Values.operator.repack ({moves})) ({evicts})"
-            to_move, *others = document.pop("rules")
-            document[expressions.list_with_first("rules", moves, to_move, others)] = None
+            evicts = f"or (and .Values.operator.repack ({_MOVES_PODS})) ({evicts})"
+            document["rules"] = document.pop("rules")  # last, because further items follow
             document[expressions.items_if(evicts, rules)] = None
+        case "ClusterRole" if name == "moves":
+            (patch,) = yaml.safe_load((ROOT / MOVES).read_text())
+            del document["rules"]
+            document[expressions.list_if("rules", _MOVES_PODS, patch["value"])] = None
         case "NetworkPolicy":
             enabled = ".Values.networkPolicy.enabled"
             for api_server in document["spec"].get("egress", ())[1:]:  # the first rule is for DNS

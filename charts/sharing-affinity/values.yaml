@@ -26,9 +26,9 @@ operator:
   extractorErrors: abort
   # For a pod that waits for a lock. jobs: close a device whose pods all end by themselves to pods of lower priority. close: close any device to less important pods. evict: also evict its holders; this lets the operator evict pods. off: nothing.
   lockPreemption: jobs
-  # For a waiting pod, move replicas of a driver with Spread together; the new pod starts first. false turns all moves off, and drops the right to patch and delete pods. So does policies.enabled=false.
-  movePods: true
-  # Also move the replicas of a driver with Pack, and those that have to end before their replacement starts. This lets the operator evict pods.
+  # true: for a waiting pod, move replicas of a driver with Spread together; the new pod starts first. This lets the operator patch and delete pods. null: off, unless repack is true. false: off, and repack too; so does policies.enabled=false.
+  movePods: null
+  # Turn moves on, also for the replicas of a driver with Pack, and those that have to end before their replacement starts. This also lets the operator evict pods.
   repack: false
   # Flags of `sharing-affinity run`, such as --self-tainting-drivers=nic.example.com
   extraArgs: []

@@ -51,7 +51,7 @@ def output(reader, script):
 
 def test_the_kept_cluster_has_the_manifests_of_the_quick_start(reader):
     reader.check("kubectl diff --server-side -k manifests/overlays/quick-start")
-    for overlay in ("default", "evict", "repack"):
+    for overlay in ("default", "evict", "moves", "repack"):
         reader.check(f"kubectl apply --server-side --dry-run=server -k manifests/overlays/{overlay}")
     assert output(reader, "kubectl get pods,resourceclaimtemplates,sharingaffinitydrivers") == ""
     reader.check("sharing-affinity doctor --wait")

@@ -13,13 +13,15 @@
 {{- with include "sharing-affinity.lockPreemption" . }}
 - --lock-preemption={{ . }}
 {{- end }}
-{{- if not (include "sharing-affinity.movesPods" .) }}
+{{- if include "sharing-affinity.forbidsMoves" . }}
 - --move-pods=false
 {{- else if .Values.operator.repack }}
 {{- if regexMatch "--pod-conditions[= ](?i:false)" (join " " .Values.operator.extraArgs) }}
 {{- fail "repacking stores its progress in pod conditions: remove --pod-conditions=false from operator.extraArgs" }}
 {{- end }}
 - --repack=true
+{{- else if .Values.operator.movePods }}
+- --move-pods=true
 {{- end }}
 {{- if (.Values.autoscaling).enabled }}
 {{- if contains "--placeholder-" (join " " .Values.operator.extraArgs) }}
@@ -37,9 +39,14 @@
 {{- end }}
 {{- end }}
 
-{{- /* Not empty unless moves are off. Only a policy makes their rights safe. The values of an earlier release lack the setting. */}}
+{{- /* Not empty if not even repacking may move pods. Only a policy makes the right to move safe. An unset movePods is not false. */}}
+{{- define "sharing-affinity.forbidsMoves" -}}
+{{- if or (not .Values.policies.enabled) (eq (toString .Values.operator.movePods) "false") }}true{{ end }}
+{{- end }}
+
+{{- /* Not empty if the operator moves pods. */}}
 {{- define "sharing-affinity.movesPods" -}}
-{{- if and .Values.policies.enabled (dig "movePods" true .Values.operator) }}true{{ end }}
+{{- if and (or .Values.operator.movePods .Values.operator.repack) (not (include "sharing-affinity.forbidsMoves" .)) }}true{{ end }}
 {{- end }}
 
 {{- /* off, close, evict, or nothing for the default. YAML reads an unquoted off as false. */}}

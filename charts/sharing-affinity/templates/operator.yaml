@@ -402,6 +402,32 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  name: sharing-affinity-moves
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+{{- if include "sharing-affinity.movesPods" . }}
+rules:
+- apiGroups:
+  - ''
+  resources:
+  - pods
+  verbs:
+  - get
+  - patch
+  - delete
+{{- else }}
+rules: []
+{{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
   name: sharing-affinity-operator
   {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
   labels:
@@ -412,16 +438,6 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 rules:
-{{- if include "sharing-affinity.movesPods" . }}
-- apiGroups:
-  - ''
-  resources:
-  - pods
-  verbs:
-  - get
-  - patch
-  - delete
-{{- end }}
 - apiGroups:
   - resource.k8s.io
   resources:
@@ -897,6 +913,27 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: sharing-affinity-operator
+subjects:
+- kind: ServiceAccount
+  name: sharing-affinity-operator
+  namespace: {{ include "sharing-affinity.namespace" . }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: sharing-affinity-moves
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: sharing-affinity-moves
 subjects:
 - kind: ServiceAccount
   name: sharing-affinity-operator

@@ -1,11 +1,11 @@
-# Starts the operator with --move-pods=false, and takes away its right to patch and delete pods.
+# Starts the operator with --move-pods=false, which also turns repacking off. The default installation does not need it.
+# It empties the binding, not the role, so that the right to move stays away even if repacking comes later in the list.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
-  - target: {kind: ClusterRole, name: sharing-affinity-operator}
+  - target: {kind: ClusterRoleBinding, name: sharing-affinity-moves}
     patch: |-
-      - {op: test, path: /rules/0, value: {apiGroups: [""], resources: [pods], verbs: [get, patch, delete]}}
-      - {op: remove, path: /rules/0}
+      - {op: remove, path: /subjects}
   - target: {kind: Deployment, name: sharing-affinity-operator}
     patch: |-
       - {op: add, path: /spec/template/spec/containers/0/args/-, value: --move-pods=false}

@@ -1,7 +1,11 @@
-# Starts the operator with --repack=true, and lets it evict pods. SECURITY.md says what that right means.
+# Starts the operator with --repack=true, and lets it move and evict pods. SECURITY.md says what these rights mean.
+# It does not include the component moves, whose flag would override an earlier no-moves.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
+  - target: {kind: ClusterRole, name: sharing-affinity-moves}
+    patch: |-
+      - {op: replace, path: /rules, value: [{apiGroups: [""], resources: [pods], verbs: [get, patch, delete]}]}
   - target: {kind: ClusterRole, name: sharing-affinity-operator}
     patch: |-
       - {op: add, path: /rules/-, value: {apiGroups: [""], resources: [pods/eviction], verbs: [create]}}

@@ -4,6 +4,7 @@ kind: Kustomization
 resources:
   - namespace.yaml
   - rbac.yaml
+  - moves.yaml
   - people.yaml
   - flowschemas.yaml
 configurations:

@@ -15,11 +15,6 @@ metadata:
   labels:
     app.kubernetes.io/part-of: sharing-affinity
 rules:
-  # To move pods. The policy sharing-affinity-operator-pods limits this to what a move needs.
-  # manifests/components/no-moves removes the first rule, so this one has to stay first.
-  - apiGroups: [""]
-    resources: [pods]
-    verbs: [get, patch, delete]
   # Claims: the finalizer and the record are a patch of the claim (an update where its opaque parameters would not
   # survive a patch), the allocation is an update of its status.
   - apiGroups: [resource.k8s.io]

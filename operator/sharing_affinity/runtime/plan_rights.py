@@ -43,7 +43,8 @@ MOVES: Final = Right(
     tuple((verb, "", "v1", "pods", "") for verb in ("get", "patch", "delete")),
     "move pods",
     "Spread cannot take devices back for waiting pods",
-    "apply the manifests or the chart of the operator's version, or set --move-pods=false",
+    "set the Helm value operator.movePods=true, or add the component manifests/components/moves; "
+    "or turn moves off",
 )
 _MOVED: Final = [kind for name, kind in workloads.KINDS.items() if name not in ("DaemonSet", "Job")]
 WORKLOADS: Final = Right(

@@ -67,6 +67,21 @@ def _policies(cluster: Cluster) -> set[tuple[str, int]]:
     return {(one["metadata"]["uid"], one["metadata"]["generation"]) for one in found}
 
 
+def rights_on_pods(cluster: Cluster) -> set[str]:
+    """Ask the API server which of "patch", "delete" and "evict" the operator may do to pods."""
+    rights = {"patch": ("patch", ""), "delete": ("delete", ""), "evict": ("create", "eviction")}
+
+    def is_allowed(verb: str, subresource: str) -> bool:
+        spec = {
+            "user": f"system:serviceaccount:{SYSTEM}:{ACCOUNT}",
+            "resourceAttributes": {"verb": verb, "resource": "pods", "subresource": subresource},
+        }
+        review = cluster.request("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", {"spec": spec})
+        return bool(review["status"]["allowed"])
+
+    return {name for name, right in rights.items() if is_allowed(*right)}
+
+
 def account(cluster: Cluster, namespace: str, name: str, *rules: Json) -> Path:
     """Create a ServiceAccount that has these rights in its namespace. Returns its kubeconfig."""
     meta = {"name": name, "namespace": namespace}

@@ -12,7 +12,8 @@ from e2e.api import STRATEGIC_PATCH
 from e2e.controlplane import FEW_CONTROLLERS
 from e2e.errors import ApiError
 from e2e.names import fresh
-from harness.control_plane.operator import ACCOUNT, RBAC, SYSTEM, eventually, install
+from e2e.product import allow_evictions, allow_moves
+from harness.control_plane.operator import eventually, install
 from harness.workloads.stage import PRIORITIES, Stage
 from sharing_affinity.api.reasons import PREEMPTION
 
@@ -20,8 +21,12 @@ _CONTROLLERS = ("deployment", "replicaset", "statefulset", "disruption")
 
 
 @contextmanager
-def cluster_with_priorities(*more_controllers, **options):
-    """Yields the cluster, and the kubeconfig of an operator that may evict. A failure keeps all logs."""
+def cluster_with_priorities(*more_controllers, installed=True, may_end_pods=True, **options):
+    """Yields the cluster, and the kubeconfig of an operator that may evict and move pods.
+
+    Without ``may_end_pods``, it has the default rights. Without ``installed``, there is no kubeconfig.
+    A failure keeps all logs.
+    """
     controllers = (*FEW_CONTROLLERS, *(f"{one}-controller" for one in (*_CONTROLLERS, *more_controllers)))
     name = f"pytest-prio-{os.getpid()}"
     cluster = local.up(local.Options(name=name, nodes=0, controllers=controllers, **options))
@@ -29,14 +34,10 @@ def cluster_with_priorities(*more_controllers, **options):
         for value in PRIORITIES:
             body = {"metadata": {"name": f"p{value}"}, "value": value}
             cluster.request("POST", "/apis/scheduling.k8s.io/v1/priorityclasses", body)
-        kubeconfig, named = install(cluster), {"metadata": {"name": "evict"}}
-        rule = {"apiGroups": [""], "resources": ["pods/eviction"], "verbs": ["create"]}
-        cluster.request("POST", f"{RBAC}/clusterroles", {**named, "rules": [rule]})
-        role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "evict"}
-        subjects = [{"kind": "ServiceAccount", "name": ACCOUNT, "namespace": SYSTEM}]
-        cluster.request(
-            "POST", f"{RBAC}/clusterrolebindings", {**named, "roleRef": role, "subjects": subjects}
-        )
+        kubeconfig = install(cluster) if installed else None
+        if installed and may_end_pods:
+            allow_evictions(cluster)
+            allow_moves(cluster)
         yield cluster, kubeconfig
     except Exception, pytest.fail.Exception:
         logs = cluster.save_logs()  # the next cluster of this process has the same name

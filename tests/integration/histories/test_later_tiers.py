@@ -1,4 +1,4 @@
-"""With Spread, tiers that come later start too, whatever happens during the moves."""
+"""With Spread and --move-pods, tiers that come later start too, whatever happens during the moves."""
 
 import os
 import threading
@@ -24,14 +24,16 @@ def test_32_histories_of_later_tiers():
 
 @pytest.mark.long
 def test_four_deployments_of_180_pods_run_on_200_gpus():
-    with cluster_with_priorities() as (cluster, kubeconfig), running(kubeconfig, "--log-level=info"):
+    flags = "--move-pods", "--log-level=info"
+    with cluster_with_priorities() as (cluster, kubeconfig), running(kubeconfig, *flags):
         moved, seconds = play(cluster, Tiers(25, 8, (180,) * 4), None, start_seconds=10, patience=600)
     print(f"{moved} moves; all pods ran {seconds:.0f} s after the last Deployment came")
     assert moved <= 1.1 * 115  # the least that is possible
 
 
 def played(seeds):
-    flags, lock = ("--fence-settle=0", "--cool-down=1", "--reopen-after=5", *QUICK_LEASE), threading.Lock()
+    flags = "--move-pods", "--fence-settle=0", "--cool-down=1", "--reopen-after=5", *QUICK_LEASE
+    lock = threading.Lock()
 
     def fail_over():
         with lock:

@@ -17,11 +17,14 @@ from harness.builders import placeholders
 from harness.builders.rendered import Key, by_key
 from harness.control_plane import operator, webhook
 
-from e2e import build, versions
+from e2e import build, revisions, versions
 from e2e.cluster import Cluster, wait_for
 from e2e.errors import ApiError
 from e2e.helm import program
 from e2e.manifests import load_all
+from sharing_affinity.cli import make_parser
+from sharing_affinity.cli._flags import _preemption
+from sharing_affinity.engine import Options
 from tools import chart
 
 ROOT = chart.ROOT
@@ -87,16 +90,15 @@ def without(found: dict[Key, Json], part: dict[Key, Json]) -> dict[Key, Json]:
     return {key: document for key, document in found.items() if key not in part}
 
 
-@pytest.fixture
-def without_moves(kubectl: str, tmp_path: Path) -> dict[Key, Json]:
-    """The default installation with the component no-moves."""
-    manifests = os.path.relpath(ROOT / "manifests", tmp_path)
+def with_components(kubectl: str, folder: Path, *names: str) -> dict[Key, Json]:
+    """The default installation with these components."""
+    manifests = os.path.relpath(ROOT / "manifests", folder)
     parts = {
         "resources": [f"{manifests}/overlays/default"],
-        "components": [f"{manifests}/components/no-moves"],
+        "components": [f"{manifests}/components/{name}" for name in names],
     }
-    (tmp_path / "kustomization.yaml").write_text(yaml.safe_dump(parts))
-    return kustomized(kubectl, str(tmp_path))
+    (folder / "kustomization.yaml").write_text(yaml.safe_dump(parts))
+    return kustomized(kubectl, str(folder))
 
 
 def test_the_webhook_can_be_left_out(helm: str, kubectl: str, home: None) -> None:
@@ -104,22 +106,95 @@ def test_the_webhook_can_be_left_out(helm: str, kubectl: str, home: None) -> Non
     assert rendered(helm, "--set", "webhook.enabled=false") == wanted
 
 
-def test_moves_can_be_turned_off_with_their_rights(
-    helm: str, home: None, without_moves: dict[Key, Json]
-) -> None:
-    found = rendered(helm, "--set", "operator.movePods=false")
-    assert found == without_moves
-    assert "--move-pods=false" in pod_of(found, "operator")["spec"]["containers"][0]["args"]
+def moves_in(found: dict[Key, Json]) -> tuple[bool, bool, set[str]]:
+    """Whether the flags turn moves and repacking on, and which writes to pods the operator may make."""
+    flags = make_parser()[0].parse_args(pod_of(found, "operator")["spec"]["containers"][0]["args"])
+    options = Options(**_preemption.options(flags))
+    roles = (
+        found["ClusterRole", "", one["roleRef"]["name"]]
+        for key, one in found.items()
+        if key[0] == "ClusterRoleBinding"
+        and any(s["name"] == operator.ACCOUNT for s in one.get("subjects", ()))
+    )
+    rules = [rule for role in roles for rule in role["rules"] if "pods" in rule["resources"]]
+    verbs = {verb for rule in rules for verb in rule["verbs"]}
+    return options.move_pods, options.repack, verbs - {"get", "list", "watch"}
+
+
+OFF, MOVES, REPACKS = (
+    (False, False, set()),
+    (True, False, {"patch", "delete"}),
+    (True, True, {"patch", "delete"}),
+)
+
+
+@pytest.mark.parametrize(
+    ("components", "wanted"),
+    [
+        ("", OFF),
+        ("lock-eviction", OFF),
+        ("moves", MOVES),
+        ("repacking", REPACKS),
+        ("moves repacking", REPACKS),
+        ("repacking moves", REPACKS),
+        ("no-moves", OFF),
+        ("no-moves repacking", OFF),
+        ("repacking no-moves", OFF),
+    ],
+)
+def test_components_turn_moves_on_with_their_rights(kubectl, tmp_path, components, wanted):
+    assert moves_in(with_components(kubectl, tmp_path, *components.split())) == wanted
+
+
+@pytest.mark.parametrize(
+    ("values", "wanted"),
+    [
+        ("operator.movePods=null", OFF),
+        ("operator.movePods=true", MOVES),
+        ("operator.repack=true", REPACKS),
+        ("operator.repack=true,operator.movePods=true", REPACKS),
+        ("operator.movePods=false", OFF),
+        ("operator.movePods=false,operator.repack=true", OFF),
+        ("policies.enabled=false,operator.movePods=true", OFF),
+        ("policies.enabled=false,operator.repack=true", OFF),
+    ],
+)
+def test_values_turn_moves_on_with_their_rights(helm, home, values, wanted):
+    found = rendered(helm, "--set", values)
+    assert moves_in(found) == wanted
     rules = found["ClusterRole", "", "sharing-affinity-operator"]["rules"]
-    verbs = {verb for rule in rules if "pods" in rule["resources"] for verb in rule["verbs"]}
-    assert verbs.isdisjoint({"patch", "update", "delete"})
+    assert any("pods/eviction" in rule["resources"] for rule in rules) == (wanted == REPACKS)
 
 
-def test_leaving_out_the_policies_also_turns_moves_off(
-    helm: str, kubectl: str, home: None, without_moves: dict[Key, Json]
-) -> None:
-    wanted = without(without_moves, kustomized(kubectl, "policies"))
-    assert rendered(helm, "--set", "policies.enabled=false") == wanted
+def test_moves(helm, kubectl, home):
+    assert rendered(helm, "--set=operator.movePods=true") == kustomized(kubectl, "overlays/moves")
+
+
+def test_moves_that_are_turned_off_add_only_a_flag(helm, kubectl, home):
+    wanted = kustomized(kubectl, "overlays/default")
+    pod_of(wanted, "operator")["spec"]["containers"][0]["args"].append("--move-pods=false")
+    assert rendered(helm, "--set=operator.movePods=false") == wanted
+    assert rendered(helm, "--set=policies.enabled=false") == without(wanted, kustomized(kubectl, "policies"))
+
+
+def test_upgrade_keeps_moves_only_with_the_reused_defaults_of_the_last_chart(
+    helm, home, own_control_plane, tmp_path
+):
+    cluster, old = own_control_plane, revisions.extract("5143859c", tmp_path) / chart.CHART
+    release = ("sharing-affinity", "--kubeconfig", str(cluster.kubeconfig), "--namespace", chart.NAMESPACE)
+
+    def upgrade(*flags, rights):
+        notes = run(helm, "upgrade", *release, *flags)
+        wait_for(f"the rights {rights}", lambda: operator.rights_on_pods(cluster) == rights)
+        return notes
+
+    cluster.kubectl("delete", "-k", str(ROOT / "crds"))
+    moves, finish = {"patch", "delete"}, "rebalance --max-moves=0"
+    upgrade(str(old), "--install", "--create-namespace", "--set=webhook.enabled=false", rights=moves)
+    assert "Moves are on" in upgrade(str(CHART), "--reuse-values", rights=moves)
+    assert finish in upgrade(str(CHART), "--reset-then-reuse-values", rights=set())
+    assert finish not in upgrade(str(CHART), "--reuse-values", "--set=operator.movePods=true", rights=moves)
+    assert finish in upgrade(str(CHART), "--reuse-values", "--set=operator.movePods=false", rights=set())
 
 
 @pytest.mark.parametrize("value", ["off", '"off"'])

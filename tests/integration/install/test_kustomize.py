@@ -7,10 +7,21 @@ import pytest
 import yaml
 from harness.cli.health import doctor_once_fenced
 from harness.control_plane.adopted import contend
-from harness.control_plane.operator import ACCOUNT, APPLY, ROOT, SYSTEM, Site, account, eventually, running
+from harness.control_plane.operator import (
+    ACCOUNT,
+    APPLY,
+    RBAC,
+    ROOT,
+    SYSTEM,
+    Site,
+    account,
+    eventually,
+    rights_on_pods,
+    running,
+)
 
 from e2e.api import ApiClient
-from e2e.errors import ApiError
+from e2e.errors import ApiError, ClusterError
 from e2e.manifests import load_all
 from e2e.product import WORKLOADS
 
@@ -37,7 +48,7 @@ def build(cluster, folder, kustomization):
     [
         (
             "manifests/overlays/default",
-            ["lock-eviction", "repacking", "extended-resources", "pod-webhook"],
+            ["lock-eviction", "moves", "repacking", "extended-resources", "pod-webhook"],
             SYSTEM,
         ),
         ("manifests/monitoring", [], SYSTEM),
@@ -87,6 +98,32 @@ def test_the_operator_works_in_another_namespace(own_control_plane, tmp_path):
         contend(site)
         assert site.allocation("waiter") is None
         assert {"leader", "policies", "object"} <= doctor_once_fenced(cluster.kubeconfig)["ok"].keys()
+
+
+def test_the_right_to_move_goes_with_its_component_and_with_its_policy(own_control_plane):
+    cluster = own_control_plane
+
+    def apply(overlay, rights):
+        cluster.kubectl(*APPLY, "--force-conflicts", "-k", str(ROOT / "manifests/overlays" / overlay))
+        eventually(f"the rights of {overlay}", lambda: rights_on_pods(cluster) == rights)
+
+    def is_protected():
+        try:
+            cluster.request("DELETE", f"{RBAC}/clusterroles/{ACCOUNT}?dryRun=All")
+        except ApiError as error:
+            return "sharing-affinity-in-use" in error.message
+
+    apply("repack", {"patch", "delete", "evict"})
+    apply("default", set())
+    apply("moves", {"patch", "delete"})
+    with running(cluster.service_account_kubeconfig(SYSTEM, ACCOUNT)):
+        Site(cluster, "default").declare()
+        eventually("the adoption to protect the operator", is_protected)
+    with pytest.raises(ClusterError, match="sharing-affinity-in-use"):
+        cluster.kubectl("delete", "--wait=false", "-k", str(ROOT / "manifests/overlays/default"))
+    assert ACCOUNT in cluster.kubectl("get", "clusterrolebindings", "-o=name")
+    assert "operator-pods" not in cluster.kubectl("get", "validatingadmissionpolicies", "-o=name")
+    eventually("the right to go", lambda: rights_on_pods(cluster) == set())
 
 
 def test_flux_finds_no_variable_to_substitute(control_plane):

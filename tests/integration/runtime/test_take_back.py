@@ -1,4 +1,4 @@
-"""With Spread, the operator moves pods together for a waiting pod, and no workload lacks a replica."""
+"""With Spread and --move-pods, pods move together for a waiting pod, and no workload lacks a replica."""
 
 import json
 import signal
@@ -16,9 +16,10 @@ from harness.real_controllers.progress import is_available
 
 from e2e.api import ApiClient
 from e2e.errors import ApiError
+from e2e.product import allow_moves
 
 pytestmark = pytest.mark.integration
-FLAGS = ("--fence-settle=0", "--cool-down=1")
+FLAGS = ("--fence-settle=0", "--cool-down=1", "--move-pods")
 MOVING = "sharingaffinity.dev/moving"
 HOSTNAME = "kubernetes.io/hostname"
 MERGE = "application/merge-patch+json"
@@ -26,8 +27,8 @@ MERGE = "application/merge-patch+json"
 
 @pytest.fixture(scope="module")
 def plane():
-    with cluster_with_priorities() as (cluster, kubeconfig):
-        cluster.kubectl("delete", "clusterrolebinding", "evict")
+    with cluster_with_priorities(may_end_pods=False) as (cluster, kubeconfig):
+        allow_moves(cluster)
         yield cluster, kubeconfig
 
 

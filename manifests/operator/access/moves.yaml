@@ -1,0 +1,27 @@
+# The right to move pods. It is empty until manifests/components/moves or repacking fills it.
+#
+# The role is always installed, because `kubectl apply` deletes nothing: applying the default again empties it.
+# It is separate from the operator's role, which the policy sharing-affinity-in-use protects. So an uninstall that is
+# refused removes this right together with the policy that limits it, sharing-affinity-operator-pods.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: sharing-affinity-moves
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+rules: []
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: sharing-affinity-moves
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: sharing-affinity-moves
+subjects:
+  - kind: ServiceAccount
+    name: sharing-affinity-operator
+    namespace: sharing-affinity-system
