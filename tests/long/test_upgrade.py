@@ -50,6 +50,7 @@ def test_upgrade_and_roll_back(cluster, tool, release, tmp_path):
     old, run = prepare(cluster, release, tmp_path)
     preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
     upgrade_operator = [preflight, with_kubectl if tool == "kubectl" else with_helm]
+    upgrade_operator += manual.steps("Finish open moves")
     upgrade_driver = manual.steps("Upgrade a driver")
     _, undo_driver, undo_operator, _ = manual.steps("Undo")
     if tool == "kubectl":
@@ -173,8 +174,8 @@ def test_upgrade_and_roll_back_with_a_killed_rebalance(cluster, tool, tmp_path):
         assert pods.device("rolled-back") == pods.device(new) != "eth1"
         pods.undisturbed(*first, new)
 
-        if tool == "helm":  # the move is finished by either version of the operator
-            run(preflight, upgrade)
+        if tool == "helm":  # the move is finished under either version of the operator
+            run(f"{preflight.strip()} | grep '^wrong  *moves'", upgrade)
             until_versions_are(cluster, "new", release)
         let_pods_get_ready(run)
         run("sharing-affinity rebalance")
@@ -187,13 +188,16 @@ def test_upgrade_and_roll_back_with_a_killed_rebalance(cluster, tool, tmp_path):
 
 @pytest.mark.parametrize("tool", ["kubectl", "helm"])
 def test_roll_back_with_an_adoption_that_is_held_back_and_with_an_open_move(cluster, tool, tmp_path):
-    release = revisions.RELEASES[-1]
+    release = "728fac32"  # the last one that neither holds an adoption back nor finishes a move
     old, run = prepare(cluster, release, tmp_path)
     preflight, with_kubectl, with_helm = manual.steps("Upgrade the operator")
     delete_held_back, _, roll_back, finish_moves = manual.steps("Undo")
     install, upgrade = INSTALL, with_helm
     if tool == "kubectl":
         install, upgrade, roll_back = with_kubectl, with_kubectl, f"cd {old}\nTAG={release}\n{with_kubectl}"
+    with_moves = upgrade.replace("overlays/default", "overlays/moves").replace(
+        "--wait", "--wait --set operator.movePods=true"
+    )
     make_driver_ordinary(old, devices=2)
     run(install, manual.steps("Upgrade a driver")[0], checkout=old, TAG=release)
     pods = Pods(cluster, "default")
@@ -219,7 +223,7 @@ def test_roll_back_with_an_adoption_that_is_held_back_and_with_an_open_move(clus
     scale_shop(2)
     scale_shop(1)
 
-    change_version("new", preflight, upgrade)
+    change_version("new", preflight, with_moves)
     declare(cluster, TIER, allocationPolicy="Spread")
     run(IS_ADOPTED)
     scale_shop(2)

@@ -17,7 +17,7 @@ class Installation:
 
     def __init__(self, cluster, operators, *flags):
         self._cluster, self._operators, self._flags = cluster, operators, ("--fence-settle=1", *flags)
-        cluster.kubectl("delete", "-k", str(ROOT / "crds"))
+        cluster.kubectl("delete", "--ignore-not-found", "-k", str(ROOT / "crds"))
 
     def run(self, *scripts, checkout=ROOT, **variables):
         manual.run(self._cluster, *scripts, checkout=checkout, programs=[helm.program()], **variables)

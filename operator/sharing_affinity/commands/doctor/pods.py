@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from sharing_affinity.api.keys import some
 from sharing_affinity.checks.findings import WARNING, CheckResult
+from sharing_affinity.engine.features.moves.unfinished import FINISH_MOVES
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import unless_forbidden
 from sharing_affinity.kube.kinds import PODS
@@ -30,17 +31,15 @@ async def check(client: Client) -> list[CheckResult]:
 
 
 async def moving(client: Client) -> list[CheckResult]:
-    """Return a warning that names the pods that ``rebalance`` has released from their ReplicaSets.
+    """Return a warning that names the pods that a move has released from their ReplicaSets.
 
-    The cluster does not show whether that command is still running.
+    The cluster does not show whether ``rebalance`` still works on these moves.
     """
     released = await unless_forbidden(released_pods(client)) or ()
     if not (names := sorted("/".join(pod.key) for pod in released)):
         return []
     found = f"the move of pod {some(names)} is not finished, and no controller updates or scales such a pod"
-    return [
-        CheckResult("moves", WARNING, found, "unless `sharing-affinity rebalance` is running, run it again")
-    ]
+    return [CheckResult("moves", WARNING, found, f"if this lasts, run `{FINISH_MOVES}`")]
 
 
 def not_started(pods: Iterable[Mapping[str, Any]]) -> Iterator[CheckResult]:

@@ -60,6 +60,7 @@ async def check(
         ("runtime", runtimes(reader)),
         ("claims", _claims(reader)),
         ("version", upgrade.operator_version(client, lease)),
+        ("moves", upgrade.open_moves(client)),
         ("locks", upgrade.size_limits(reader)),
         (extended_resources.CHECK, extended_resources.check(reader, installed=False)),
     ):

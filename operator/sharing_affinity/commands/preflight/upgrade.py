@@ -6,17 +6,20 @@ from collections.abc import AsyncIterator
 from dataclasses import replace
 from typing import Final
 
+from sharing_affinity.api.keys import some
 from sharing_affinity.checks import sizes
 from sharing_affinity.checks.findings import WRONG, CheckResult
 from sharing_affinity.checks.snapshot import Snapshot, load
 from sharing_affinity.commands.cluster import holder_pods, leadership
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine import Options
+from sharing_affinity.engine.features.moves.unfinished import FINISH_MOVES
 from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS, LEASES, TEMPLATES
 from sharing_affinity.runtime.leader import leader_report
+from sharing_affinity.runtime.moves.owner import released_pods
 
 _TOO_OLD: Final = frozenset({"", "0.1.0.dev0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"})
 """The operator versions that cannot be upgraded directly. The first releases reported no version."""
@@ -37,6 +40,13 @@ async def operator_version(client: Client, lease: str | None) -> AsyncIterator[C
             f"the operator has version {leader.version or '0.1.0'}, and an upgrade needs 0.6.0 or newer",
             "upgrade to 0.7.0 first, with the manual and the command line of that version",
         )
+
+
+async def open_moves(client: Client) -> AsyncIterator[CheckResult]:
+    """Yield a finding if a move is open. An operator without the right to move could not end it."""
+    if names := sorted("/".join(pod.key) for pod in await released_pods(client)):
+        found = f"the move of pod {some(names)} is open, and an operator with moves off cannot finish it"
+        yield CheckResult("moves", WRONG, found, f"before you upgrade, run `{FINISH_MOVES}`")
 
 
 async def size_limits(reader: ClusterReader) -> AsyncIterator[CheckResult]:

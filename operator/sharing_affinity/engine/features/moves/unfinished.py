@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 from math import inf
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Ref
@@ -24,6 +24,9 @@ from sharing_affinity.engine.features.moves.steps import MoveStep, earliest_dead
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.open_moves import deployment_of_released
 from sharing_affinity.engine.workloads.reader import Replicas
+
+FINISH_MOVES: Final = "sharing-affinity rebalance --max-moves=0"
+"""The command that finishes or undoes all open moves, and begins none."""
 
 
 class DueStep(NamedTuple):
@@ -127,7 +130,7 @@ class UnfinishedMoves:
         for pod in released:
             message = (
                 f"the move of pod {pod.meta.name} was not finished, so rollouts and scaling do not reach "
-                "this pod. Run `sharing-affinity rebalance`, or delete the pod"
+                f"this pod. Run `{FINISH_MOVES}`, or delete the pod"
             )
             self._state.record_event(pod, NoticeReason.MOVE_UNFINISHED, message)
             self._state.record_failure(deployment, NoticeReason.MOVE_UNFINISHED, message)
