@@ -1,7 +1,7 @@
 """`make demo`: the product's main job on a real cluster, as a story for a terminal.
 
 Three acts. On stock Kubernetes, tiers share a NIC, and a pod of another subnet cannot start. Then the
-operator adopts the driver, `rebalance` moves the running pods apart, and the operator takes a NIC back for a
+operator adopts the driver, `rebalance` moves the running pods apart, and `Spread` leaves a NIC clean for a
 third tier. At last the driver publishes its own extractor. Every step says what should happen and checks the
 result. If it is wrong, the exit code is 1.
 
@@ -292,15 +292,15 @@ def the_problem(stage: Stage) -> None:
     story = stage.story
     story.act("Kubernetes without sharing affinity")
     story.say(
-        f"The driver offers three NICs on {stage.kubelet.node.name}. Up to 16 pods can share one if they need"
+        f"The driver offers four NICs on {stage.kubelet.node.name}. Up to 16 pods can share one if they need"
         " the same subnet. kube-scheduler counts free slots only."
     )
     with story.doing("starting the driver"):
-        stage.product.driver("--no-affinity", "--devices=3")
+        stage.product.driver("--no-affinity", "--devices=4")
     story.step("Start an online and an offline Deployment in subnet-a. All pods get eth1.")
-    stage.deployment("chat", "online", 2)
+    stage.deployment("chat", "online", 3)
     stage.deployment("reports", "offline", 1)
-    expect("the devices", [stage.device(name) for name in stage.pods()], ["eth1"] * 3)
+    expect("the devices", [stage.device(name) for name in stage.pods()], ["eth1"] * 4)
     locks = ("locks", "--driver", NIC_DRIVER, "-L", TIER)
     shown = story.show(f"sharing-affinity {' '.join(locks)}", command(stage.cluster, *locks))
     expect("locks shows the mixed NIC", "offline,online" in shown, True)
@@ -311,7 +311,7 @@ def the_problem(stage: Stage) -> None:
     story.show("kubectl events --for pod/stuck-b", message)
     if "another subnet" not in message or "eth1" not in message:
         raise ClusterError(f"the rejection should name the device and the key: {message}")
-    story.bad("stuck-b cannot start, although two NICs are free")
+    story.bad("stuck-b cannot start, although three NICs are free")
     stage.gone("stuck-b")
 
 
@@ -333,22 +333,19 @@ def adoption(stage: Stage) -> None:
     moves = stage.meanwhile(lambda: command(stage.cluster, *rebalance, timeout=300))
     story.show(f"sharing-affinity {' '.join(rebalance)}", moves)
     expect("the NICs in use", len({stage.device(name) for name in stage.pods()}), 3)
-    expect("the pods that stayed", len(before.intersection(stage.pods())), 1)
-    story.good("two pods have moved, and each pod has a NIC of its own")
+    expect("the pods that stayed", len(before.intersection(stage.pods())), 2)
+    story.good("two pods have moved. The tiers are apart, and chat has a second NIC")
 
 
-def take_back(stage: Stage) -> None:
+def later_tier(stage: Stage) -> None:
     story = stage.story
-    story.step("Start a third tier. No NIC is clean, so the operator takes one back.")
+    story.step("Start a third tier. Spread has left a NIC clean, so no pod has to move.")
     before = set(stage.pods())
     stage.deployment("notebooks", "research", 1)
-    stage.meanwhile(lambda: wait_for("the moved pod has ended", lambda: len(stage.pods()) == 4))
-    event = wait_for("chat has an Event of the operator", lambda: operator_event(stage, "Deployment", "chat"))
-    story.show("kubectl events --for deployment/chat", event)
     tiers = sorted(lock["tier"] for lock in stage.locks().values())
-    expect("the tiers of the NICs", tiers, ["offline", "online", "research"])
-    expect("the pods that stayed", len(before.intersection(stage.pods())), 2)
-    story.good("one pod of chat has moved. Its new pod was ready before the old pod stopped")
+    expect("the tiers of the NICs", tiers, ["offline", "online", "online", "research"])
+    expect("the pods that stayed", before.intersection(stage.pods()), before)
+    story.good("notebooks runs, and no pod was restarted")
     story.step("Delete the Deployments, and undo the adoption.")
     names = stage.pods()
     story.kubectl("-n", "default", "delete", "deployments", "chat", "reports", "notebooks")
@@ -456,7 +453,7 @@ def play(cluster: Cluster, *, keep: bool) -> None:
         stage = Stage(cluster, installation, kubelet, Story(cluster, heartbeat))
         the_problem(stage)
         adoption(stage)
-        take_back(stage)
+        later_tier(stage)
         sharing(stage)
         pending(stage)
         release(stage)

@@ -40,7 +40,7 @@ class Picture:
     last: str = ""
 
 
-DEMO = (Picture("demo-take-back", "make demo", "Start a third tier", "Delete the Deployments"),)
+DEMO = (Picture("demo-later-tier", "make demo", "Start a third tier", "Delete the Deployments"),)
 
 
 def main() -> int:
