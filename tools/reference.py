@@ -203,7 +203,9 @@ def _fields(schema: dict[str, Any], path: str) -> Iterator[tuple[str, str, str]]
             continue
         required = name in schema.get("required", [])
         items = field.get("items", field)
-        kind = f"list of {items['type']}s" if "items" in field else field["type"]
+        kind = "integer or string" if items.get("x-kubernetes-int-or-string") else items["type"]
+        if "items" in field:
+            kind = f"list of {kind}s"
         if "enum" in field:
             kind = ", ".join(f"`{value}`".replace("True", "true") for value in field["enum"])
         where = f"{path}{name}"
