@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Features:
-    """``preemption`` and ``repack`` are flags of the operator. The other fields need no flag."""
+    """``preemption``, ``repack`` and ``takes_back`` are flags of the operator. The others need none."""
 
     preemption: str = "off"
     repack: bool = True
@@ -18,10 +18,17 @@ class Features:
     """Where the keys come from: see `labelled`."""
     spreads: bool = False
     """Whether the driver gets `allocationPolicy: Spread`, at some step."""
+    takes_back: bool = False
+    """Whether a driver with Spread has moves also without ``repack``."""
 
     @property
-    def flags(self) -> tuple[str, str]:
-        return f"--lock-preemption={self.preemption}", f"--repack={str(self.repack).lower()}"
+    def moves_pods(self) -> bool:
+        return self.repack or (self.spreads and self.takes_back)
+
+    @property
+    def flags(self) -> tuple[str, ...]:
+        moves = ["--move-pods"] if self.moves_pods and not self.repack else []
+        return f"--lock-preemption={self.preemption}", f"--repack={str(self.repack).lower()}", *moves
 
 
 def features_of(seed: int) -> Features:
@@ -34,4 +41,5 @@ def features_of(seed: int) -> Features:
         node_group=pick.random() < 1 / 4,
         counters=pick.random() < 1 / 3,
         spreads=random.Random(f"policy {seed}").random() < 1 / 5,
+        takes_back=random.Random(f"moves {seed}").random() < 1 / 2,
     )

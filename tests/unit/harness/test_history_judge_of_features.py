@@ -273,3 +273,18 @@ def test_the_judge_imports_nothing_of_the_product():
         "import sys; sys.modules['sharing_affinity'] = None; import harness.real_controllers.together.judge"
     )
     subprocess.run([sys.executable, "-c", code], cwd=Path(__file__).parents[2], check=True)
+
+
+@pytest.mark.parametrize(
+    ("features", "broken"),
+    [
+        (Features(repack=False, spreads=True), [judge.no_pod_moves_while_moves_are_off]),
+        (Features(repack=False, spreads=True, takes_back=True), []),
+        (Features(repack=True), []),
+    ],
+)
+def test_a_pod_is_released_only_while_moves_are_on(story, features, broken):
+    story.record.features = features
+    story.pods["db-1"]["metadata"].setdefault("labels", {})["sharingaffinity.dev/moving"] = "true"
+    story.show("Pod", story.pods["db-1"])
+    assert story.broken() == broken

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from harness.real_controllers.bounds import judge as bounds
 from harness.real_controllers.excuses import RACE
 from harness.real_controllers.judge import Breach
-from harness.real_controllers.moves import moves_of, plans_of
+from harness.real_controllers.moves import is_released, moves_of, plans_of
 from harness.real_controllers.record import (
     PLACEHOLDER,
     Record,
@@ -34,6 +34,13 @@ def only_features_that_are_on_evict(record: Record) -> Iterator[Breach]:
     for plan in plans_of(record):
         if not (features.preemption == "evict" if plan.by_priority else features.repack):
             yield Breach(f"at {plan.began}, {name_of(plan.waiter)} got victims under {features.flags}")
+
+
+def no_pod_moves_while_moves_are_off(record: Record) -> Iterator[Breach]:
+    if not record.features.moves_pods:
+        released = {name_of(pod) for _, pod, _ in record.changes("Pod") if is_released(pod)}
+        for name in sorted(released):
+            yield Breach(f"{name} was released for a move under {record.features.flags}")
 
 
 def only_lower_priorities_are_evicted(record: Record) -> Iterator[Breach]:
@@ -66,6 +73,7 @@ def no_node_is_requested_beyond_the_maximum(record: Record) -> Iterator[Breach]:
 
 PROMISES = (
     only_features_that_are_on_evict,
+    no_pod_moves_while_moves_are_off,
     only_lower_priorities_are_evicted,
     cards_are_shared_safely,
     no_node_is_requested_beyond_the_maximum,
