@@ -122,7 +122,7 @@ def _spare(cluster, gpus):
     """Count the idle GPUs that pods may still spread to."""
     idle = sum(map(cluster.is_idle, gpus))
     if cluster.key == "no key":
-        return idle - len(gpus) // 10
+        return idle - len(gpus) // 5
     shares = Counter()
     for gpu in gpus:
         for holder in cluster.holders(gpu):

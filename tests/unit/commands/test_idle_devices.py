@@ -27,15 +27,17 @@ def reason(cli, w, **options):
     return locks(cli, w, **options)[0].rpartition(" shared. ")[2]
 
 
-def test_locks_distinguishes_a_reserve_from_pods_that_share_needlessly(cli):
-    w = Gpus(1, 3, (o.SUBNET,), spec={})
+def test_locks_distinguishes_the_limit_from_pods_that_share_needlessly(cli):
+    w = Gpus(1, 4, (o.SUBNET,), spec={})
     w.start(3)
     assert reason(cli, w) == SIT_BADLY
     w.show(o.affinity_driver(**SPREAD))
     assert reason(cli, w) == SIT_BADLY
     w.start()
     w.release("job-0")
-    assert reason(cli, w) == "1 stays clean as a reserve for other values."
+    assert reason(cli, w) == "2 stay clean for other values (maxExtraDevices: 25%)."
+    w.show(o.affinity_driver(**SPREAD, maxExtraDevices=2))
+    assert reason(cli, w) == SIT_BADLY
 
 
 @pytest.mark.parametrize("kind", ["Pod", "DeviceClass", "Node"])

@@ -9,7 +9,7 @@ only when the devices of its value are full, and then packing needs one more too
 2. That has to hold for all devices of a model, for those of them that the pod could get, and for all devices
    that the pod could get. So neither a rare model nor a small node pool is used up.
 3. Without a required key or `shareWithin`, no pod locks another out, and there is no limit. Only while one
-   claim fills a device, the last tenth stays clean for the next such claim.
+   claim fills a device, the last fifth stays clean for the next such claim.
 4. A pod that the operator can move has no limit. A device with only such pods counts as clean.
 
 The limit only ranks devices, so it never makes a pod wait.
@@ -34,7 +34,9 @@ from sharing_affinity.engine.state.devices.packed_need import Usage
 from sharing_affinity.nodes.node_fit import NodeFit
 
 _CLEAN_PART: Final = 10
-"""One of this many devices stays clean."""
+"""One of this many devices stays clean for other values."""
+_CLEAN_PART_WITHOUT_LOCKS: Final = 5
+"""One of this many devices stays clean for claims of a whole device. `bench trace crowding` tunes it."""
 
 
 def max_extra_devices(state: ClusterState, driver: str) -> Share:
@@ -45,7 +47,7 @@ def max_extra_devices(state: ClusterState, driver: str) -> Share:
 def spare_devices(usage: Usage, limit: Share | None) -> int:
     """Return how many further clean devices spreading may take. Devices without locks have no ``limit``."""
     if limit is None:
-        return usage.clean - usage.devices // _CLEAN_PART
+        return usage.clean - usage.devices // _CLEAN_PART_WITHOUT_LOCKS
     within_limit = limit.of(usage.devices, round_up=False) - usage.extra
     return min(within_limit, usage.clean - max(1, usage.devices // _CLEAN_PART))
 

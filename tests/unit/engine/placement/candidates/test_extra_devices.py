@@ -64,7 +64,7 @@ def test_limit_is_a_number_or_a_percentage_and_the_last_tenth_stays_clean(limit,
 
 @pytest.mark.parametrize("limit", [-1, "4", "a quarter", 0.25, True])
 def test_limit_of_another_form_is_refused(limit):
-    with pytest.raises(BadObject, match="maxExtraDevices.*number of devices, or a percentage"):
+    with pytest.raises(BadObject, match=r"maxExtraDevices.*number of devices, or a percentage"):
         parse_affinity_driver(o.affinity_driver(**limited(limit)))
 
 

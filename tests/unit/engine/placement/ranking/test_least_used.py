@@ -113,20 +113,20 @@ def test_spread_policy_finds_the_least_used_device_in_a_large_cluster(device):
 
 
 def test_spread_without_keys_keeps_a_device_idle_only_while_a_claim_uses_a_whole_device():
-    w = Gpus(1, 10)
+    w = Gpus(1, 8)
     w.start(requests=WHOLE)
     whole = w.placed.pod[1]
-    assert len(set(w.start(9))) == 8
+    assert len(set(w.start(7))) == 6
     w.release(whole)
-    assert w.start(2) == ["n000/d0", "n000/d9"]
+    assert w.start(2) == ["n000/d0", "n000/d7"]
 
 
 def test_a_claim_of_all_memory_keeps_no_device_idle_if_others_can_join_it():
     memory = {"memory": {"value": "80Gi", "requestPolicy": {"default": "0"}}}
-    w = Gpus(1, 10, device=o.device() | {"capacity": memory})
+    w = Gpus(1, 8, device=o.device() | {"capacity": memory})
     w.start(requests=asks(memory="80Gi"))
-    w.start(9)
-    assert w.crowds() == [1] * 10
+    w.start(7)
+    assert w.crowds() == [1] * 8
 
 
 @pytest.mark.parametrize("nodes", [1, 8])
