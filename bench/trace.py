@@ -31,7 +31,7 @@ warm:       loads, and the time until a pod can work, on two traces with real se
 
 crowding:   the GPU time that pods get on time-sliced GPUs, with `allocationPolicy` Pack and Spread, beside
             models of kube-scheduler and of NVIDIA's device plugin. Pods come and go at their real times.
-moving:     the same with a Deployment for each pod, so that Spread can move pods to take GPUs back.
+moving:     the same with a Deployment for each pod, and with moves on, so that Spread takes GPUs back.
 
 By default all run, except `crowding`, `live`, `moving`, `waiting` and `warm`, and `cost` only with --other.
 Exit code: 0 if all targets are met, 1 if one is missed, 2 for bad data or a wrong answer.
@@ -248,6 +248,8 @@ class Bench:
             )
             plugin, ours = (found[row].served for row in (crowding.PLUGIN, crowding.SPREAD))
             yield title, Target("GPU time without a key", ours, least=plugin - 1)
+            for row, least in crowding.LEAST_SERVED.get(name, {}).items():
+                yield title, Target(f"GPU time of {row}", found[row].served, least=least)
             large = (row._replace(pods="large pods") for row in (crowding.PLUGIN, crowding.SPREAD))
             plugin, ours = (found[row].waited for row in large)
             yield title, Target("pods waiting, with large pods", ours, most=plugin)

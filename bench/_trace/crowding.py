@@ -8,6 +8,7 @@ none. Crowding does not make a pod run longer. Pods are bare, except in the rows
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 from statistics import fmean
@@ -47,11 +48,13 @@ class Row(NamedTuple):
     policy: Literal["kube-scheduler", "device plugin", "Pack", "Spread"]
     pods: Literal["no key", "two tiers", "twelve teams", "large pods"] = "no key"
     movable: bool = False
-    """Whether each pod is the replica of a Deployment of its own."""
+    """Whether each pod is the replica of a Deployment of its own, which the operator may move."""
+    max_extra_devices: str = ""
 
     def __str__(self) -> str:
         name = self.policy if self.policy in ("Pack", "Spread") else f"{self.policy} (a model)"
         name = name if self.pods == "no key" else f"{name}, {self.pods}"
+        name = f"{name}, {self.max_extra_devices} extra" if self.max_extra_devices else name
         return f"{name}, movable" if self.movable else name
 
 
@@ -77,7 +80,9 @@ CLUSTERS: Final = {
 PLUGIN: Final = Row("device plugin")
 SPREAD: Final = Row("Spread")
 MOVABLE: Final = Row("Spread", movable=True)
-DRAWN: Final = (Row("kube-scheduler"), PLUGIN, Row("Pack", "two tiers"), SPREAD, Row("Spread", "two tiers"))
+TIERS: Final = Row("Spread", "two tiers")
+HALF_EXTRA: Final = TIERS._replace(max_extra_devices="50%")
+DRAWN: Final = (Row("kube-scheduler"), PLUGIN, Row("Pack", "two tiers"), SPREAD, TIERS, HALF_EXTRA)
 """The rows of the figure."""
 ROWS: Final = (
     *DRAWN,
@@ -87,10 +92,12 @@ ROWS: Final = (
     Row("Spread", "large pods"),
 )
 MOVING: Final = {
-    "8x8-medium": (MOVABLE, Row("Spread", "two tiers"), Row("Spread", "two tiers", movable=True)),
+    "8x8-medium": (MOVABLE, TIERS, TIERS._replace(movable=True)),
     "8x8-heavy": (MOVABLE, Row("Spread", "twelve teams"), Row("Spread", "twelve teams", movable=True)),
 }
 """The rows of the experiment `moving`, by cluster."""
+LEAST_SERVED: Final = {"8x8-light": {TIERS: 70, HALF_EXTRA: 97}, "8x8-medium": {TIERS: 50, HALF_EXTRA: 65}}
+"""The targets for the GPU time of pods that cannot move, by cluster."""
 
 
 def read_jobs(data: Path) -> list[Job]:
@@ -128,10 +135,14 @@ def draw(listed: Sequence[Job], cluster: Cluster, row: Row, seed: int) -> tuple[
 
 def _stays(timeline: Timeline, row: Row, options: Options) -> dict[int, list[timed_judge.Stay]]:
     has_key = row.pods in ("two tiers", "twelve teams")
-    case = Case(label="required" if has_key else "absent", spreads=row.policy == "Spread")
+    case = Case(
+        label="required" if has_key else "absent",
+        spreads=row.policy == "Spread",
+        max_extra_devices=row.max_extra_devices,
+    )
     workload = Workload(timeline.nodes, [job.pod for job in timeline.jobs], case)
     if row.movable:
-        return moving_judge.stays(timeline, Deployments(workload, options))
+        return moving_judge.stays(timeline, Deployments(workload, replace(options, move_pods=True)))
     policy: Policy
     if row.policy in ("Pack", "Spread"):
         policy = Product(workload, options)

@@ -49,6 +49,8 @@ def cluster(workload: Workload) -> Iterator[JSON]:
             keys["keepsSetting"] = True
         if workload.case.spreads:
             keys["allocationPolicy"] = "Spread"
+        if workload.case.max_extra_devices:
+            keys["maxExtraDevices"] = workload.case.max_extra_devices
         yield _object("sharingaffinity.dev/v1alpha1", "SharingAffinityDriver", driver, spec=keys)
         selector = {"cel": {"expression": f'device.driver == "{driver}"'}}
         yield _object(_DRA, "DeviceClass", driver, spec={"selectors": [selector]})

@@ -78,6 +78,7 @@ class Case(NamedTuple):
     label: LabelKey | None = None
     """The setting is a label of the pod, and no config. This says whether the driver has a key for it."""
     spreads: bool = False
+    max_extra_devices: str = ""
 
 
 @dataclass(frozen=True)

@@ -40,12 +40,11 @@ def late_tier(gpus):
 
 
 @pytest.mark.parametrize(
-    ("flags", "outcome"),
-    [([], (250 / 3, 100, 0, 100 / 3)), (["--move-pods=false"], (200 / 3, 100, 0, 0))],
+    ("movable", "outcome"), [(True, (250 / 3, 100, 0, 100 / 3)), (False, (200 / 3, 100, 0, 0))]
 )
-def test_a_move_makes_room_for_a_late_tier_and_crowds_from_then_on(flags, outcome):
-    row = Row("Spread", "two tiers", movable=True)
-    assert crowding.play(late_tier(2), [WHOLE] * 3, row, product.options_of(flags)) == pytest.approx(outcome)
+def test_a_move_makes_room_for_a_late_tier_and_crowds_from_then_on(movable, outcome):
+    row = Row("Spread", "two tiers", movable=movable)
+    assert crowding.play(late_tier(2), [WHOLE] * 3, row, product.options_of([])) == pytest.approx(outcome)
 
 
 @pytest.mark.parametrize(
