@@ -204,7 +204,9 @@ def test_explain_separates_the_replicas_that_rebalance_serves_from_the_others(cl
     "command", [("capacity",), ("explain", "pod", "late"), ("rebalance", "--dry-run")], ids=lambda one: one[0]
 )
 @pytest.mark.parametrize(
-    "objects", [spread("AAAA", "BBBB"), spread("A", "A", kinds={"A": "Job"})], ids=["full", "Jobs"]
+    "objects",
+    [spread("AAAA", "BBBB"), spread("AAAA", "BBB"), spread("A", "A", kinds={"A": "Job"})],
+    ids=["full", "packed", "Jobs"],
 )
 def test_no_place_is_searched_if_no_move_can_help(cli, monkeypatch, command, objects):
     monkeypatch.delattr(Destinations, "fullest")

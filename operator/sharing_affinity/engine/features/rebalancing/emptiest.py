@@ -1,58 +1,38 @@
-"""Rules out a move to a less used device without a search for a node.
+"""Rules out a move to an idle device without a search for a node.
 
-Most pods of a cluster have no better device, and a search costs a hundred times as much as this check.
-The device index has the fewest claims of all devices that a pod could get, whatever their nodes. That number
-is the same for all pods with equal claims and key labels, until the next move.
+In a full cluster no pod has such a device, and a search costs a hundred times as much as this check. The
+device index knows whether a pod could get any idle device, whatever its node. The answer is the same for all
+pods with equal claims and key labels, until the next move.
 """
 
 from __future__ import annotations
 
 from collections.abc import Hashable
-from math import inf
 
 from sharing_affinity.api import Pod
-from sharing_affinity.api.extractors import LabelExtractor
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
 from sharing_affinity.engine.features.rebalancing.devices import Devices
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.engine.placement.ranking.least_used import least_used_of
-from sharing_affinity.engine.workloads.objects import service_of
 
 
 class Emptiest:
-    """Finds a lower bound for the claims on the device that a replacement pod would get."""
+    """Finds out whether an idle device matches the claims of a replacement pod."""
 
     def __init__(self, state: Handle, candidates: Candidates, devices: Devices) -> None:
         self._state, self._candidates, self._devices = state, candidates, devices
-        self._fewest: dict[Hashable, float] = {}
-        preferred = (key for pool in state.pools.values() for key in pool.preferred)
-        # A claim without a value for a key from configs agrees with each value, and the index omits that.
-        self._all_have_values = all(isinstance(key, LabelExtractor) for key in preferred)
+        self._known: dict[Hashable, bool] = {}
 
     def forget(self) -> None:
-        """Drop the known bounds, because a move has changed the devices."""
-        self._fewest.clear()
+        """Drop the known answers, because a move has changed the devices."""
+        self._known.clear()
 
     def may_be_better(self, pod: Pod) -> bool:
-        """Check whether a pod may find a device with fewer other pods. Only False is certain.
-
-        Raises `NotReady`.
-        """
-        if self._is_underrated(pod):
-            return True
-        if (kind := self._kind_of(pod)) not in self._fewest:
-            self._fewest[kind] = self._fewest_claims(pod)
-        return self._fewest[kind] < self._devices.neighbours(pod)
-
-    def _is_underrated(self, pod: Pod) -> bool:
-        """Check whether a device can be emptier for a pod than the index shows.
-
-        The old pods of a rolling update hardly count, and a pod that leaves a partition frees other ones.
-        """
-        state, workload = self._state, service_of(pod)
-        if workload is not None and state.workload_objects.has_revisions(workload):
-            return True
-        return any(state.pools[device[:2]].counter_sets for device in self._devices.held_by(pod))
+        """Check whether a pod may find an idle device. Only False is certain. Raises `NotReady`."""
+        if any(self._state.pools[device[:2]].counter_sets for device in self._devices.held_by(pod)):
+            return True  # a pod that leaves a partition frees other ones
+        if (kind := self._kind_of(pod)) not in self._known:
+            self._known[kind] = self._has_idle_device(pod)
+        return self._known[kind]
 
     def _kind_of(self, pod: Pod) -> Hashable:
         """Return a value that is equal for pods whose replacements get equal claims and keys."""
@@ -61,20 +41,11 @@ class Emptiest:
         labels = tuple(map(pod.labels.get, self._state.pool_cache.key_labels))
         return pod.meta.namespace, tuple(entry.template for entry in pod.claims), labels
 
-    def _fewest_claims(self, pod: Pod) -> float:
-        """Count the claims on the emptiest device that a pod's replacement could get without mixing it."""
-        state, now, fewest = self._state, self._candidates.now, inf
+    def _has_idle_device(self, pod: Pod) -> bool:
+        state, now = self._state, self._candidates.now
         with state.what_if() as world:
             relocation = state.relocation(world, now, state.soon(now))
             if (attempt := relocation.attempt(self._candidates.mover(pod), lambda _: False)) is None:
-                return 0
-            choice = state.choose(attempt.pod_claims)
-            if (least_used := least_used_of(attempt, choice)) is None:
-                return 0
-            for supply in (one for ways in choice.supplies for one in ways):
-                if supply.open or supply.is_limited:
-                    return 0
-                for (missed, claims), _ in least_used.in_use(supply):
-                    if not (missed and self._all_have_values):
-                        fewest = min(fewest, claims)
-        return fewest
+                return True
+            supplies = (one for ways in state.choose(attempt.pod_claims).supplies for one in ways)
+            return any(supply.open or supply.is_limited for supply in supplies)

@@ -33,7 +33,7 @@ from sharing_affinity.engine.features.take_back.leaving import has_left_overs
 from sharing_affinity.engine.features.take_back.lent_devices import LentDevices
 from sharing_affinity.engine.features.take_back.limits import Limits
 from sharing_affinity.engine.features.take_back.plan import TakeBackPlan
-from sharing_affinity.engine.features.take_back.planner import Group, Planner
+from sharing_affinity.engine.features.take_back.planner import Group, Planner, may_get_moves
 from sharing_affinity.engine.features.take_back.survey import Survey, survey_steps
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.devices.device_index import NotReady
@@ -132,7 +132,7 @@ class TakeBack(Feature):
         return replace(refusal, outlook=self._finding(pod, refusal) or refusal.outlook)
 
     def post_filter(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
-        if not (self.is_active and self._may_get_moves(pod)):
+        if not (self.is_active and may_get_moves(self._state, pod)):
             return refusal
         like = self._state.likeness(pod.key)
         if like not in self._outlooks:
@@ -141,11 +141,6 @@ class TakeBack(Feature):
             pause = durations.TAKE_BACK_PAUSE if now > self._planned_at else 0.0
             self._due_at = min(self._due_at, self._planned_at + pause)
         return replace(self.describe(pod, refusal, now), hints=refusal.hints | {hints.moves_planned(like)})
-
-    def _may_get_moves(self, pod: Pod) -> bool:
-        state = self._state
-        is_replacement = bool(state.workload_objects.open_moves.released_beside(pod))
-        return not (pod.group or pod.node_name or is_replacement or state.reservations.awaits_victims(pod))
 
     def _finding(self, pod: Pod, refusal: Unplaced) -> Finding | None:
         like = self._state.likeness(pod.key)
@@ -242,7 +237,7 @@ class TakeBack(Feature):
         for answer, keys, _ in state.pending.refused():
             if answer.reason is Reason.NO_NODE and answer.finding is None:
                 pods = sorted((state.pods[key] for key in keys), key=_queue_order)
-                if pods and self._may_get_moves(pods[0]):
+                if pods and may_get_moves(state, pods[0]):
                     groups.append(Group(state.likeness(pods[0].key), pods))
         return sorted(groups, key=lambda group: _queue_order(group.pods[0]))
 

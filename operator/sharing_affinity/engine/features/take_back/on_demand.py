@@ -65,13 +65,22 @@ class OnDemand:
             self._round(Survey(), world, relief, 0)
             relief.fitting, relief.served = relief.served, []
             while self._groups() and not relief.is_cut:
-                survey = at_once(survey_steps(self._state, self._might_move, self._drivers))
+                survey = self._survey()
                 if not (survey.sources and self._round(survey, world, relief, most)):
                     break
             if relief.fitting or relief.served:
                 world.keep(outer)
         relief.waiting = sum(len(group.pods) for group in self._groups())
         return relief
+
+    def _survey(self) -> Survey:
+        """List the devices that pods could leave. Without a spare device, none of them can become clean."""
+        survey = at_once(survey_steps(self._state, self._might_move, self._drivers))
+        survey.sources = [
+            source if source.id[0] in survey.with_spare_device else source._replace(keeps_pods=True)
+            for source in survey.sources
+        ]
+        return survey
 
     def _round(self, survey: Survey, world: WhatIf, relief: Relief, most: float) -> bool:
         """Go once through the pending pods, and add to ``relief``. Returns whether a pod was served."""

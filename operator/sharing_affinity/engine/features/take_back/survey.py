@@ -52,6 +52,8 @@ class Survey:
     """The cheapest source is first."""
     pinned: set[str] = field(default_factory=set)
     """The drivers with a device that could be emptied, if its pods could move."""
+    with_spare_device: set[str] = field(default_factory=set)
+    """The drivers with a device that is clean, or whose pods may fit on other devices."""
 
 
 def cost_of(pods: list[Pod], starting_first: int) -> Cost:
@@ -80,7 +82,7 @@ def survey_steps(
     # A pod that finds no room under its lock needs a device that is clean, or that can be emptied.
     with_spare_device = {use.id[0] for use in uses if use.availability is Availability.CLEAN}
     with_spare_device |= {use.id[0] for use, room in rooms if room is Room.ALL}
-    survey = Survey()
+    survey = Survey(with_spare_device=with_spare_device)
     for device, room in rooms:
         if room is Room.NONE and device.id[0] not in with_spare_device:
             continue
