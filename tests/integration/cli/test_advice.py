@@ -19,7 +19,7 @@ pytestmark = pytest.mark.integration
 def plane():
     with (
         cluster_with_priorities("job") as (cluster, kubeconfig),
-        running(kubeconfig, "--fence-settle=0", "--cool-down=1"),
+        running(kubeconfig, "--fence-settle=0", "--cool-down=1", "--move-pods=true"),
     ):
         yield cluster
 
@@ -124,7 +124,9 @@ def outcomes(answer):
 
 
 def test_one_suggested_drain_starts_the_waiting_pods_and_spares_the_job(farm):
-    _, web, _ = farm.fill(("train", "a", 1, "Job"), ("web", "a", 2), ("api", "a", 3))
+    _, web, _ = farm.fill(
+        ("train", "a", 1, "Job"), ("web", "a", 2, "StatefulSet"), ("api", "a", 3, "StatefulSet")
+    )
     (job,) = farm.pods("train")
     farm.start("late", "b", 4)
     drains = farm.capacity()["drains"]
@@ -162,7 +164,7 @@ def test_waiting_pod_starts_without_a_drain_if_the_operator_makes_room(farm):
 
 
 def test_node_of_the_suggested_kind_starts_the_waiting_pod(farm):
-    (first,) = farm.fill(("web", "a", 4))
+    (first,) = farm.fill(("web", "a", 4, "StatefulSet"))
     farm.add_node("z-newest", "L4")
     spec = farm.stage.claim_spec(None)
     expression = f"device.attributes['{farm.stage.driver}'].productName == 'A100'"
