@@ -47,6 +47,8 @@ def show(content: JSON, *, wide: bool) -> None:
             _show_waiting(driver, wide)
         if (could := driver["repacking"])["devices"]:
             print(f"Repacking could free {could['devices']} device(s) by moving {could['moves']} pod(s).\n")
+        if driver["drains"] and "rebalance" in driver:
+            print("These drains assume that `rebalance` has run.")
         advice.show_drains(driver["drains"], wide)
     if won := content.get("repacked"):
         freed = f"{won['devices']} device(s) by {won['moves']} move(s)"

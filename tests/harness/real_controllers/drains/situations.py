@@ -61,7 +61,9 @@ def _app(kind, replicas, spec):
 
 
 def _deployment(name, replicas):
-    return [Step("start", name, _app("Deployment", replicas, {})), Step("until_whole", name)]
+    # `capacity` suggests no drain where `rebalance` helps, which moves no pod of such a Deployment.
+    app = _app("Deployment", replicas, {"strategy": {"type": "Recreate"}})
+    return [Step("start", name, app), Step("until_whole", name)]
 
 
 def _job(pick, name):
