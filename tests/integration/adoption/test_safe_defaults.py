@@ -139,7 +139,7 @@ def test_one_pod_on_a_locked_node_is_marked_not_safe_to_evict_until_cleanup(shop
         return sorted(one.get(SAFE_TO_EVICT) for one in annotations)
 
     shop.serve("Deployment", "chat", 2, annotations={SAFE_TO_EVICT: "true"})
-    shop.stage.declare(TIER, allocationPolicy="Spread")
+    shop.stage.declare(TIER, allocationPolicy="Spread", maxExtraDevices=1)
     eventually("one pod to keep the node", lambda: values() == ["false", "true"])
     until_ready(shop)
     assert len(shop.rebalance()["moves"]) == 1
