@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from sharing_affinity.api import AffinityDriver, Pod
 from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.sharing.custom_objects import MAX_EXTRA_DEVICES
 from sharing_affinity.checks.devices import MIXED
 from sharing_affinity.checks.findings import OK, WARNING, CheckResult
 from sharing_affinity.checks.snapshot import Snapshot
@@ -15,6 +16,10 @@ from sharing_affinity.engine import DeviceState
 from sharing_affinity.engine.adoption import replacements
 from sharing_affinity.engine.features.rebalancing import density
 from sharing_affinity.engine.features.rebalancing.scope import Scope
+from sharing_affinity.engine.placement.candidates.extra_devices import (
+    max_extra_devices,
+    spare_devices_of_driver,
+)
 from sharing_affinity.engine.reports.capacity import Availability, device_uses
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 
@@ -82,12 +87,13 @@ def moves(
 ) -> Iterator[CheckResult]:
     """Yield findings on how many pods of the driver ``name`` ``rebalance`` would move after the change.
 
-    They also give the pods per device for each setting, before and after the moves. Disruption budgets and
-    volumes are not known here.
+    They also give the pods per device for each setting, before and after the moves, and the devices that then
+    stay clean. Disruption budgets and volumes are not known here.
     """
     after.engine.state.workload_objects.note(controllers, after.now)
     scope = Scope(name, allow_downtime=True, idle_workloads=idle)
-    plan = planner_of(after.engine, after.now, scope).plan(explains=False)
+    with planner_of(after.engine, after.now, scope).planned(explains=False) as plan:
+        kept_clean = list(_kept_clean(after, name, has_moves=bool(plan.moves)))
     if plan.moves:
         down = sum(not move.overlaps for move in plan.moves)
         found = f"driver {name}: rebalance would move {len(plan.moves)} pod(s)"
@@ -101,3 +107,23 @@ def moves(
         yield CheckResult(
             "placement", OK, f"driver {name}: pods per device, now and after rebalance: {tiers}"
         )
+    yield from kept_clean
+
+
+def _kept_clean(after: Snapshot, name: str, *, has_moves: bool) -> Iterator[CheckResult]:
+    """Yield a finding on the devices that `maxExtraDevices` keeps clean, if that limit applies."""
+    state = after.engine.state
+    if not any(pool.spreads and pool.has_locks for pool in state.pool_cache.published_by(name)):
+        return
+    usage, spare = state.model_usage.of_driver(name).total, spare_devices_of_driver(state, name)
+    found = (
+        f"driver {name}: {MAX_EXTRA_DEVICES} is {max_extra_devices(state, name)}, which keeps "
+        f"{usage.clean - spare} of {usage.devices} devices clean for other values"
+    )
+    if has_moves:
+        found += " after rebalance"
+    if spare:
+        found += f"; pods can spread to {spare} more"
+    if state.model_usage.lent:
+        found += "; devices whose pods the operator can move count as clean"
+    yield CheckResult("placement", OK, found)

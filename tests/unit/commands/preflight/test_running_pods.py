@@ -192,3 +192,19 @@ def test_commands_and_conditions_agree_on_a_mixed_device_and_report_no_error(
     assert (len(conditions()), mixed_devices(w.engine.state), w.events) == (1, (), [])
     w.end("two")
     assert not conditions()
+
+
+@pytest.mark.parametrize(
+    ("keys", "spec", "expected"),
+    [
+        ([TIER], {}, "is 25%, which keeps 5 of 8 devices clean for other values; pods can spread to 1 more"),
+        ([TIER], {"maxExtraDevices": 1}, "is 1, which keeps 6 of 8 devices clean for other values"),
+        ([TIER], {"allocationPolicy": "Pack"}, None),
+        ([PREFERRED], {}, None),
+        ([], {}, None),
+    ],
+)
+def test_preflight_counts_the_devices_that_the_limit_keeps_clean(keys, spec, expected):
+    found = preflight(busy("aa", "a", *[""] * 6), *keys, **{"allocationPolicy": "Spread"} | spec)
+    said = [one.found.partition("maxExtraDevices ")[2] for one in found if "maxExtraDevices" in one.found]
+    assert said == ([expected] if expected else [])

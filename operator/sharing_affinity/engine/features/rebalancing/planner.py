@@ -18,7 +18,8 @@ No pod moves twice, so the plan ends.
 from __future__ import annotations
 
 import heapq
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import partial
 from math import inf
 from typing import NamedTuple
@@ -93,6 +94,14 @@ class Planner:
         The plan begins with the moves of an ``earlier`` plan that can still help to separate pods.
         If the plan reaches that limit, or without ``explains``, it does not list the pods that stay.
         """
+        with self.planned(most, explains=explains, earlier=earlier) as plan:
+            return plan
+
+    @contextmanager
+    def planned(
+        self, most: float = inf, *, explains: bool = True, earlier: Iterable[Move] = ()
+    ) -> Iterator[RebalancePlan]:
+        """As `plan`. Within the block, the cluster state is that after the moves."""
         before, self._most = self._devices.counts(), most
         self._evaluated(lambda: self._room.next_pods)
         with self._world:
@@ -111,7 +120,7 @@ class Planner:
                 stays = reasons.find(self._evaluated, self._may_level)
             after = self._devices.counts()._replace(waiting_pods=self._waiting)
             is_cut = self._is_cut or self._is_full()
-            return RebalancePlan(self._moves, stays, before, after, self._served, is_cut)
+            yield RebalancePlan(self._moves, stays, before, after, self._served, is_cut)
 
     def side_by_side(self, moves: Sequence[Move]) -> list[Move]:
         """Return the first of the planned ``moves``, and the later ones that can start at the same time.
