@@ -1,6 +1,7 @@
 """The pages for administrators of GPUs, with NVIDIA's driver and the unchanged manifests of the operator."""
 
 import re
+from collections import Counter
 
 import pytest
 import yaml
@@ -8,6 +9,7 @@ from harness.builders import recipes
 from harness.control_plane.history import History
 from harness.manual import gpu_pages
 from harness.manual.reader import Reader
+from harness.manual.transcripts import sections
 from harness.nodes.own_nodes import own_nodes
 from harness.real_controllers.progress import fewest_replicas
 from harness.released_drivers.node import Node
@@ -68,16 +70,35 @@ def test_tiers_are_separated_and_everything_is_removed_without_losing_a_replica(
     neighbours = {}
     for name in node.pods():
         neighbours.setdefault(gpu(node, name), []).append(name.split("-")[0])
-    assert sorted(neighbours.values()) == [["chat"], ["chat"], ["chat"], ["reports"]]
+    assert sorted(neighbours.values()) == [["chat"], ["chat", "chat"], ["reports"]]
     assert cluster.kubectl("get", kinds, "-o", "name") == before
     reader.check("kubectl rollout restart deployments; kubectl rollout status deployments --timeout=2m")
+
+
+@pytest.mark.parametrize("node", [2], indirect=True)
+def test_tier_that_asks_for_two_shares_has_two_pods_on_each_gpu(node, tmp_path):
+    cluster, reader = node.cluster, Reader(node.cluster, "default", tmp_path)
+    reader.check("kubectl apply --server-side -k manifests/overlays/default; sharing-affinity doctor --wait")
+    cluster.apply(*recipes.objects("gpu-tiers", "SharingAffinityDriver"))
+    reader.check("kubectl wait --for=condition=Ready sad --all --timeout=2m")
+    reader.follow(sections(PAGE)["Give an important tier more room"])
+    chat = recipes.objects("gpu-tiers", "Deployment")[0]
+    chat["spec"]["replicas"] = 4
+    chat["spec"]["template"]["spec"]["resourceClaims"][0]["resourceClaimTemplateName"] = "half-gpu"
+    reader.write("chat.yaml", yaml.safe_dump(chat, sort_keys=False))
+
+    reader.check(
+        "kubectl apply -f half-gpu.yaml -f chat.yaml; kubectl rollout status -f chat.yaml --timeout=2m"
+    )
+
+    assert list(Counter(gpu(node, name) for name in node.pods()).values()) == [2, 2]
 
 
 @pytest.mark.parametrize("node", [2], indirect=True)
 def test_gpu_is_taken_back_for_a_later_tier_while_a_service_keeps_its_endpoints(node, tmp_path):
     cluster, reader = node.cluster, Reader(node.cluster, "default", tmp_path)
     template, chat, reports = recipes.objects("gpu-tiers", "ResourceClaimTemplate", "Deployment")[:3]
-    reader.check("kubectl apply --server-side -k manifests/overlays/default; sharing-affinity doctor --wait")
+    reader.check("kubectl apply --server-side -k manifests/overlays/moves; sharing-affinity doctor --wait")
     cluster.apply(*recipes.objects("gpu-tiers", "SharingAffinityDriver"))
     reader.check("kubectl wait --for=condition=Ready sad --all --timeout=2m")
     reader.write("first.yaml", yaml.safe_dump_all([template, chat], sort_keys=False))

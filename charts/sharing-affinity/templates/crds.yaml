@@ -131,6 +131,15 @@ spec:
                     - message: each key must be the name of one namespace
                       rule: self.all(name, name.matches('^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$'))
                 type: object
+              maxExtraDevices:
+                description: |-
+                  With Spread, how many more devices may be in use than packing would need: a number, or a percentage
+                  of the devices, rounded down. It holds for each model of device, and only with a required key or
+                  shareWithin. It never admits or refuses a claim, and a change moves no pod. Unset: 25%.
+                x-kubernetes-int-or-string: true
+                x-kubernetes-validations:
+                - message: must be a number of devices, or a percentage from 0% to 100%
+                  rule: 'type(self) == int ? self >= 0 : self.matches(''^(100|[1-9]?[0-9])%$'')'
               shareWithin:
                 description: |-
                   Namespace: only claims of one namespace share a device. The lock gets the key `@namespace`, also

@@ -6,7 +6,7 @@ The *extra* GPUs of a model are those in use, less those that packing would need
 * `EXTRA`: A pod that could join a GPU takes a clean one only if the extra GPUs stay within the limit.
 * `LAST`: It also leaves the last tenth of the model's GPUs clean, and at least one.
 * `PACKS`: Below the limit, it does take any other clean GPU, unless pending pods could need that. Without a
-  key, neither the limit nor the tenth applies, except that the tenth may stay clean while one pod fills a
+  key, neither the limit nor the tenth applies, except that a fifth may stay clean while one pod fills a
   GPU. A pod that accepts several models may also keep to the limit and the tenth of these together.
 * `ROOM`: No pod waits while a GPU has room for it.
 * `LOCK`: A pod gets a GPU of its model that has room, and no other value.
@@ -186,7 +186,7 @@ class _Cluster:
         total, clean = (sum(counts[model] for model in models) for counts in (self._total, self._clean))
         if not self._has_key:
             has_whole = any(one.shares == story.shares[model] for one, model in running if model in models)
-            return has_whole and clean <= max(1, total // 10) + max(map(self._awaited, models))
+            return has_whole and clean <= total // 5 + max(map(self._awaited, models))
         if len(models) == 1:
             return False
         load, largest = Load(story), max(models, key=story.shares.get)

@@ -30,7 +30,7 @@ def placed(namespace, *names):
         ("index-driver", {"default": ["train"]}, [["default/train"], ["default/train"]]),
         ("index-driver", {"default": ["train", "tune"]}, [["default/train", "default/tune"]] * 2),
         ("namespace-driver", {"a": ["chat"], "b": ["chat"]}, [["a/chat"] * 2, ["b/chat"] * 2]),
-        ("namespace-driver", {"a": ["chat", "reports"]}, [["a/chat"], ["a/chat", "a/reports"]]),
+        ("namespace-driver", {"a": ["chat", "reports"]}, [["a/chat", "a/chat", "a/reports"]]),
     ],
 )
 def test_the_pods_on_each_gpu(cli, driver, workloads, expected):
@@ -50,3 +50,16 @@ def test_the_pods_on_each_gpu(cli, driver, workloads, expected):
 def test_the_example_has_the_files_of_the_page():
     example = recipes.objects("gpu-tiers", "SharingAffinityDriver", "ResourceClaimTemplate", "Deployment")
     assert example[:3] == [FILES[name] for name in ("tier-driver", "gpu", "chat")]
+
+
+@pytest.mark.parametrize(("shares", "running"), [("2", 4), ("4", 2)])
+def test_the_template_of_the_start_page_limits_the_pods_on_each_gpu(cli, shares, running):
+    page = (recipes.EXAMPLES.parent / "docs/tasks/your-cluster.md").read_text()
+    (text,) = (one.text for one in steps(page) if isinstance(one, File) and one.name == "half-gpu.yaml")
+    template = yaml.safe_load(text.replace('"2"', f'"{shares}"')) | {"metadata": {"name": "gpu"}}
+    chat = FILES["chat"] | {"spec": FILES["chat"]["spec"] | {"replicas": 5}}
+    cluster = recipes.objects("gpu-tiers", "SharingAffinityDriver", "DeviceClass", "Node", "ResourceSlice")
+
+    pods = cli.answer("simulate", "-f", cli.file(*cluster, template, chat))["pods"]
+
+    assert sum(pod["node"] is not None for pod in pods) == running
