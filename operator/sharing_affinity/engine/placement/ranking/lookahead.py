@@ -4,8 +4,9 @@ The pending pods are placed on trial after the pod (:mod:`trials`). If some do n
 places: the least used devices that these pods do not need, and its place with `Pack`. It takes one only if
 that helps them. So selectors, partitions and CPU need no rule here. Pods of lower priority do not count.
 
-A trial costs as much as a decision. So a long queue is only counted (:mod:`demand`), and so are pods whose
-selectors or keys are not evaluated yet. Waiting for these would let one namespace hold up another.
+A trial costs as much as a decision. So the pods of a long queue are only counted (:mod:`demand`), and so are
+all pods while many devices are idle. Pods whose selectors or keys are not evaluated yet are counted too.
+Waiting for these would let one namespace hold up another.
 
 A pod that can be moved later needs no trial, because it cannot keep another pod waiting for long. Counting
 only saves most of those moves.
@@ -35,6 +36,8 @@ _PODS: Final = 16
 """Maximum number of other pending pods to simulate. As many pods with equal requests are added."""
 _REQUESTS: Final = 16
 """A pending pod with more device requests than this is not simulated."""
+_MANY_IDLE: Final = 64
+"""While a pod matches more idle devices than this, the ranking alone leaves whole nodes to larger pods."""
 
 
 def leaving_room(attempt: Attempt, first: Winner, best: Best) -> Winner:
@@ -66,8 +69,10 @@ class _Lookahead:
 
     def winner(self) -> Winner:
         attempt, winner, trials = self._attempt, self._first, self._trials
-        self._find_undecided()
         self._find_refused()
+        if not trials.refused and self._has_many_idle_devices():
+            return self.winner_by_count()
+        self._find_undecided()
         if not (trials.undecided or trials.refused or self._counted):
             return winner
         demand = IdleDemand(attempt, self._counted, self._chosen[0])
@@ -102,6 +107,11 @@ class _Lookahead:
             return first
         found = self._trials.place(self._attempt.keeping(demand.needed_devices(first.node, first.solution)))
         return found._replace(spared=rival.key) if found else first
+
+    def _has_many_idle_devices(self) -> bool:
+        index = self._state.device_index
+        matching = (index.matches(one.leaf.device_class, one.leaf.spec) for one in self._chosen)
+        return all(sum(tally.clean for tally in one.where.tallies.values()) > _MANY_IDLE for one in matching)
 
     def _find_undecided(self) -> None:
         pending, wishes, trials = self._state.pending, self._state.wishes, self._trials
@@ -189,8 +199,9 @@ class _Lookahead:
         wishes, pods = self._state.wishes, [self._attempt.pod_claims, *others]
         kinds = {wishes[claims.pod.key]: claims for claims in pods}
         reaches = {reach for wish in kinds for reach, _ in wish.requests}
-        if self._own.requests and len(reaches) == 1 and self._shares():
-            return not self._trials.may_fit_later(self._own)
+        are_equal = bool(self._own.requests) and len(reaches) == 1
+        if are_equal and self._shares() and not self._trials.may_fit_later(self._own):
+            return True
         ways = [[*claims.holding()] for claims in kinds.values()]
         if self._trials.has_partitions or any(way.spec.mode == "All" for way in chain.from_iterable(ways)):
             return False

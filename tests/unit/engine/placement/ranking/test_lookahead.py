@@ -4,7 +4,7 @@ import pytest
 from harness.builders import objects as o
 from harness.engine import memory
 from harness.engine.placements import HOST
-from harness.engine.spreading import CARD, HALF, JOB, WHOLE, Cards, Gpus, asks, nodes_of
+from harness.engine.spreading import CARD, HALF, JOB, SPREAD, WHOLE, Cards, Gpus, asks, nodes_of
 
 from sharing_affinity.engine.placement.ranking.trials import Trials
 from sharing_affinity.engine.reports.lock_table import lock_table
@@ -55,6 +55,21 @@ def test_pending_pods_are_not_simulated_while_many_devices_are_idle(monkeypatch)
     monkeypatch.delattr(Trials, "place")
     w = Gpus(4, 8, (o.SUBNET,))
     assert w.waiting_after_all_turns([*w.queue(4), *w.queue(4, "B", asks(2))]) == []
+
+
+@pytest.mark.parametrize(("nodes", "pods"), [(8, 3), (40, 30)], ids=["few pods", "many idle devices"])
+def test_burst_beyond_the_limit_of_extra_devices_is_not_simulated(nodes, pods, monkeypatch):
+    w = Gpus(nodes, 4, (o.SUBNET,), spec=SPREAD | {"maxExtraDevices": 0})
+    monkeypatch.delattr(Trials, "after")
+    names = [name for value in "ABC" for name in w.queue(pods, value, asks(2))]
+    assert w.waiting_after_all_turns(names) == []
+
+
+def test_small_pods_leave_the_last_whole_node_to_a_pending_pod_among_many_idle_devices():
+    w = Gpus(30, 4)
+    for number in range(1, 30):
+        w.start(nodeSelector={HOST: f"n{number:03}"})
+    assert w.waiting_after_all_turns([*w.queue(12), *w.queue(requests=NODE)]) == []
 
 
 def test_the_search_for_idle_devices_skips_nodes_that_have_none(monkeypatch):
