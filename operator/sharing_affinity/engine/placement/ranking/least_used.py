@@ -90,6 +90,17 @@ class LeastUsed:
             self._in_use[request] = sorted(self._tiers(supply), key=itemgetter(0))
         return self._in_use[request]
 
+    def least_used_nodes(self, supply: Supply) -> Tier | None:
+        """Return the nodes with the least used devices for a request, or None if the index cannot tell."""
+        request = supply.way.claim, supply.way.name
+        if request not in self._idle or supply.preferred_keys or self._kept or self._old_pods:
+            return None
+        if not self._idle[request]:
+            return None if self._limits[request] else supply.open
+        if self._state.model_usage.lent:
+            return None
+        return next((tier for _, tier in self.in_use(supply)), None)
+
     def estimate(self, node: Node, ways: Sequence[Supply]) -> tuple[Use, list[Supply]]:
         """Estimate from the index the lowest use of the devices that the pod could get on a node.
 

@@ -9,7 +9,8 @@ Where :mod:`waste` counts, the sample starts with the nodes that are likely to w
 devices with the lock, nodes in use, and whole nodes of several types. While claims select models, it also has
 nodes of the models that they need least.
 
-For a pod that spreads over devices, it also has nodes with the least used devices that the pod can join.
+For a pod that spreads over devices, it also has nodes with the least used devices that the pod can join. If
+the pod prefers no node, the nodes with the least used devices are enough.
 
 If no node of the sample has the devices, the other nodes follow in batches.
 """
@@ -163,6 +164,8 @@ class Sample:
         scorer = self._scorer
         ways = islice(chain.from_iterable(self._choice.supplies), _LISTS)
         tiers = [(tier, own.way, own) for own in ways for tier in (*self._joinable(own), own.open) if tier]
+        least_used = self._least_used_nodes()
+        tiers.sort(key=lambda one: one[0] is not least_used)
         company = [a.nodes for a in scorer.attractions if a.weight > 0 and a.key == HOSTNAME]
         company += [counted.pods.by_node for counted in self._attempt.neighbours.wanted]
         liked = [sorted(sorted(counts), key=counts.__getitem__, reverse=True) for counts in company[:_LISTS]]
@@ -197,7 +200,23 @@ class Sample:
                 wanted = max(_SOME, _PLAIN // len(tiers))
                 calm = self._take(tier.names(self._start, self._avoided), wanted)
                 found += calm or self._take(tier.names(self._start), wanted)
+            if tier is least_used and any(map(self._has_no_drawback, found)):
+                break
         return found
+
+    def _least_used_nodes(self) -> Tier | None:
+        """Return the nodes that outrank all others, if a pod spreads with one request and no preference."""
+        scorer, supplies = self._scorer, self._choice.supplies
+        prefers = scorer.attractions or self._pod.preferences.nodes or not scorer.spreads_by_default
+        if self._least_used is None or prefers or self._attempt.pod_claims.others:
+            return None
+        if not (self._state.options.packing and len(supplies) == len(supplies[0]) == 1):
+            return None
+        return self._least_used.least_used_nodes(supplies[0][0])
+
+    def _has_no_drawback(self, node: Node) -> bool:
+        is_leaving = self._least_used is not None and self._least_used.is_leaving(node)
+        return not (is_leaving or self._has_soft_taint(node.name))
 
     def _joinable(self, supply: Supply) -> Sequence[Tier]:
         """List the sets of nodes with devices in use that a request may join, most promising first."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Mapping, Set
+from itertools import zip_longest
 from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId, Ledger
@@ -42,10 +43,13 @@ class DeviceSet:
 
     def replace(self, pool: PoolId, devices: list[Counted]) -> None:
         """Count these devices of a pool, instead of its earlier ones."""
-        for device in devices:
-            self._count(device, 1)
-        for device in self._counted.get(pool, ()):
-            self._count(device, -1)
+        for after, before in zip_longest(devices, self._counted.get(pool, ())):
+            if after == before:
+                continue
+            if after is not None:
+                self._count(after, 1)
+            if before is not None:
+                self._count(before, -1)
         self._counted[pool] = devices
 
     def _count(self, device: Counted, step: int) -> None:

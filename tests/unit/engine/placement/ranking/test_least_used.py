@@ -109,6 +109,20 @@ def test_spread_policy_finds_the_least_used_device_in_a_large_cluster(device):
     assert w.crowds() == [2] * 110
 
 
+@pytest.mark.parametrize("mark", ["karpenter.sh/disrupted", "spot"])
+def test_pod_shares_a_device_in_a_large_cluster_if_only_shunned_nodes_have_idle_ones(mark):
+    w = Gpus(110, 1)
+    w.start(nodeSelector={HOST: "n050"})
+    taints = [{"key": mark, "effect": "PreferNoSchedule"}]
+    w.show(*(o.node(f"n{number:03}", taints=taints) for number in range(110) if number != 50))
+    assert w.start() == ["n050/d0"]
+
+
+def test_preferred_node_outranks_idle_devices_in_a_large_cluster():
+    w = Gpus(110, 1)
+    assert w.start(3, **prefers_node(HOST, "n050")) == ["n050/d0"] * 3
+
+
 # --- devices that stay idle ---
 
 

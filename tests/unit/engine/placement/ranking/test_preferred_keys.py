@@ -60,18 +60,19 @@ def test_pod_prefers_its_own_key_value_then_no_value_then_a_clean_device():
     assert devices(ask(w, None)) == ["eth1"]
 
 
-@pytest.mark.parametrize("policy", ["Pack", "Spread"])
+@pytest.mark.parametrize(("policy", "first"), [("Pack", "n1"), ("Spread", "n2")])
 @pytest.mark.parametrize("nodes", [4, 130])
-def test_pod_shares_with_another_preferred_value_only_if_no_better_device_is_left(nodes, policy):
+def test_pod_shares_with_another_preferred_value_only_if_no_better_device_is_left(nodes, policy, first):
     w = world(nodes, 1, [TIER], {"allocationPolicy": policy})
     for number in range(3, nodes):
         hold(w, "eth0", "gold", "silver", node=f"n{number}")
     hold(w, "eth0", "silver", node="n0")
     hold(w, "eth0", "gold", "gold", "gold", node="n1")
-    assert (ask(w, "gold").node, ask(w, "bronze").node) == ("n1", "n2")
-    w.gone("Node", "n1")
-    assert ask(w, "gold").node == "n2"
-    w.gone("Node", "n2")
+    assert (ask(w, "gold").node, ask(w, "bronze").node) == (first, "n2")
+    (second,) = {"n1", "n2"} - {first}
+    w.gone("Node", first)
+    assert ask(w, "gold").node == second
+    w.gone("Node", second)
     assert "n0" not in (ask(w, "gold").node, ask(w, "bronze").node)
 
 
