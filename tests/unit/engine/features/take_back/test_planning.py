@@ -19,9 +19,9 @@ from sharing_affinity.engine.workloads.objects import Answers
 class Spread(World):
     """A cluster in use. Its moves are planned, but nobody carries them out."""
 
-    def __init__(self, *gpus, kinds=None, pods=None, per_node=8, **options):
+    def __init__(self, *gpus, kinds=None, pods=None, per_node=8, move_pods=True, **options):
         self.dump = dump(*gpus, policy="Spread", keys=[TIER], kinds=kinds, pods=pods, per_node=per_node)
-        super().__init__(*self.dump, scoring=True, **options)
+        super().__init__(*self.dump, scoring=True, move_pods=move_pods, **options)
 
     def add(self, name, tier="late", namespace="default", **spec):
         pod = o.pod(name, namespace=namespace, **spec)
@@ -59,7 +59,7 @@ def test_job_takes_the_last_idle_device_if_another_device_can_be_taken_back():
     assert Spread("J", "A", "A", "", kinds={"J": "Job"}).scale_up("online-j-0") == ["gpu3"]
 
 
-def test_pod_keeps_the_reserve_if_moves_are_off():
+def test_pod_leaves_the_last_idle_device_if_moves_are_off():
     assert Spread("A", "", move_pods=False).scale_up("online-a-0") == ["gpu0"]
 
 
@@ -278,8 +278,11 @@ def test_no_pod_moves_to_a_device_that_its_workload_was_moved_off():
 
 @pytest.mark.parametrize(("wish", "crowds"), [({}, [4, 1]), ({"nodeSelector": {"gpu": "other"}}, [3, 2])])
 def test_jobs_pack_while_a_pod_waits_that_a_clean_device_would_serve(wish, crowds):
-    world = Gpus(1, 2, [o.SUBNET], clean_reserve=0.0)
-    world.start(3, **JOB)
+    world = Gpus(1, 2, [o.SUBNET])
+    world.start(5, **JOB)
+    for ended in ("job-0", "job-1"):
+        world.release(ended)
+    world.claims["n000/d0"] -= 2
     assert world.waiting_after_all_turns(world.queue(subnet="B", **wish))
     world.start(2, **JOB)
     assert world.crowds() == crowds
