@@ -21,16 +21,17 @@ def start(site, *names, **spec):
     return [site.allocation(name)[1] for name in names]
 
 
-def test_locks_says_whether_an_idle_device_is_a_reserve_or_pods_share_needlessly(site, operator):
-    site.declare(allocationPolicy="Spread")
-    site.publish(site.node("n1"), ["gpu0", "gpu1", "gpu2"], extractors=[SUBNET])
+def test_locks_says_whether_an_idle_device_is_beyond_the_limit_or_pods_share_needlessly(site, operator):
+    site.declare(allocationPolicy="Spread", maxExtraDevices=1)
+    site.publish(site.node("n1"), ["gpu0", "gpu1", "gpu2", "gpu3"], extractors=[SUBNET])
     assert start(site, "a", "b", "c") == ["gpu0", "gpu1", "gpu0"]
-    assert last_line(site) == "1 stays clean as a reserve for other values."
+    assert last_line(site) == "2 stay clean for other values (maxExtraDevices: 1)."
     viewer = site.caller("viewer", role="sharing-affinity-view")  # may not list nodes
     assert last_line(site, viewer) == "Some pods share a device, although another is clean."
     site.delete_pod("b")
     eventually(
-        "two idle devices", lambda: last_line(site) == "Some pods share a device, although another is clean."
+        "a third idle device",
+        lambda: last_line(site) == "Some pods share a device, although another is clean.",
     )
 
 

@@ -31,8 +31,10 @@ def show_cordons(cordons: Sequence[JSON], wide: bool) -> None:
 
 def show_rebalance(remedy: JSON, wide: bool) -> None:
     pods = remedy["for"]
-    print(f"Moving {remedy['moves']} pod(s) would serve {len(pods)} pod(s), without downtime:")
-    print(f"  # for {names(pods, wide)}")
+    print(
+        terminal.wrap(f"Moving {remedy['moves']} pod(s) would serve {len(pods)} pod(s): {names(pods, wide)}.")
+    )
+    print("Each new pod starts before the old one stops:")
     print(f"  {remedy['command']}", end="\n\n")
 
 

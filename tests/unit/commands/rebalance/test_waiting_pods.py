@@ -177,7 +177,7 @@ def test_command_that_explain_and_capacity_print_serves_the_pod(cli, pods, comma
         f"run `{command}` (cluster administrator)"
     )
     report = cli.run("capacity", "-f", file)[1]
-    assert f"  # for default/late\n  {command}\n" in report
+    assert f"1 pod(s): default/late.\nEach new pod starts before the old one stops:\n  {command}\n" in report
     assert "node(s) would serve" not in report
     assert "Drains" not in report
     assert outcome(cli, objects, *command.split()[2:])[1] == ["late"]
