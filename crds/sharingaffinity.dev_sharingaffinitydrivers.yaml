@@ -152,7 +152,7 @@ spec:
                   x-kubernetes-validations:
                     - rule: >-
                         type(self) == int ? self >= 0 : self.matches('^(100|[1-9]?[0-9])%$')
-                      message: must be a number of devices, or a percentage from 0% to 100%
+                      message: must be a number of devices, or a percentage from 0% to 100%; write a number without quotes
                 shareWithin:
                   description: |-
                     Namespace: only claims of one namespace share a device. The lock gets the key `@namespace`, also

@@ -138,7 +138,7 @@ spec:
                   shareWithin. It never admits or refuses a claim, and a change moves no pod. Unset: 25%.
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
-                - message: must be a number of devices, or a percentage from 0% to 100%
+                - message: must be a number of devices, or a percentage from 0% to 100%; write a number without quotes
                   rule: 'type(self) == int ? self >= 0 : self.matches(''^(100|[1-9]?[0-9])%$'')'
               shareWithin:
                 description: |-

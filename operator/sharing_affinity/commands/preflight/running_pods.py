@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from sharing_affinity.api import AffinityDriver, Pod
 from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.api.keys import some
-from sharing_affinity.api.sharing.custom_objects import MAX_EXTRA_DEVICES
+from sharing_affinity.api.sharing.custom_objects import DEFAULT_MAX_EXTRA_DEVICES, MAX_EXTRA_DEVICES
 from sharing_affinity.checks.devices import MIXED
 from sharing_affinity.checks.findings import OK, WARNING, CheckResult
 from sharing_affinity.checks.snapshot import Snapshot
@@ -18,9 +18,10 @@ from sharing_affinity.engine.features.rebalancing import density
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.placement.candidates.extra_devices import (
     max_extra_devices,
-    spare_devices_of_driver,
+    spare_devices,
 )
 from sharing_affinity.engine.reports.capacity import Availability, device_uses
+from sharing_affinity.engine.state.devices.fill import model_name, model_of
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 
 
@@ -111,19 +112,29 @@ def moves(
 
 
 def _kept_clean(after: Snapshot, name: str, *, has_moves: bool) -> Iterator[CheckResult]:
-    """Yield a finding on the devices that `maxExtraDevices` keeps clean, if that limit applies."""
+    """Yield a finding for each model of a driver with `Spread`, on the devices that its limit keeps clean."""
     state = after.engine.state
-    if not any(pool.spreads and pool.has_locks for pool in state.pool_cache.published_by(name)):
+    pools = [pool for pool in state.pool_cache.published_by(name) if pool.spreads]
+    limit = max_extra_devices(state, name)
+    if not any(pool.has_locks for pool in pools):
+        if pools and limit != DEFAULT_MAX_EXTRA_DEVICES:
+            found = f"driver {name}: {MAX_EXTRA_DEVICES} has no effect without a required key or shareWithin"
+            yield CheckResult("placement", OK, found)
         return
-    usage, spare = state.model_usage.of_driver(name).total, spare_devices_of_driver(state, name)
-    found = (
-        f"driver {name}: {MAX_EXTRA_DEVICES} is {max_extra_devices(state, name)}, which keeps "
-        f"{usage.clean - spare} of {usage.devices} devices clean for other values"
-    )
-    if has_moves:
-        found += " after rebalance"
-    if spare:
-        found += f"; pods can spread to {spare} more"
-    if state.model_usage.lent:
-        found += "; devices whose pods the operator can move count as clean"
-    yield CheckResult("placement", OK, found)
+    unusable = frozenset(use.id for use in device_uses(state, (pool.id for pool in pools)) if use.obstacle)
+    devices = state.model_usage.of(name, unusable, lambda pool, one: (*pool.id, one.name) not in unusable)
+    names = {model_of(one.device): model_name(one.device) for pool in pools for one in pool.devices}
+    for model, usage in sorted(devices.by_model.items()):
+        spare = max(0, spare_devices(usage, limit))
+        noun = f"devices of model {names[model]}" if names[model] and len(devices.by_model) > 1 else "devices"
+        found = (
+            f"driver {name}: {MAX_EXTRA_DEVICES} is {limit}, which keeps "
+            f"{usage.clean - spare} of {usage.devices} {noun} clean for other values"
+        )
+        if has_moves:
+            found += " after rebalance"
+        if spare:
+            found += f"; pods can spread to {spare} more"
+        if state.model_usage.lent:
+            found += "; devices whose pods the operator can move count as clean"
+        yield CheckResult("placement", OK, found)

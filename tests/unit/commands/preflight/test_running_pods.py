@@ -202,9 +202,25 @@ def test_commands_and_conditions_agree_on_a_mixed_device_and_report_no_error(
         ([TIER], {"allocationPolicy": "Pack"}, None),
         ([PREFERRED], {}, None),
         ([], {}, None),
+        ([], {"maxExtraDevices": 1}, "has no effect without a required key or shareWithin"),
     ],
 )
 def test_preflight_counts_the_devices_that_the_limit_keeps_clean(keys, spec, expected):
     found = preflight(busy("aa", "a", *[""] * 6), *keys, **{"allocationPolicy": "Spread"} | spec)
     said = [one.found.partition("maxExtraDevices ")[2] for one in found if "maxExtraDevices" in one.found]
     assert said == ([expected] if expected else [])
+
+
+def test_preflight_counts_the_limit_for_each_model_and_without_unusable_devices():
+    objects = [o.device_class()]
+    for node, model in (("n0", "A100"), ("n1", "A100"), ("n2", "L4")):
+        devices = [
+            o.device(f"gpu{n}", "4", fence=False, attributes={"model": {"string": model}}) for n in range(8)
+        ]
+        objects += o.node(node), o.device_slice(devices, pool=node)
+    objects[3]["spec"]["unschedulable"] = True
+    found = preflight(objects, TIER, allocationPolicy="Spread", maxExtraDevices=3)
+    assert [one.found.partition("keeps ")[2] for one in found if "maxExtraDevices" in one.found] == [
+        f"5 of 8 devices of model {model} clean for other values; pods can spread to 3 more"
+        for model in ("A100", "L4")
+    ]

@@ -52,13 +52,6 @@ def spare_devices(usage: Usage, limit: Share | None) -> int:
     return min(within_limit, usage.clean - max(1, usage.devices // _CLEAN_PART))
 
 
-def spare_devices_of_driver(state: ClusterState, driver: str) -> int:
-    """Return how many further clean devices spreading may take of a driver with locks, over all models."""
-    limit, devices = max_extra_devices(state, driver), state.model_usage.of_driver(driver)
-    by_model = sum(max(0, spare_devices(usage, limit)) for usage in devices.by_model.values())
-    return max(0, min(by_model, spare_devices(devices.total, limit)))
-
-
 class SpreadLimit:
     """The devices of one driver to which a request of a pod must not spread.
 
