@@ -91,7 +91,8 @@ def test_tier_that_asks_for_two_shares_has_two_pods_on_each_gpu(node, tmp_path):
         "kubectl apply -f half-gpu.yaml -f chat.yaml; kubectl rollout status -f chat.yaml --timeout=2m"
     )
 
-    assert list(Counter(gpu(node, name) for name in node.pods()).values()) == [2, 2]
+    gpus = Counter(gpu(node, name) for name in node.pods() if name.startswith("chat"))
+    assert list(gpus.values()) == [2, 2]
 
 
 @pytest.mark.parametrize("node", [2], indirect=True)

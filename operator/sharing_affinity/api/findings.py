@@ -505,7 +505,7 @@ class Cause(Enum):
     SPREAD_OUT = (
         "replicas use {devices} more device(s) than they need, but no move can free one now{why}",
         "`kubectl sharing-affinity capacity` says whether a drain would help; with a lower --spread-devices, "
-        "new workloads lock fewer devices",
+        "or maxExtraDevices for Spread, new workloads lock fewer devices",
         Actor.ADMINISTRATOR,
     )
     SHARE_CLOSED = (

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Container, Iterable, Iterator, Sequence
 
+from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Actor, Cause, Variant
 from sharing_affinity.commands import advice
 from sharing_affinity.commands.cluster import unstarted_holders
@@ -46,9 +47,16 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
         listed = [*waiting_pods(engine.state, namespace), *misfits]
     shortages = advice.shortages(engine)
     unserved = advice.by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
+    served_by_operator = {pod.key for one in shortages if one.is_served for pod in one.pods}
+    refused = [
+        (group.driver, pod)
+        for group, pods in advice.refused_groups(engine)
+        for pod in pods
+        if pod.key not in served_by_operator
+    ]
     # Nodes and drains are only for the pods that still wait after `rebalance`.
     with engine.handle.what_if() as world:
-        remedy = Remedies(simulation).best(world) if unserved else None
+        remedy = Remedies(simulation).best(world) if refused else None
         unserved = [pod for pod in unserved if not (remedy and pod.key in remedy.served)]
         plan = at_once(engine.node_planner.plan(now))
         search = DrainSearch(engine.preemption.plans, now, repacking=False).run_for(unserved)
@@ -77,7 +85,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
                 **_not_shareable(group for group in waiting if group.driver == name),
                 **_served_by_operator(one for one in shortages if one.driver == name),
                 **_cordons(simulation, name),
-                **_rebalance(remedy, (one for one in shortages if one.driver == name)),
+                **_rebalance(remedy, (pod for driver, pod in refused if driver == name)),
                 "scaleUp": {
                     "nodes": plan.nodes[name],
                     "pods": served[name],
@@ -111,11 +119,11 @@ def _served_by_operator(shortages: Iterable[advice.Shortage]) -> JSON:
     return {"servedByOperator": [pod_fields(pod.key) for pod in pods]} if pods else {}
 
 
-def _rebalance(remedy: Remedy | None, shortages: Iterable[advice.Shortage]) -> JSON:
-    waiting = advice.by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
+def _rebalance(remedy: Remedy | None, refused: Iterable[Pod]) -> JSON:
+    waiting = advice.by_importance(refused)
     if remedy is None or not (pods := [pod_fields(pod.key) for pod in waiting if pod.key in remedy.served]):
         return {}
-    return {"rebalance": {"for": pods, "moves": remedy.moves, "command": remedy.command}}
+    return {"rebalance": {"for": pods, "moves": remedy.open_moves + remedy.moves, "command": remedy.command}}
 
 
 def _cordons(simulation: Simulation, driver: str) -> JSON:

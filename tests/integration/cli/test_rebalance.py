@@ -26,8 +26,8 @@ def plane():
 
 @pytest.fixture(scope="module")
 def leader(plane):
-    """It finishes no move, so that only the command does. `runtime/test_take_back.py` has the default."""
-    with running(plane[1], "--fence-settle=0", "--move-pods=false") as process:
+    """It finishes no move, so that only the command does. `runtime/test_take_back.py` has moves on."""
+    with running(plane[1], "--fence-settle=0") as process:
         yield process
 
 

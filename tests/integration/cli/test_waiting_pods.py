@@ -22,7 +22,7 @@ ONE_BY_ONE = {"strategy": {"rollingUpdate": {"maxSurge": 1}}}
 @pytest.fixture(scope="module")
 def plane():
     with (
-        cluster_with_priorities(may_end_pods=False) as (cluster, kubeconfig),
+        cluster_with_priorities("resourcequota", may_end_pods=False) as (cluster, kubeconfig),
         running(kubeconfig, "--fence-settle=0"),
     ):
         yield cluster
@@ -137,6 +137,9 @@ def test_killed_run_is_finished_by_a_run_without_moves(shop):
     let_wait(shop, "late", 1)
     shop.interrupt()
     shop.stage.starting = True
+    report = capacity(shop)
+    assert report["rebalance"]["command"] == "sharing-affinity rebalance --max-moves=0"
+    assert (report["drains"], report["scaleUp"]["nodes"]) == ([], 0)
     assert len(shop.rebalance("--max-moves=0")["moves"]) == 1
     until_running(shop, "late", 1)
     assert len(shop.stage.evicted) == 1
@@ -148,4 +151,16 @@ def test_run_ends_if_the_new_pod_never_becomes_ready(shop):
     shop.stage.starting = False
     done = shop.rebalance("--timeout=1s")
     assert ([one["name"] for one in done["failed"]], done["served"]) == (["reports"], [])
+    assert shop.is_as_before()
+
+
+def test_run_fails_if_a_quota_stops_the_move_for_a_waiting_pod(shop):
+    use_all_gpus(shop, 3)
+    let_wait(shop, "late", 1)
+    shop.kubectl("create", "quota", "full", "--hard=pods=4")
+    eventually("the quota", lambda: "4" in shop.kubectl("get", "quota/full", "-o=jsonpath={.status.used}"))
+    done = shop.rebalance()
+    (failed,) = done["failed"]
+    assert (failed["name"], done["served"]) == ("reports", [])
+    assert "ResourceQuota" in failed["reason"]
     assert shop.is_as_before()

@@ -121,6 +121,7 @@ class Run:
                 elif was_open:
                     await self._wait(None, asyncio.FIRST_COMPLETED)
                 else:
+                    self._note_quotas_in_the_way()
                     before = self._before or plan.before
                     is_cut = plan.is_cut and not self._is_down
                     served = [key for key, is_bound in self._is_bound.items() if is_bound]
@@ -159,7 +160,8 @@ class Run:
         is_told = False
         async for _ in polls(SCHEDULING):
             plan, moves = await self._plan(most)
-            awaits_pods = not (all(self._is_bound.values()) or self._scope.failed)
+            has_given_up = self._scope.failed or (self._scope.over_quota and not self._done)
+            awaits_pods = not (all(self._is_bound.values()) or has_given_up)
             if moves or self._open or not (plan.moves or awaits_pods):
                 break
             if not is_told:
@@ -323,6 +325,12 @@ class Run:
                 self._scope.over_quota[workload] = str(error)
         elif not isinstance(error, ChangedError) or self._changes[pod.meta.uid] >= _CHANGES:
             self._scope.failed[workload] = f"a move of its workload failed: {error}"
+
+    def _note_quotas_in_the_way(self) -> None:
+        """Count the moves that a ResourceQuota has stopped as failed, if a served pod still waits."""
+        if not all(self._is_bound.values()):
+            for workload, reason in self._scope.over_quota.items():
+                self._scope.failed.setdefault(workload, f"a move of its workload failed: {reason}")
 
     async def _undo_all(self) -> None:
         tasks = [batch.task for batch in self._open.values() if batch.task]

@@ -1,6 +1,7 @@
 """Finds the ``rebalance`` command that would serve waiting pods, for ``explain`` and ``capacity``.
 
-It asks the planner of ``rebalance``: first without flags, and then with ``--delete-emptydir-data``.
+It asks the planner of ``rebalance``: first without flags, and then with ``--delete-emptydir-data``. A run
+serves waiting pods first. So ``--max-moves`` keeps it from also spreading other pods.
 """
 
 from __future__ import annotations
@@ -34,15 +35,20 @@ def on_demand(engine: Engine, candidates: Candidates, scope: Scope) -> OnDemand:
 
 
 class Remedy(NamedTuple):
-    """A run of ``rebalance``, with the pods that it serves and the moves that it needs for them."""
+    """A run of ``rebalance``, with the pods that it serves and the moves that it begins for them.
+
+    ``open_moves`` is the number of unfinished moves, which each run finishes first.
+    """
 
     deletes_empty_dirs: bool
     served: frozenset[PodKey]
     moves: int
+    open_moves: int
 
     @property
     def command(self) -> str:
-        return "sharing-affinity rebalance" + (" --delete-emptydir-data" if self.deletes_empty_dirs else "")
+        command = f"sharing-affinity rebalance --max-moves={self.moves}"
+        return f"{command} --delete-emptydir-data" if self.deletes_empty_dirs else command
 
 
 class Remedies:
@@ -80,7 +86,16 @@ class Remedies:
         if MUST_SEE.isdisjoint(self._simulation.unseen):
             with self._simulation.engine.handle.what_if() as world:
                 relief = self._simulate(world, deletes_empty_dirs=deletes_empty_dirs)
-        return Remedy(deletes_empty_dirs, frozenset(relief.served), len(relief.moves))
+        open_moves = self._count_open_moves()
+        served = [*relief.fitting, *relief.served] if open_moves else relief.served
+        return Remedy(deletes_empty_dirs, frozenset(served), len(relief.moves), open_moves)
+
+    def _count_open_moves(self) -> int:
+        """Count the open moves, unless the operator finishes them."""
+        state = self._simulation.engine.handle
+        if state.options.move_pods:
+            return 0
+        return sum(map(len, state.workload_objects.open_moves.released.values()))
 
     def _simulate(self, world: WhatIf, *, deletes_empty_dirs: bool) -> Relief:
         engine, scope = self._simulation.engine, Scope(deletes_empty_dirs=deletes_empty_dirs)

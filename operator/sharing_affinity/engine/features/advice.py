@@ -13,7 +13,9 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.core.surroundings import DisruptionBudget
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine.evaluations import at_once
+from sharing_affinity.engine.features.moves import overlap
 from sharing_affinity.engine.features.moves.budgets import Allowance
+from sharing_affinity.engine.features.moves.movers import Movers
 from sharing_affinity.engine.features.preemption.admission import Admission
 from sharing_affinity.engine.features.preemption.holders import allowance_beside, holders_of
 from sharing_affinity.engine.features.preemption.outcome import is_served_soon
@@ -30,6 +32,7 @@ from sharing_affinity.engine.relocation import Lock
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.types import LockPreemption, NodeVerdict, Options, closes_any_device
+from sharing_affinity.engine.workloads.reader import Stay
 
 _HELD = (Cause.LOCKED, Cause.UNKNOWN_LOCK, Cause.NO_CAPACITY, Cause.IN_USE)
 
@@ -178,13 +181,21 @@ def _spread_out(attempt: Attempt, state: Handle, planner: Planner, repacker: Rep
     if not (devices := sum(min(lock.surplus, len(lock.emptiable)) for lock in locks)):
         return None
 
+    without_data = Movers(state, attempt.now, deletes_empty_dirs=True)
+
     def why_stays(pods: Collection[Pod]) -> str | None:
         groups = (f"it is in PodGroup {pod.meta.namespace}/{pod.group}" for pod in pods if pod.group)
         budgets = filter(None, (Allowance(state).obstacle([pod]) for pod in pods))
         guards = (
             f"PodDisruptionBudget {one.meta.namespace}/{one.meta.name} allows no eviction" for one in budgets
         )
-        return next(groups, None) or repacker.movers.objection(pods) or next(guards, None)
+        objection = next(groups, None) or repacker.movers.objection(pods)
+        if objection is not Stay.EMPTY_DIR:
+            return objection or next(guards, None)
+        # A flag gives the data up, so the user has to learn what else keeps the pod.
+        downtimes = filter(None, (overlap.downtime(state, pod) for pod in pods if not state.options.repack))
+        further = without_data.objection(pods) or next(guards, None) or next(downtimes, None)
+        return f"{further}, and {objection}" if further else objection
 
     stays = (why_stays(state.evictable_pods(one.id)) for lock in locks for one in lock.emptiable)
     usual = Counter(filter(None, stays)).most_common(1)

@@ -163,9 +163,9 @@ def test_pod_is_not_told_so_if_packing_would_not_help(cli, gpus, wish):
 @pytest.mark.parametrize(
     ("pods", "command"),
     [
-        ({}, "sharing-affinity rebalance"),
-        ({"A": CACHE}, "sharing-affinity rebalance"),
-        (dict.fromkeys("AB", CACHE), "sharing-affinity rebalance --delete-emptydir-data"),
+        ({}, "sharing-affinity rebalance --max-moves=1"),
+        ({"A": CACHE}, "sharing-affinity rebalance --max-moves=1"),
+        (dict.fromkeys("AB", CACHE), "sharing-affinity rebalance --max-moves=1 --delete-emptydir-data"),
     ],
 )
 def test_command_that_explain_and_capacity_print_serves_the_pod(cli, pods, command):
@@ -180,7 +180,50 @@ def test_command_that_explain_and_capacity_print_serves_the_pod(cli, pods, comma
     assert f"1 pod(s): default/late.\nEach new pod starts before the old one stops:\n  {command}\n" in report
     assert "node(s) would serve" not in report
     assert "Drains" not in report
-    assert outcome(cli, objects, *command.split()[2:])[1] == ["late"]
+    answer = cli.answer("rebalance", "--dry-run", "-f", file, *command.split()[2:], warning="--max-moves")
+    assert names(answer["served"]) == ["late"]
+
+
+def advice_for(cli, objects):
+    """Return the command that `capacity` prints, after a check that `explain` names the same one."""
+    file = cli.file(*objects)
+    (driver,) = cli.answer("capacity", "-f", file)["drivers"]
+    assert (driver["drains"], driver["scaleUp"]["nodes"]) == ([], 0)
+    command = driver["rebalance"]["command"]
+    assert (
+        cli.answer("explain", "pod", "late", "-f", file, code=1)["suggestion"]["advice"] == f"run `{command}`"
+    )
+    return command
+
+
+def test_advised_command_spreads_no_other_pod_and_so_keeps_its_data(cli):
+    objects = spread("A", "B", "cccc", "", per_node=2, pods=dict.fromkeys("ABc", CACHE))
+    find(objects, "SharingAffinityDriver", o.DRIVER)["spec"]["sharingAffinity"] = []
+    find(objects, "Node", "n0")["metadata"]["labels"]["model"] = "first"
+    objects += pending(slots="4", **FIRST_MODEL)
+    assert len(outcome(cli, objects, "--delete-emptydir-data")[0]) > 1
+    flags = advice_for(cli, objects).split()[2:]
+    answer = cli.answer("rebalance", "--dry-run", "-f", cli.file(*objects), *flags, warning="--max-moves")
+    assert ([move["reason"] for move in answer["moves"]], names(answer["served"])) == (["Waiting"], ["late"])
+
+
+def test_advice_is_to_finish_an_open_move_that_frees_a_device(cli):
+    objects = spread("AA", "B")
+    release(objects, "online-b-0", "n0", "gpu0")
+    assert advice_for(cli, [*objects, *pending()]) == "sharing-affinity rebalance --max-moves=0"
+
+
+def test_rebalance_is_advised_for_a_pod_whose_namespace_is_at_its_lock_limit(cli):
+    objects = spread("A", "B", "")
+    find(objects, "SharingAffinityDriver", o.DRIVER)["spec"]["lockLimits"] = {"default": 2}
+    assert advice_for(cli, [*objects, *pending()]) == "sharing-affinity rebalance --max-moves=1"
+
+
+def test_explain_names_what_keeps_a_pod_besides_its_empty_dir(cli):
+    recreate = {one: {"strategy": {"type": "Recreate"}} for one in "AB"}
+    file = cli.file(*spread("A", "B", pods=dict.fromkeys("AB", CACHE), specs=recreate), *pending())
+    said = " ".join(cli.run("explain", "pod", "late", "-f", file)[1].split())
+    assert "stays because its Deployment has the strategy Recreate, and its data in an emptyDir" in said
 
 
 def test_only_the_pods_that_rebalance_leaves_waiting_get_a_drain_or_a_node(cli):
