@@ -12,7 +12,7 @@ import socket
 import threading
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -50,10 +50,10 @@ class History:
 
     def __exit__(self, *_: object) -> None:
         self._closing = True
-        if self._connection is not None and self._connection.sock is not None:
+        if self._connection is not None and (sock := self._connection.sock) is not None:
             with suppress(OSError):
-                self._connection.sock.shutdown(socket.SHUT_RDWR)  # closing alone does not end a read
-            self._connection.sock.close()
+                sock.shutdown(socket.SHUT_RDWR)  # closing alone does not end a read
+            sock.close()
         self._thread.join(5)
 
     def _connect(self) -> http.client.HTTPSConnection:
@@ -69,18 +69,23 @@ class History:
 
     def _watch(self) -> None:
         try:
-            self._connection = self._connect()
+            # The API server ends a watch that falls behind in a burst, without an error.
+            while not self._closing:
+                self._watch_once()
+        except (OSError, ValueError, RuntimeError, http.client.HTTPException, AttributeError) as error:
+            if not self._closing:
+                self.problem = str(error)
+
+    def _watch_once(self) -> None:
+        with closing(self._connect()) as self._connection:
             query = f"watch=1&timeoutSeconds=3600&resourceVersion={self._version}"
             self._connection.request("GET", f"{self._path}{'&' if '?' in self._path else '?'}{query}")
             for line in self._connection.getresponse():
                 event = json.loads(line)
                 if event["type"] == "ERROR":
                     raise RuntimeError(str(event["object"]))
-                version = int(event["object"]["metadata"]["resourceVersion"])
-                self.events.append((version, event["type"], event["object"]))
-        except (OSError, ValueError, RuntimeError, http.client.HTTPException, AttributeError) as error:
-            if not self._closing:
-                self.problem = str(error)
+                self._version = event["object"]["metadata"]["resourceVersion"]
+                self.events.append((int(self._version), event["type"], event["object"]))
 
     def violations(self, driver: str, capacity: int, keys: Callable[[Json, Json], Keys]) -> list[str]:
         """Every moment at which a device of ``driver`` was wrong. ``keys(claim, result)``: the key map by
