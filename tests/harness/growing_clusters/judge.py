@@ -7,7 +7,8 @@ The *extra* GPUs of a model are those in use, less those that packing would need
 * `LAST`: It also leaves the last tenth of the model's GPUs clean, and at least one.
 * `PACKS`: Below the limit, it does take any other clean GPU, unless pending pods could need that. Without a
   key, neither the limit nor the tenth applies, except that a fifth may stay clean while one pod fills a
-  GPU. A pod that accepts several models may also keep to the limit and the tenth of these together.
+  GPU that the claim matches. A pod that accepts several models may also keep to the limit and the tenth of
+  these together.
 * `ROOM`: No pod waits while a GPU has room for it.
 * `LOCK`: A pod gets a GPU of its model that has room, and no other value.
 
@@ -173,19 +174,21 @@ class _Cluster:
         workload, nodes = pod.workload, self._nodes[pod.workload]
         if workload.asks:
             clean = [one for one in clean if nodes[one.node] <= nodes[gpu.node]]
-        if not clean or self._may_hold_back(self.story.models_of(workload)):
+        if not clean or self._may_hold_back(workload):
             return
         for model in {one.model for one in clean}:
             is_below = self._extra(model) < self._limit[model]
             if is_below and self._clean[model] > self._last(model) + self._awaited(model):
                 self._break(PACKS, pod, gpu)
 
-    def _may_hold_back(self, models):
-        """Check whether the GPUs of these models, taken together, have no clean one to spare."""
+    def _may_hold_back(self, workload):
+        """Check whether the GPUs of a workload's models, taken together, have no clean one to spare."""
+        models = self.story.models_of(workload)
+        matched = self.story.shares if workload.selects == "nodeSelector" else models
         story, running = self.story, [(pod.workload, gpu.model) for pod, gpu in self._gpu_of.items()]
         total, clean = (sum(counts[model] for model in models) for counts in (self._total, self._clean))
         if not self._has_key:
-            has_whole = any(one.shares == story.shares[model] for one, model in running if model in models)
+            has_whole = any(one.shares == story.shares[model] for one, model in running if model in matched)
             return has_whole and clean <= total // 5 + max(map(self._awaited, models))
         if len(models) == 1:
             return False

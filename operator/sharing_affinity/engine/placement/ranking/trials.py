@@ -113,7 +113,8 @@ class Trials:
                 elif found := self.place(self.attempt_of(claims)):
                     idle = self._idle_on(found.node)
                     self._suppose(world, claims, found)
-                    now[claims.pod.key] = idle - self._idle_on(found.node)
+                    taken = {one.candidate.id for one in device_use.holding(found.solution.results)}
+                    now[claims.pod.key] = taken | (idle - self._idle_on(found.node))
             for claims in (*self.undecided, *self.refused):
                 is_to_try = claims.pod.key not in now and self.may_fit_later(wishes[claims.pod.key])
                 if is_to_try and (awaited := self._later(world, claims)):

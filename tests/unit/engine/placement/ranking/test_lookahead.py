@@ -126,6 +126,13 @@ def test_a_pod_leaves_the_cpu_that_a_pending_pod_needs():
     assert w.waiting_after_all_turns(names) == []
 
 
+def test_a_pod_goes_beyond_the_limit_to_leave_the_last_share_to_a_pending_pod():
+    w = Gpus(2, 1, (o.SUBNET,))
+    w.start(3, nodeSelector={HOST: "n000"})
+    names = [*w.queue(), *w.queue(nodeSelector={HOST: "n000"})]
+    assert w.waiting_after_all_turns(names) == []
+
+
 @pytest.mark.parametrize(("members", "used"), [(2, 2), (4, 4)])
 def test_devices_stay_idle_for_a_gang_only_if_enough_members_would_get_one(members, used):
     w = Gpus(1, 4)
