@@ -252,8 +252,8 @@ def test_capacity_suggests_no_move_or_drain_that_loses_data_or_a_preference(cli,
     objects = Repacking(cli).cluster("c", pods=pods)
     waiter = o.pod("waiter"), o.claim("waiter")
     (driver,) = cli.answer("capacity", "-f", cli.file(*objects, *waiter))["drivers"]
-    without_flags = driver.get("rebalance", {}).get("command") == "sharing-affinity rebalance"
-    assert (bool(driver["repacking"]["devices"]), without_flags, driver["drains"]) == (frees, frees, [])
+    keeps_data = driver.get("rebalance", {}).get("command") == "sharing-affinity rebalance --max-moves=1"
+    assert (bool(driver["repacking"]["devices"]), keeps_data, driver["drains"]) == (frees, frees, [])
 
 
 def test_explain_says_that_an_empty_dir_keeps_a_pod_from_moving(cli):
@@ -262,4 +262,5 @@ def test_explain_says_that_an_empty_dir_keeps_a_pod_from_moving(cli):
     pods, kinds = dict.fromkeys("bc", with_volume(emptyDir={})["b"]), dict.fromkeys("bc", "StatefulSet")
     objects = dump("b", "c", keys=[TIER], pods=pods, kinds=kinds)
     _, out, _ = cli.run("explain", "pod", "waiter", "-f", cli.file(*objects, o.claim("waiter"), waiter))
-    assert "a holder stays because its data in an emptyDir would be deleted" in " ".join(out.split())
+    reasons = "only a Deployment can start the new pod first, and its data in an emptyDir would be deleted"
+    assert f"a holder stays because {reasons}" in " ".join(out.split())
