@@ -96,8 +96,8 @@ class _Expressions:
         return self._token(f"{{{{- if {condition} }}}}\n{yaml.safe_dump(items)}{{{{- end }}}}")
 
     def list_if(self, key: str, condition: str, items: list[Json]) -> str:
-        """A key with a list that is empty unless a condition holds."""
-        full, empty = yaml.safe_dump({key: items}), yaml.safe_dump({key: []})
+        """A key with a list if a condition holds, and otherwise null, as the API server stores no items."""
+        full, empty = yaml.safe_dump({key: items}), yaml.safe_dump({key: None})
         return self._token(f"{{{{- if {condition} }}}}\n{full}{{{{- else }}}}\n{empty}{{{{- end }}}}")
 
     def _token(self, text: str) -> str:

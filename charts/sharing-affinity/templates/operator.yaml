@@ -422,7 +422,7 @@ rules:
   - patch
   - delete
 {{- else }}
-rules: []
+rules: null
 {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -9,7 +9,7 @@ metadata:
   name: sharing-affinity-moves
   labels:
     app.kubernetes.io/part-of: sharing-affinity
-rules: []
+rules: null # not [], which differs from the stored value, and so conflicts with other field managers
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -116,7 +116,7 @@ def moves_in(found: dict[Key, Json]) -> tuple[bool, bool, set[str]]:
         if key[0] == "ClusterRoleBinding"
         and any(s["name"] == operator.ACCOUNT for s in one.get("subjects", ()))
     )
-    rules = [rule for role in roles for rule in role["rules"] if "pods" in rule["resources"]]
+    rules = [rule for role in roles for rule in role["rules"] or () if "pods" in rule["resources"]]
     verbs = {verb for rule in rules for verb in rule["verbs"]}
     return options.move_pods, options.repack, verbs - {"get", "list", "watch"}
 
