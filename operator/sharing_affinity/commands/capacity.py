@@ -123,7 +123,7 @@ def _rebalance(remedy: Remedy | None, refused: Iterable[Pod]) -> JSON:
     waiting = advice.by_importance(refused)
     if remedy is None or not (pods := [pod_fields(pod.key) for pod in waiting if pod.key in remedy.served]):
         return {}
-    return {"rebalance": {"for": pods, "moves": remedy.open_moves + remedy.moves, "command": remedy.command}}
+    return {"rebalance": {"for": pods, "moves": remedy.total_moves, "command": remedy.command}}
 
 
 def _cordons(simulation: Simulation, driver: str) -> JSON:

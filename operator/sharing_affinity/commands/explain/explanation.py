@@ -93,8 +93,8 @@ def remedy_for(content: Mapping[str, Any], remedies: Remedies) -> Remedy | None:
 
 def _advise_only(remedy: Remedy, content: dict[str, Any]) -> None:
     """Suggest ``rebalance`` in an answer, and drop the advice to wait, to add devices or to evict pods."""
-    moves = remedy.open_moves + remedy.moves
-    finding = Variant.COULD_REBALANCE(victims=moves, served=len(remedy.served), command=remedy.command)
+    served = len(remedy.served)
+    finding = Variant.COULD_REBALANCE(victims=remedy.total_moves, served=served, command=remedy.command)
     content["suggestion"] = finding_fields(finding)
     devices = (device for node in content["nodes"] for device in node["devices"])
     for entry in (*content["nodes"], *devices, *content["rest"]):

@@ -46,6 +46,10 @@ class Remedy(NamedTuple):
     open_moves: int
 
     @property
+    def total_moves(self) -> int:
+        return self.open_moves + self.moves
+
+    @property
     def command(self) -> str:
         command = f"sharing-affinity rebalance --max-moves={self.moves}"
         return f"{command} --delete-emptydir-data" if self.deletes_empty_dirs else command

@@ -181,7 +181,7 @@ def _spread_out(attempt: Attempt, state: Handle, planner: Planner, repacker: Rep
     if not (devices := sum(min(lock.surplus, len(lock.emptiable)) for lock in locks)):
         return None
 
-    without_data = Movers(state, attempt.now, deletes_empty_dirs=True)
+    with_empty_dirs = Movers(state, attempt.now, deletes_empty_dirs=True)
 
     def why_stays(pods: Collection[Pod]) -> str | None:
         groups = (f"it is in PodGroup {pod.meta.namespace}/{pod.group}" for pod in pods if pod.group)
@@ -192,9 +192,9 @@ def _spread_out(attempt: Attempt, state: Handle, planner: Planner, repacker: Rep
         objection = next(groups, None) or repacker.movers.objection(pods)
         if objection is not Stay.EMPTY_DIR:
             return objection or next(guards, None)
-        # A flag gives the data up, so the user has to learn what else keeps the pod.
+        # --delete-emptydir-data overcomes this objection, so also name what else keeps the pod.
         downtimes = filter(None, (overlap.downtime(state, pod) for pod in pods if not state.options.repack))
-        further = without_data.objection(pods) or next(guards, None) or next(downtimes, None)
+        further = with_empty_dirs.objection(pods) or next(guards, None) or next(downtimes, None)
         return f"{further}, and {objection}" if further else objection
 
     stays = (why_stays(state.evictable_pods(one.id)) for lock in locks for one in lock.emptiable)
