@@ -140,6 +140,11 @@ further than this in the future."""
 INITIAL_EVICTION_BACKOFF: Final = 60.0
 """After evictions in vain, a preemptor may evict again after this long, or after `--reopen-after` if that is
 shorter. It doubles up to 16-fold."""
+JOB_RUN_TIME: Final = 24 * 3600.0
+"""In the mode `jobs`, no device is closed for longer than this. Neither does a device stay closed while one
+of its pods has run for longer."""
+BARE_POD_RUN_TIME: Final = 3600.0
+"""The limit for a pod without a controller. Such a pod is often a notebook, which its user has to stop."""
 RUNNING_WORKLOAD_MEMORY: Final = 900.0
 """A workload still counts as running this long after its last pod has lost its devices."""
 

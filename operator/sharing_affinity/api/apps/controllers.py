@@ -17,7 +17,7 @@ from sharing_affinity.api.apps.added_labels import (
 )
 from sharing_affinity.api.apps.added_labels import REVISION_HASH as REVISION_HASH
 from sharing_affinity.api.apps.added_labels import TEMPLATE_HASH as TEMPLATE_HASH
-from sharing_affinity.api.apps.jobs import Retries, read_retries, replaces_pods
+from sharing_affinity.api.apps.jobs import Retries, read_retries, replaces_pods, runs_at_once
 from sharing_affinity.api.apps.shares import parse_share
 from sharing_affinity.api.apps.stateful_sets import StatefulUpdate, read_stateful_update
 from sharing_affinity.api.core.pods import Pod, changed_pod, forbids_moves, kind_of, parse_pod
@@ -76,6 +76,8 @@ class Controller:
     stateful: StatefulUpdate | None = None
     retries: Retries | None = None
     """Of a Job. Ask it before the eviction of a pod is suggested."""
+    runs_at_once: bool = False
+    """Whether a Job runs all its pods at the same time."""
     updated: int = 0
     """The nodes on which a DaemonSet counts a pod of the present template."""
     max_surge: int = 0
@@ -218,6 +220,7 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
         parallel=stateful is not None and stateful.parallel,
         stateful=stateful,
         retries=retries,
+        runs_at_once=kind == "Job" and runs_at_once(root),
         updated=root.obj("status").integer("updatedNumberScheduled"),
         max_surge=surge,
     )

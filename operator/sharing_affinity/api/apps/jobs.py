@@ -84,6 +84,12 @@ def replaces_pods(job: Reader) -> bool:
     return not (is_done or has_ended(job) or spec.flag("suspend"))
 
 
+def runs_at_once(job: Reader) -> bool:
+    """Whether a Job runs all its pods at the same time, so that any later pod replaces a failed one."""
+    spec = job.obj("spec")
+    return spec.integer("completions") <= spec.integer("parallelism", 1)
+
+
 def _actions(policy: Reader) -> Iterator[str]:
     for rule in policy.each("rules"):
         patterns = [(one.text("type"), one.text("status") or "True") for one in rule.each("onPodConditions")]

@@ -61,7 +61,9 @@ class Preemption(Feature):
         """
         if not self._may_plan():
             return None
-        return family_of(pod) or bool(job_of(pod)), pod.key if pod.meta.uid in self.plans.evicted else None
+        controller = self.plans.workers.started_controller(pod) if self.plans.by_device else None
+        workload = family_of(pod) or controller or bool(job_of(pod))
+        return workload, pod.key if pod.meta.uid in self.plans.evicted else None
 
     def _may_plan(self) -> bool:
         """Check whether any pod can get a plan. In the default mode, that needs a PriorityClass."""

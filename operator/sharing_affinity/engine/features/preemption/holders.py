@@ -7,7 +7,9 @@ from typing import NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.stored.marks import without_guard
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.preemption.plans import Plan, Plans
 from sharing_affinity.engine.handle import Handle
@@ -30,10 +32,13 @@ class Holder(NamedTuple):
         """Whether the claim will be deallocated without an eviction, because it has no active pod."""
         return self.known and not self.pods
 
-    @property
-    def will_end(self) -> bool:
-        """Whether all pods of the claim end by themselves, and no controller keeps such pods running."""
-        return self.known and all(pod.ends_by_itself for pod in (*self.pods, *self.leaving))
+    def will_end(self, now: float) -> bool:
+        """Check whether all pods of the claim end by themselves, and no controller keeps such pods running.
+
+        A notebook, or a Job that hangs, only seems to end by itself. So a pod must also not be too old.
+        """
+        all_end = all(pod.ends_by_itself for pod in (*self.pods, *self.leaving))
+        return self.known and all_end and not any(_has_run_too_long(pod, now) for pod in self.pods)
 
     def victim_for(self, state: Handle, preemptor: Pod, now: float) -> Pod | None:
         """Return the claim's only active pod if the preemptor may evict it to free the claim, or else None.
@@ -51,6 +56,11 @@ class Holder(NamedTuple):
         return (
             pod if state.may_own(pod, self.claim) and state.workload_objects.knows_maker(pod, now) else None
         )
+
+
+def _has_run_too_long(pod: Pod, now: float) -> bool:
+    limit = durations.JOB_RUN_TIME if pod.controller else durations.BARE_POD_RUN_TIME
+    return now >= (parse_time(pod.started) or now) + limit
 
 
 def holders_of(state: Handle, devices: Iterable[DeviceId], evicted: Collection[str] = ()) -> list[Holder]:

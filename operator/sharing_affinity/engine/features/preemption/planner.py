@@ -170,7 +170,8 @@ class Planner(VictimSearch):
         self, only_jobs: bool, node: Node, held: dict[DeviceId, list[Holder]], bound: Cost
     ) -> Option | None:
         if only_jobs:
-            held = {device: found for device, found in held.items() if all(one.will_end for one in found)}
+            now = self._attempt.view.now
+            held = {d: found for d, found in held.items() if all(one.will_end(now) for one in found)}
         costs = {
             d: self._cost([d])._replace(wait=_wait(found))
             for d, found in held.items()

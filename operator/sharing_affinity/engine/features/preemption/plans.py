@@ -14,7 +14,8 @@ also open to:
 5. older pods of the preemptor's priority;
 6. younger pods of that priority, during the first minute, unless the device is empty. In the mode `jobs`,
    always;
-7. pods whose Job has the same controller as the Job of a holder, if that holder was created before the end
+7. pods that a holder may need in order to end (:mod:`workers`);
+8. pods whose Job has the same controller as the Job of a holder, if that holder was created before the end
    of the first minute. Later ones admit nobody, or a controller of ever new Jobs would keep the device.
 
 Every replica follows the plans in the conditions of pods. So a new leader has them before its first decision.
@@ -42,6 +43,7 @@ from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored.plans import StoredPlan
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.preemption.services import Services
+from sharing_affinity.engine.features.preemption.workers import Workers
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.hints import plan_ended
 from sharing_affinity.engine.queue.backoff import Backoff
@@ -139,7 +141,9 @@ class Plan(Reservation):
             view.now < self.content.since + state.options.close_after and state.ledger.occupancy(device).holds
         )
         is_behind = pod.priority < self.priority or (not early and rank(self.preemptor) < rank(pod))
-        return is_behind and not (job_of(pod) and self._has_sibling(pod, device, view.now))
+        if not is_behind or self.plans.workers.is_needed_on(self.devices, pod, view.now):
+            return False
+        return not (job_of(pod) and self._has_sibling(pod, device, view.now))
 
     def _has_sibling(self, pod: Pod, device: DeviceId, now: float) -> bool:
         """Check whether a pod's Job has the same controller as the Job of a pod that runs on a closed device.
@@ -207,7 +211,7 @@ class Plans:
     """
 
     def __init__(self, state: Handle) -> None:
-        self.state, self.services = state, Services()
+        self.state, self.services, self.workers = state, Services(), Workers(state)
         self.enabled = makes_plans(state.options)
         """Whether plans are made. If not, stored plans are only tracked, so that they can be removed."""
         self.endings = 0
@@ -251,6 +255,8 @@ class Plans:
         self.by_pod[plan.preemptor.key] = plan
         self.by_device |= dict.fromkeys(plan.devices, plan)
         self._by_victim |= dict.fromkeys(plan.victims, plan)
+        if not plan.victims:
+            self.workers.requeue_for(plan.devices)
         return Changes(self.state.reservations.add(plan), frozenset(device[:2] for device in plan.devices))
 
     def end(self, plan: Plan, now: float) -> Changes:
@@ -282,6 +288,7 @@ class Plans:
         changes = Changes()
         if self.enabled:
             self.services.follow(before, pod, now)
+            self.workers.follow(before, pod)
         if before is not None and (pod is None or pod.meta.uid != before.meta.uid):
             self._report_eviction(before, now)
             if (plan := self.by_pod.get(before.key)) is not None:

@@ -20,7 +20,8 @@
 | any      | the preemptor is bound or gone (:mod:`plans`)        | none     |           |
 | failed   | at once without evictions, or else after a back-off  | none     |           |
 
-In the mode `jobs`, a closing is never STALLED. It is UNFIT once a holder does not end by itself.
+In the mode `jobs`, a closing is STALLED only after `JOB_RUN_TIME`, whether or not holders have left. It is
+UNFIT once a holder does not end by itself, or has run too long for that (`Holder.will_end`).
 
 Devices are closed while a plan is closing, evicting or paused. A paused plan evicts nobody, and its deadlines
 stand still. The preemptor of a failed plan gets an Event if pods were evicted for it, and can only close.
@@ -105,8 +106,8 @@ class Execution:
         mode, plan = self._state.options.lock_preemption, self._plan
         if not plan.victims:
             if mode == LockPreemption.JOBS:
-                holders = holders_of(self._state, plan.devices)
-                return self._admission.closes_for(plan.preemptor) and all(one.will_end for one in holders)
+                will_end = all(one.will_end(self._now) for one in holders_of(self._state, plan.devices))
+                return self._admission.closes_for(plan.preemptor) and will_end
             return mode != LockPreemption.OFF
         is_own_kind = plan.content.reason is PlanReason.EVICTING
         return is_own_kind and mode == LockPreemption.EVICT and plan.preemptor.preempts
@@ -279,7 +280,8 @@ class Supervisor:
         if plan.problem:
             return None
         if self._state.options.lock_preemption == LockPreemption.JOBS and not (plan.served or plan.victims):
-            return None  # its holders will end, however long they take
+            # Each holder has its own limit, but the pods that may join could keep the device for ever.
+            return Ending.STALLED if now >= plan.content.since + durations.JOB_RUN_TIME else None
         if plan.served or not plan.victims:
             return Ending.STALLED if now >= plan.progress_at + self._state.options.reopen_after else None
         return execution.overdue()

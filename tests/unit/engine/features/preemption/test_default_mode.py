@@ -18,13 +18,44 @@ def with_a_waiting_pod(mode=DEFAULT, priority=10, holder=JOB):
     return world
 
 
-def test_lower_priority_pods_stay_off_a_closed_device_however_long_its_job_runs():
+def test_lower_priority_pods_stay_off_a_closed_device_for_longer_than_reopen_after():
     world = with_a_waiting_pod()
     world.wait(1000)
     assert not world.start("later", "a", **JOB)
     world.end("holder")
     world.wait(12)
     assert (world.devices("important"), world.devices("later"), world.evicted) == (["eth1"], [], [])
+
+
+def skip(world, hours):
+    world.now += hours * 3600
+    world.wait(12)
+
+
+@pytest.mark.parametrize(("owner", "hours"), [("", 1), ("Job/hangs", 24), ("RayCluster/idle", 24)])
+def test_device_opens_for_good_if_its_pod_only_seems_to_end_by_itself(owner, hours):
+    world = with_a_waiting_pod(holder=JOB | {"owner": owner})
+    skip(world, hours - 0.1)
+    assert not world.start("later", "a", **JOB)
+    skip(world, 0.1)
+    assert (world.closed(), world.devices("later")) == ({}, ["eth1"])
+    world.end("later")
+    world.fail_over()
+    skip(world, 2)
+    assert world.closed() == {}
+
+
+def test_closing_ends_after_a_day_although_ever_new_pods_of_equal_priority_join():
+    world = with_a_waiting_pod(holder=JOB | {"owner": "Job/first"})
+    assert not world.start("later", "a", **JOB)
+    skip(world, 13)
+    assert world.start("equal", "a", 10, owner="Job/equal", **JOB)
+    world.end("holder")
+    world.fail_over()
+    skip(world, 10.9)
+    assert world.devices("later") == []
+    skip(world, 0.1)
+    assert world.devices("later") == ["eth1"]
 
 
 def test_equal_priority_pods_may_join_a_closed_device_in_the_default_mode():

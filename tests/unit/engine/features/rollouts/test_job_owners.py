@@ -45,7 +45,7 @@ class Batch(Rolling):
         """Start a pod of the Job that its name begins with. Returns its devices."""
         job = name.partition("-")[0]
         metadata = {**o.meta(job, "default"), "uid": name, "ownerReferences": [owner] if owner else []}
-        raw = self.jobs.setdefault(job, {**workload("Job", job, "nic"), "metadata": metadata})
+        raw = self.jobs.setdefault(job, {**workload("Job", job, "nic", completions=9), "metadata": metadata})
         labels = {"batch.kubernetes.io/controller-uid": raw["metadata"]["uid"]}
         self.start(name, subnet, priority, owner=f"Job/{job}", labels=labels, restartPolicy="Never")
         self.wait(2)
@@ -121,7 +121,7 @@ def test_jobset_cannot_keep_a_closed_device_by_creating_ever_new_jobs():
 
 
 @plain
-def test_the_pods_of_a_plain_job_join_no_closed_device(owner):
+def test_the_further_completions_of_a_plain_job_join_no_closed_device(owner):
     world = Batch(mode="close")
     world.run_job("first-0", "a", owner)
     world.close_for_pending_pod()
@@ -224,7 +224,7 @@ def test_unreadable_job_neither_joins_a_closed_device_nor_reserves_one(status):
     world.status = status
     world.run_job("workers-0", "a")
     world.close_for_pending_pod()
-    assert not world.run_job("workers-1", "a")
+    assert not world.run_job("driver-0", "a")
     world.delete("workers-0")
     world.wait(2)
     assert world.devices("waiter")
