@@ -575,11 +575,6 @@ rules:
   resources:
   - deployments
   - daemonsets
-  verbs:
-  - get
-- apiGroups:
-  - apps
-  resources:
   - replicasets
   - statefulsets
   verbs:
@@ -598,6 +593,13 @@ rules:
   - jobs
   verbs:
   - get
+  - list
+- apiGroups:
+  - batch
+  resources:
+  - cronjobs
+  verbs:
+  - list
 - apiGroups:
   - sharingaffinity.dev
   resources:

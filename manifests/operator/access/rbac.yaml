@@ -78,20 +78,20 @@ rules:
     resources: [resourceclaimtemplates]
     verbs: [get, list]
   # Which pod a controller would make now. Without these, repacking moves nothing, and rollouts get less help. List is
-  # for a new leader, which may know a controller only by its UID.
+  # for a new leader, which may know a controller only by its UID, and for workloads without pods before an adoption.
   - apiGroups: [apps]
-    resources: [deployments, daemonsets]
-    verbs: [get]
-  - apiGroups: [apps]
-    resources: [replicasets, statefulsets]
+    resources: [deployments, daemonsets, replicasets, statefulsets]
     verbs: [get, list]
   - apiGroups: [""]
     resources: [replicationcontrollers]
     verbs: [get, list]
-  # Whether another project's controller, such as a JobSet, owns a Job.
+  # Whether another project's controller, such as a JobSet, owns a Job, and whether its pods run together.
   - apiGroups: [batch]
     resources: [jobs]
-    verbs: [get]
+    verbs: [get, list]
+  - apiGroups: [batch]
+    resources: [cronjobs]
+    verbs: [list]
   # Node groups. The right to create their pause pods comes with manifests/components/autoscaling.
   - apiGroups: [sharingaffinity.dev]
     resources: [sharingaffinitynodegroups]

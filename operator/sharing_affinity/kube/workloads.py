@@ -12,13 +12,15 @@ from sharing_affinity.engine.workloads.objects import BY_UID, Answers
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import THROTTLED, ApiError, NoAnswerError
-from sharing_affinity.kube.kinds import TEMPLATES, Kind
+from sharing_affinity.kube.kinds import CRON_JOBS, TEMPLATES, Kind
 from sharing_affinity.process.pacing import Pacer
 
 KINDS: Final = {
     **{kind: Kind(kind, version, f"{kind.lower()}s", namespaced=True) for kind, version in VERSIONS.items()},
     TEMPLATES.kind: TEMPLATES,
 }
+WORKLOADS: Final = (*map(KINDS.__getitem__, VERSIONS), CRON_JOBS)
+"""The kinds that make pods."""
 AT_ONCE: Final = 8
 
 
@@ -47,6 +49,18 @@ async def read(client: Client, refs: Iterable[Ref], pacer: Pacer | None = None) 
 
     await asyncio.gather(*(work() for _ in range(AT_ONCE)))
     return Answers(dict(sorted(found.items())), failed)
+
+
+async def list_all(client: Client) -> list[dict[str, Any]]:
+    """List the workloads of all kinds that the client may list. Raises `ApiError`, `NoAnswerError`."""
+    found: list[dict[str, Any]] = []
+    for kind in WORKLOADS:
+        try:
+            found += await snapshot.read(client, [kind])
+        except ApiError as error:
+            if error.status != 403:
+                raise
+    return found
 
 
 async def _get(client: Client, ref: Ref) -> dict[str, Any]:

@@ -10,7 +10,6 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final
 
-from sharing_affinity.api.apps.controllers import VERSIONS
 from sharing_affinity.checks import kueue
 from sharing_affinity.checks.autoscaling import autoscalers, scaling
 from sharing_affinity.checks.findings import UNKNOWN, CheckResult
@@ -23,7 +22,6 @@ from sharing_affinity.kube.kinds import Kind
 
 JSON = dict[str, Any]
 
-WORKLOADS: Final = (*map(workloads.KINDS.__getitem__, VERSIONS), kinds.CRON_JOBS)
 _NODE_POOLS: Final = Kind("NodePool", "karpenter.sh/v1", "nodepools", optional=True)
 QUOTAS: Final = Kind("ResourceQuota", "v1", "resourcequotas", namespaced=True)
 _KUEUE: Final = (
@@ -61,7 +59,7 @@ class CheckedObjects:
 
         Returns a finding if some of these kinds cannot be read.
         """
-        for kind in (kinds.CLASSES, kinds.TEMPLATES, kinds.NAMESPACES, kinds.PODS, *WORKLOADS):
+        for kind in (kinds.CLASSES, kinds.TEMPLATES, kinds.NAMESPACES, kinds.PODS, *workloads.WORKLOADS):
             await self.all(kind)
         return self.gaps("workloads")
 

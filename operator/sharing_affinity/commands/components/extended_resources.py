@@ -15,16 +15,17 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL as LABEL
 from sharing_affinity.api.sharing import extended_resources as conversion
 from sharing_affinity.checks.findings import OK, WARNING, WRONG, CheckResult
-from sharing_affinity.commands import idle_workloads
-from sharing_affinity.commands.cluster.checked_objects import QUOTAS, WORKLOADS
+from sharing_affinity.commands.cluster.checked_objects import QUOTAS
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.components import placeholders
 from sharing_affinity.commands.components.conversion import CHECK as CHECK
 from sharing_affinity.commands.components.conversion import OPT_OUT, mentions, trials
 from sharing_affinity.commands.components.conversion.samples import samples
+from sharing_affinity.engine.adoption import idle_workloads
 from sharing_affinity.engine.adoption.effects import OWN_RESOURCE
 from sharing_affinity.kube import kinds
 from sharing_affinity.kube.client import Client
+from sharing_affinity.kube.workloads import WORKLOADS
 from sharing_affinity.nodes.fit import selects
 from sharing_affinity.simulator.workloads.workload import valid
 

@@ -20,9 +20,8 @@ from sharing_affinity.api.sharing.extended_resources import is_own
 from sharing_affinity.checks.devices import without_lock
 from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, CheckResult, driver_ref
 from sharing_affinity.checks.snapshot import WORKLOADS, Snapshot
-from sharing_affinity.commands import idle_workloads
 from sharing_affinity.commands.preflight import running_pods
-from sharing_affinity.engine.adoption import class_changes, lock_limits, replacements
+from sharing_affinity.engine.adoption import class_changes, idle_workloads, lock_limits, replacements
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle, unconverted
 from sharing_affinity.engine.adoption.replay import Outlook, known_objects, replay
 from sharing_affinity.engine.workloads.objects import Answers

@@ -7,10 +7,10 @@ from math import inf
 from typing import Any, Final
 
 from sharing_affinity.api import BadObject, Pod
-from sharing_affinity.commands import idle_workloads
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.rebalance.remedy import on_demand
 from sharing_affinity.engine import Engine
+from sharing_affinity.engine.adoption import idle_workloads
 from sharing_affinity.engine.features.moves.side_by_side import AT_ONCE, Move
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
 from sharing_affinity.engine.features.rebalancing.planner import Planner, RebalancePlan

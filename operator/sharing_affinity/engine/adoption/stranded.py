@@ -1,7 +1,11 @@
-"""Finds the running workloads that an adoption would cost a replica, with the checks of `preflight`.
+"""Finds the workloads that an adoption would cost a replica, with the checks of `preflight`.
 
-Only a running pod with a controller counts. Any other pod loses nothing, or is never replaced. A workload
-that an earlier check has found also counts while it restarts, or each restart would let the adoption begin.
+Each pod with a controller counts, whether it runs, starts or waits. So does the next pod of a workload that
+has none now. A pod without a controller is never replaced.
+
+Some problems show only while a pod holds its devices, or while the driver has nodes. At other times, a
+workload keeps the problem of an earlier check. Otherwise a restart, or a night without nodes, would let the
+adoption begin.
 
 A claim may need the devices of two drivers. Neither can be adopted alone, so the drivers that wait for their
 fences are also checked together.
@@ -13,8 +17,8 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from sharing_affinity.api import AffinityDriver, Claim, names
-from sharing_affinity.api.apps.controllers import workload_of
+from sharing_affinity.api import AffinityDriver, Claim, ResourceSlice, names
+from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.api.dra.taints import TaintRule
 from sharing_affinity.engine.adoption import effects, lock_limits, replacements
 from sharing_affinity.engine.adoption.effects import Effect
@@ -33,7 +37,7 @@ def stranded_workloads(
     earlier: Sequence[Effect],
     more: Callable[[], bool],
 ) -> list[Effect]:
-    """Find the running workloads that would lose a replica if the driver ``name`` were adopted.
+    """Find the workloads that would lose a replica if the driver ``name`` were adopted.
 
     Returns one problem for each. ``outlook`` is the replay of that adoption, and ``earlier`` the result of
     the previous check. The list is empty if the problems vanish when all drivers that wait for their fences
@@ -42,7 +46,7 @@ def stranded_workloads(
 
     def stranded_by(drivers: Collection[str], replayed: Outlook) -> list[Effect]:
         found = [*replayed.effects, *_without_room(inventory, templates, controllers, drivers, more)]
-        return _by_workload(inventory, found, earlier)
+        return _by_workload(inventory, found, _unchecked(inventory, name, earlier))
 
     alone, waiting = stranded_by([name], outlook), {name, *_without_fence(inventory)}
     if not alone or len(waiting) == 1:
@@ -82,19 +86,35 @@ def _without_room(
     return found
 
 
-def _by_workload(inventory: Inventory, found: Iterable[Effect], earlier: Sequence[Effect]) -> list[Effect]:
-    """Turn the effects ``found`` on running pods into one effect for each of their workloads.
+def _unchecked(inventory: Inventory, driver: str, earlier: Iterable[Effect]) -> list[Effect]:
+    """Return the ``earlier`` problems of the workloads that still exist, but cannot be checked in full now.
 
-    An effect of an ``earlier`` check is kept while its workload has unfinished pods, but no running one.
+    These are the workloads that have pods but no bound one, or all workloads while the driver has no devices.
     """
-    running = (pod for pod in inventory.pods if pod.phase == "Running" and not pod.meta.deleting)
-    workloads = {"/".join(pod.key): workload_of(pod) for pod in running}
-    restarting = {workload_of(pod) for pod in inventory.pods if not pod.finished} - {*workloads.values()}
-    subjects = {(one.kind, f"{one.namespace}/{one.name}") for one in restarting if one is not None}
-    stranded = {(one.kind, one.name): one for one in earlier if (one.kind, one.name) in subjects}
+    pods = [pod for pod in inventory.pods if not pod.finished]
+    workloads = {workload_of(pod) for pod in pods}
+    slices = (one for one in dict(inventory.setting)["ResourceSlice"] if isinstance(one, ResourceSlice))
+    if any(one.driver == driver and one.devices for one in slices):
+        workloads -= {workload_of(pod) for pod in pods if pod.node_name and not pod.meta.deleting}
+    else:
+        workloads |= {Ref(kind, *pod.key) for kind, pod in inventory.idle}
+    subjects = set(map(_subject, filter(None, workloads)))
+    return [one for one in earlier if (one.kind, one.name) in subjects]
+
+
+def _by_workload(inventory: Inventory, found: Iterable[Effect], kept: Iterable[Effect]) -> list[Effect]:
+    """Turn the effects ``found`` into one effect for each workload. Effects that are ``kept`` come first."""
+    workloads = {("pod", "/".join(pod.key)): workload_of(pod) for pod in inventory.pods}
+    workloads |= {(kind, "/".join(pod.key)): Ref(kind, *pod.key) for kind, pod in inventory.idle}
+    stranded = {(one.kind, one.name): one for one in kept}
     for effect in found:
-        workload = workloads.get(effect.name) if effect.kind == "pod" else None
+        workload = workloads.get((effect.kind, effect.name))
         if workload is not None and effect.obstacle != effects.OTHER_DEVICES:  # those pods still start
-            named = replace(effect, kind=workload.kind, name=f"{workload.namespace}/{workload.name}")
-            stranded.setdefault((named.kind, named.name), named)
+            kind, name = _subject(workload)
+            stranded.setdefault((kind, name), replace(effect, kind=kind, name=name))
     return sorted(stranded.values())
+
+
+def _subject(workload: Ref) -> tuple[str, str]:
+    """Return the kind and name that an `Effect` on a workload has."""
+    return workload.kind, f"{workload.namespace}/{workload.name}"

@@ -8,7 +8,7 @@ stored rule with the desired rule, for every event but a heartbeat.
 The handlers run only while this replica leads; a new leader sees all objects again.
 
 A new fence waits up to 30 seconds for the report of :mod:`others_affected`. An adoption is *held back* if it
-would strand running workloads, or if that is not known: kube-scheduler goes on serving the driver. That is
+would strand workloads, or if that is not known: kube-scheduler goes on serving the driver. That is
 possible only before the first fence. So no tenant can lift a fence, or prevent its repair.
 """
 
@@ -73,7 +73,7 @@ def _intent(driver: Mapping[str, Any]) -> tuple[object, ...]:
 
 def _reason_to_wait(outlook: Outlook) -> str:
     if outlook.stranded:
-        return f"these workloads could not replace a pod. {summary(outlook.stranded)}"
+        return f"these workloads could not start a new pod. {summary(outlook.stranded)}"
     if not outlook.complete:
         return "the check of the workloads has not finished. Run `sharing-affinity preflight -f`."
     return ""
@@ -89,7 +89,7 @@ class _Outcome(Enum):
 class Fences:
     """Creates and repairs the DeviceTaintRule (the fence) of each SharingAffinityDriver.
 
-    A first fence is held back while running workloads could not replace a pod. ``held_back`` receives the
+    A first fence is held back while workloads could not start a new pod. ``held_back`` receives the
     reason, by the UID of the SharingAffinityDriver.
 
     ``ask`` calls a function with the engine, and ``blind`` lists the outdated watches. ``leading`` is called

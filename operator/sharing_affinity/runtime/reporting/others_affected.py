@@ -20,16 +20,18 @@ from typing import Any, Final, NamedTuple
 
 import structlog
 
+from sharing_affinity.api import BadObject
 from sharing_affinity.api.dra.claim_templates import parse_templates
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.reasons import OTHERS_AFFECTED, DriverReason
 from sharing_affinity.checks.keys import history
 from sharing_affinity.checks.snapshot import OPERATOR_LACKS, Snapshot
 from sharing_affinity.engine import Engine
+from sharing_affinity.engine.adoption import idle_workloads
 from sharing_affinity.engine.adoption.effects import Effect, summary, unconverted
 from sharing_affinity.engine.adoption.replay import Outlook, controllers_to_read, replay
 from sharing_affinity.engine.adoption.stranded import stranded_workloads
-from sharing_affinity.engine.reports.inventory import inventory
+from sharing_affinity.engine.reports.inventory import Inventory, inventory
 from sharing_affinity.engine.reports.lock_table import driver_statuses
 from sharing_affinity.kube import snapshot, workloads
 from sharing_affinity.kube.client import Client
@@ -97,6 +99,12 @@ def _versions(raws: Iterable[Mapping[str, Any]]) -> int:
     return hash(
         frozenset((raw["metadata"].get("uid"), raw["metadata"].get("resourceVersion")) for raw in raws)
     )
+
+
+def _with_idle(known: Inventory, listed: Iterable[dict[str, Any]]) -> Inventory:
+    """Add the next pod of each workload that has no pod now. A workload that cannot be read is left out."""
+    found = idle_workloads.next_pods(listed, known.pods)
+    return replace(known, idle=tuple(one for one in found if not isinstance(one, BadObject)))
 
 
 class OthersAffected:
@@ -181,10 +189,11 @@ class OthersAffected:
 
         Returns the affected workloads, the check results (None if unfinished), and the seconds of work. The
         last result is reused if nothing has changed. The scan stops at ``until``. With ``is_first``, it also
-        finds the workloads that could not replace a pod. Raises `ApiError`, `NoAnswerError`.
+        finds the workloads that could not start a pod. Raises `ApiError`, `NoAnswerError`.
         """
         started, cpu, seen = self._now(), time.process_time(), self._latest()
         templates = await snapshot.read(self._client, [TEMPLATES])
+        listed = await workloads.list_all(self._client) if is_first else []
         take_break: Callable[[], float] = float
         rested = 0.0
 
@@ -201,13 +210,15 @@ class OthersAffected:
             known = await self._ask(lambda engine: inventory(engine.state))
             refs = await asyncio.to_thread(controllers_to_read, known.pods)
             controllers = await workloads.read(self._client, refs)
-            versions = hash((_versions([*templates, *controllers.found.values()]), history.stored(stored)))
+            unwatched = [*templates, *controllers.found.values(), *listed]
+            versions = hash((_versions(unwatched), history.stored(stored)))
             last = self._last.get(key)
             if last is not None and last.versions == versions and not self._has_changed(last.seen):
                 return last.outlook, last.checked, last.seconds
             if spare_time is not None:
                 take_break = spare_time.breaks(is_wanted=self._leading)
             claims = parse_templates(templates)
+            known = await asyncio.to_thread(_with_idle, known, listed)
             outlook = await asyncio.to_thread(replay, known, claims, {name}, more, controllers=controllers)
             if is_first:
                 earlier = self._stranded.get(key, _Stranded()).effects
@@ -240,7 +251,7 @@ class OthersAffected:
         """Scan the workloads for one driver, write its conditions, and return the effects of its adoption.
 
         With ``is_first``, kube-scheduler still serves the driver. Then the scan also finds the workloads that
-        could not replace a pod after the fence. Raises `ApiError`, `NoAnswerError`.
+        could not start a pod after the fence. Raises `ApiError`, `NoAnswerError`.
         """
         until = self._now() + LIMIT
         while self._blind() and self._leading() and self._now() < until:  # noqa: ASYNC110 - another thread's
@@ -259,7 +270,7 @@ class OthersAffected:
     def _with_recent(self, outlook: Outlook, key: tuple[str, int]) -> Outlook:
         """Remember the stranded workloads of a scan. If it found none, fill in those of a recent scan.
 
-        A workload is stranded if it could not replace a pod after the fence. It counts for `RESTART_GAP`
+        A workload is stranded if it could not start a pod after the fence. It counts for `RESTART_GAP`
         seconds more, because its controller may be between two pods. ``key`` is the driver's UID and
         generation.
         """

@@ -7,7 +7,8 @@ from typing import Any
 
 from sharing_affinity.api import BadObject, Pod
 from sharing_affinity.api.apps.controllers import Ref, controller_of, parse_controller, workload_of
-from sharing_affinity.checks.snapshot import has_ended
+from sharing_affinity.api.apps.jobs import has_ended
+from sharing_affinity.api.parsing.reader import Reader
 
 JSON = dict[str, Any]
 
@@ -27,5 +28,6 @@ def next_pods(objects: Iterable[JSON], pods: Iterable[Pod]) -> Iterator[tuple[st
             continue
         is_idle = view.paused or Ref(raw["kind"], *view.meta.key) not in busy
         is_revision = view.parent is not None and raw["kind"] != "Job"
-        if is_idle and not (is_revision or view.meta.deleting or has_ended(raw)):
+        is_over = view.meta.deleting or (raw["kind"] == "Job" and has_ended(Reader.document_of(raw, "Job")))
+        if is_idle and not (is_revision or is_over):
             yield raw["kind"], view.next_pod()
