@@ -218,6 +218,38 @@ spec:
                           Of two clean devices, the one with the lower number changes its setting first. A locked device
                           keeps its number. Present only if the pool keeps its setting.
                         type: number
+                      mayReturn:
+                        description: |-
+                          The workloads whose pods return to the device if they end while no operator runs. Present only
+                          while some device is mixed in a pod label or namespace, or has a pod without a required label.
+                          An entry without kind and name only says that such pods have shared the device.
+                        type: array
+                        maxItems: 256
+                        x-kubernetes-list-type: atomic
+                        items:
+                          type: object
+                          properties:
+                            kind:
+                              description: The kind of the workload.
+                              type: string
+                            namespace:
+                              description: The namespace of the pods.
+                              type: string
+                            name:
+                              description: The name of the workload.
+                              type: string
+                            nodeName:
+                              description: The node of the pods.
+                              type: string
+                            pods:
+                              description: The pods that are on the device, or have left it and are not replaced yet.
+                              type: integer
+                              format: int64
+                            labels:
+                              description: The labels of these pods that keys read. An absent label is empty.
+                              type: object
+                              additionalProperties:
+                                type: string
                       capacity:
                         description: Capacity of the device.
                         type: object

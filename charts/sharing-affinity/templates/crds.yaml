@@ -879,6 +879,38 @@ spec:
                       description: The value of each affinity key if the device is locked, cut to 256 characters.
                       maxProperties: 256
                       type: object
+                    mayReturn:
+                      description: |-
+                        The workloads whose pods return to the device if they end while no operator runs. Present only
+                        while some device is mixed in a pod label or namespace, or has a pod without a required label.
+                        An entry without kind and name only says that such pods have shared the device.
+                      items:
+                        properties:
+                          kind:
+                            description: The kind of the workload.
+                            type: string
+                          labels:
+                            additionalProperties:
+                              type: string
+                            description: The labels of these pods that keys read. An absent label is empty.
+                            type: object
+                          name:
+                            description: The name of the workload.
+                            type: string
+                          namespace:
+                            description: The namespace of the pods.
+                            type: string
+                          nodeName:
+                            description: The node of the pods.
+                            type: string
+                          pods:
+                            description: The pods that are on the device, or have left it and are not replaced yet.
+                            format: int64
+                            type: integer
+                        type: object
+                      maxItems: 256
+                      type: array
+                      x-kubernetes-list-type: atomic
                     message:
                       description: Why the device is in this state.
                       maxLength: 1024

@@ -9,7 +9,8 @@ result with admin access is no holder.
 
 Holders that differ only in their namespace or in keys from pod labels shared the device before that key was
 added. This is no fault, because the driver sees neither. Their device is Locked, with a value that no claim
-has. So only the workloads on it can still get it (`engine/placement/candidates/mixed_devices.py`).
+has. So only the workloads on it can still get it (`engine/placement/candidates/mixed_devices.py`). The same
+holds for a holder that lacks the label of a key without a default. Both are *inherited values*.
 
 `allocator/search.py` refuses devices that are locked to other keys.
 
@@ -28,7 +29,7 @@ from typing import Final
 
 from sharing_affinity.api import KeyMap, Quantity
 from sharing_affinity.api.dra import capacity_names
-from sharing_affinity.api.keys import NAMESPACE_KEY, without
+from sharing_affinity.api.keys import ABSENT, NAMESPACE_KEY, without
 
 DeviceId = tuple[str, str, str]
 """Driver, pool and device name."""
@@ -91,6 +92,11 @@ class Occupancy:
     def several(self) -> list[str]:
         """The keys for which the holders have several values, although the device is Locked."""
         return several(self.keys)
+
+    @property
+    def has_inherited_values(self) -> bool:
+        """Whether the lock has a value that only pods from before its key can cause."""
+        return any(value in (_SEVERAL, ABSENT) for _, value in self.keys)
 
     def preferred(self) -> set[tuple[str, str]]:
         """The preferred keys of all holders, with their values."""
@@ -284,13 +290,13 @@ class Ledger:
         closed = LockState.UNRECONSTRUCTABLE
         return frozenset(d for d in self._without_single_lock() if self.occupancy(d).state is closed)
 
-    def with_several_values(self) -> list[DeviceId]:
-        """The locked devices whose holders differ in their namespace, or in a key from a pod label."""
-        return sorted(device for device in self._without_single_lock() if self.occupancy(device).several)
+    def with_inherited_values(self) -> list[DeviceId]:
+        """The locked devices whose holders differ in their namespace or a pod label, or lack the label."""
+        return sorted(one for one in self._without_single_lock() if self.occupancy(one).has_inherited_values)
 
-    def has_several_values(self) -> bool:
-        """Check quickly whether `with_several_values` would find a device."""
-        if any(self.occupancy(device).several for device in self._suspects):
+    def has_inherited_values(self) -> bool:
+        """Check quickly whether `with_inherited_values` would find a device."""
+        if any(self.occupancy(device).has_inherited_values for device in self._suspects):
             return True
         self._without_single_lock()  # the next check is then short
         return False
@@ -298,7 +304,9 @@ class Ledger:
     def _without_single_lock(self) -> set[DeviceId]:
         occupancies = ((device, self.occupancy(device)) for device in self._suspects)
         self._suspects = {
-            device for device, one in occupancies if one.state is LockState.UNRECONSTRUCTABLE or one.several
+            device
+            for device, one in occupancies
+            if one.state is LockState.UNRECONSTRUCTABLE or one.has_inherited_values
         }
         return self._suspects
 

@@ -26,6 +26,7 @@ from dataclasses import dataclass, fields, replace
 from typing import Any, Final
 
 from sharing_affinity.api import names
+from sharing_affinity.api.keys import ABSENT
 from sharing_affinity.api.parsing.reader import Reader
 
 ANY: Final = "*"
@@ -111,7 +112,10 @@ class LabelExtractor(Extractor):
 
     def value(self, labels: Mapping[str, str]) -> str:
         """Return the value of the key for a pod with these labels. Empty: it has none."""
-        return labels.get(self.label) or self.default
+        value = labels.get(self.label)
+        if value == ABSENT:
+            return self.default or ABSENT
+        return value or self.default
 
     def as_json(self) -> dict[str, Any]:
         return dict(
@@ -131,6 +135,12 @@ def check_label(label: str, *, has_type: bool) -> None:
 def label_keys(extractors: Iterable[Extractor]) -> dict[str, str]:
     """Return the keys that are read from pod labels, each with its label."""
     return {one.name: one.label for one in extractors if isinstance(one, LabelExtractor)}
+
+
+def with_absent(labels: Mapping[str, str], names: Iterable[str]) -> Mapping[str, str]:
+    """Return a pod's labels, with the value `ABSENT` for each label in ``names`` that it lacks."""
+    absent = {name: ABSENT for name in names if not labels.get(name)}
+    return {**labels, **absent} if absent else labels
 
 
 def expression_for(field: str) -> str:

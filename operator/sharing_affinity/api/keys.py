@@ -10,6 +10,8 @@ KeyMap = tuple[tuple[str, str], ...]
 
 NAMESPACE_KEY: Final = "@namespace"
 """The key for the namespace of a claim. No extractor can have this name: the schemas refuse the ``@``."""
+ABSENT: Final = "(none)"
+"""The value of a key without a default, for a pod that has run without its label. No label can have it."""
 
 
 def key_map(pairs: Mapping[str, str]) -> KeyMap:

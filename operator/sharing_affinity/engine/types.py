@@ -21,6 +21,7 @@ from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.reasons import Reason as Reason
 from sharing_affinity.api.stored.plans import StoredPlan
 from sharing_affinity.api.stored.record import Record
+from sharing_affinity.api.stored.way_back import WayBack
 from sharing_affinity.engine.hints import Hints
 
 _REMEDIES: Final = 990
@@ -643,6 +644,8 @@ class DeviceLock:
     mixed: tuple[MixedValue, ...] = ()
     preferred: KeyMap = ()
     """The preferred keys on which the holders agree."""
+    ways_back: tuple[WayBack, ...] = field(default=(), compare=False)
+    """The workloads that may return to the device. They do not follow from the present objects alone."""
 
 
 @dataclass(frozen=True, slots=True)

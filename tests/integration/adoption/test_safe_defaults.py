@@ -73,6 +73,41 @@ def test_an_adoption_that_would_strand_a_workload_waits_for_the_annotation(shop)
     shop.kubectl("wait", "--for=create", rule, "--timeout=1m")
 
 
+def test_adoption_stays_held_back_through_a_night_without_pods_and_nodes(shop):
+    stage, resource = shop.stage, f"deviceclass.resource.kubernetes.io/{shop.stage.device_class}"
+    main = {"name": "main", "image": "none", "resources": {"limits": {resource: "1"}}}
+    shop.serve("Deployment", "chat", 1, {"resourceClaims": [], "containers": [main]})
+    (node,) = (pod["spec"]["nodeName"] for pod in shop.pods("chat").values())
+    stage.declare(TIER)
+    eventually("the reason", lambda: ready(shop)["reason"] == "AdoptionHeldBack")
+
+    shop.kubectl("scale", "deployment/chat", "--replicas=0")
+    stage.withdraw(node)
+    time.sleep(2 * RESTART_GAP)  # no event would show that the operator has checked again
+    stage.publish(node, ["gpu0"], slots=4, extractors=None, fenced=False)
+    shop.kubectl("scale", "deployment/chat", "--replicas=1")
+    shop.kubectl("rollout", "status", "deployment/chat", "--timeout=1m")
+    assert ready(shop)["reason"] == "AdoptionHeldBack"
+
+    shop.kubectl("delete", "deployment/chat")
+    until_ready(shop)
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob"])
+def test_workload_without_pods_holds_an_adoption_back(shop, kind):
+    made = apps.workload("Job" if kind == "CronJob" else kind, "nightly", "gpu")
+    if kind == "CronJob":
+        made |= {"kind": kind, "spec": {"schedule": "@daily", "jobTemplate": {"spec": made["spec"]}}}
+    elif kind != "DaemonSet":  # no controller runs for it
+        made["spec"] |= {"suspend": True} if kind == "Job" else {"replicas": 0}
+    shop.apply(made)
+    shop.stage.declare({"name": "team", "podLabel": "team"})
+    eventually("the reason", lambda: ready(shop)["reason"] == "AdoptionHeldBack")
+    assert f"{kind} {shop.stage.namespace}/nightly" in ready(shop)["message"]
+    shop.kubectl("delete", f"{kind}/nightly")
+    until_ready(shop)
+
+
 def test_two_drivers_of_one_claim_are_adopted_when_both_are_declared(shop):
     stage, other = shop.stage, shop.stage.other
     stage.publish(node := stage.node("m"), ["gpu0"], slots=4, extractors=None, fenced=False)
@@ -91,6 +126,17 @@ def test_two_drivers_of_one_claim_are_adopted_when_both_are_declared(shop):
     shop.kubectl("wait", "--for=condition=Ready", "sad", stage.driver, other.driver, "--timeout=1m")
     shop.kubectl("rollout", "restart", "deployment/train")
     shop.kubectl("rollout", "status", "deployment/train", "--timeout=1m")
+
+
+def test_pool_status_follows_the_removal_of_the_last_key(shop):
+    def locks():
+        return [(row["state"], row.get("lock")) for row in shop.stage.table().values() if row["holders"]]
+
+    shop.serve("Deployment", "chat", 1)
+    shop.stage.declare(TIER)
+    eventually("the lock", lambda: locks() == [("Locked", {"tier": "chat"})])
+    shop.kubectl("patch", "sad", shop.stage.driver, "--type=merge", '-p={"spec":{"sharingAffinity":[]}}')
+    eventually("a lock without keys", lambda: locks() == [("Locked", None)])
 
 
 def test_pod_without_a_controller_does_not_block_an_adoption(shop):

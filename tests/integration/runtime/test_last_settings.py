@@ -174,7 +174,7 @@ def test_allocation_continues_while_sharing_affinity_pools_cannot_be_listed(pool
     proxy.add(Rule(method="GET", path=POOL_VIEWS.plural, held=held))
     with running(proxied, *FLAGS) as operator:
         assert pool.start("b", "b") == "eth1"
-        assert operator.said("clean devices are cold") == 1
+        assert operator.said("allocating without the hints") == 1
         held.set()
         eventually("the lock", lambda: pool.shown("lock") == {"eth1": "b"})
         assert pool.shown() == {"eth2": "b", "eth3": "c"}

@@ -155,7 +155,7 @@ def test_an_older_holder_without_label_and_default_keeps_its_device_alone_until_
     w = cluster([], devices=1)
     w.start("old", None)
     declare(w, NEEDED)
-    assert (w.start("new", None, labels=ONLINE), locks(w)) == ([], {"eth1": "Unreconstructable"})
+    assert (w.start("new", None, labels=ONLINE), locks(w)) == ([], {"eth1": "tier=(none)"})
     relabel(w, "old", ONLINE)
     assert (w.devices("new"), locks(w)) == (["eth1"], {"eth1": "tier=online"})
 

@@ -13,7 +13,6 @@ from sharing_affinity.api import parse_affinity_driver, parse_claim
 from sharing_affinity.commands.extractors.impact import impact, stranded
 from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
-from sharing_affinity.engine.adoption.effects import OLD_LOCKS
 from sharing_affinity.engine.reports.inventory import classes_and_pools, inventory
 
 LABEL = "example.com/tier"
@@ -105,8 +104,6 @@ def test_preflight_advises_a_default_or_the_label_for_pods_without_the_key_label
     w.start("plain", None)
     w.show(o.claim("unused", None))
     assert [(found.partition(":")[0], remedy) for _, found, remedy in preflight(w, NEEDED)] == [
-        ("device node-a/eth1", "give key tier a default for the pods without its label"),
-        ("pod default/labelled", OLD_LOCKS.remedy),
         (
             "pod default/plain (template nic)",
             "add the label to the pod template, or give the extractor a default",

@@ -24,7 +24,7 @@ from sharing_affinity.affinity.key_inputs import Allocated, Pending, key_inputs
 from sharing_affinity.affinity.locks import Hold, LockState, Occupancy, derive
 from sharing_affinity.api import AllocationResult, Claim, DeviceClass, Extractor, KeyMap, Pod
 from sharing_affinity.api.dra.pod_labels import NO_LABELS, Labels
-from sharing_affinity.api.extractors import LabelExtractor, label_keys, same_extractors
+from sharing_affinity.api.extractors import LabelExtractor, label_keys, same_extractors, with_absent
 from sharing_affinity.api.keys import with_namespace
 
 Extractors = tuple[Extractor, ...]
@@ -183,9 +183,10 @@ def _hold(
     if managed and record is not None and allocation.fits(record):
         recorded = next(entry.keys for entry in record.results if entry.identity == result.identity)
 
-    labels = holder_labels(claim, label_keys(extractors), of_pod)
+    required = label_keys(one for one in extractors if not one.preferred)
+    labels = with_absent(holder_labels(claim, label_keys(extractors), of_pod), required.values())
     inputs = key_inputs(claim, result.driver, result.request, Allocated(allocation, labels))
-    of_labels = tuple(label_keys(one for one in extractors if not one.preferred))
+    of_labels = tuple(required)
     extraction = extract(extractors, inputs.configs, evaluator, inputs.labels)
     outcome = holder_keys(extraction, recorded, of_labels, is_adopted=is_adopted)
     held = claim.meta.uid, *claim.key, result.request, result.share_id, result.consumed

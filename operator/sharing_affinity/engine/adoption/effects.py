@@ -91,15 +91,13 @@ def of_finding(finding: Finding) -> Obstacle:
     )
 
 
-def mixed_holders(odd: Collection[str], without_default: Collection[str]) -> Obstacle:
+def mixed_holders(odd: Collection[str]) -> Obstacle:
     """Return the problem and remedy for a device whose claims have different or unknown key values.
 
     ``odd`` names the pods or claims whose values are unknown, or differ from those of the oldest running
-    holder. ``without_default`` names the keys from pod labels for which such a pod has no value.
+    holder.
     """
     remedy = f"correct or delete {some(sorted(odd))}, or let the holders end"
-    if without_default:
-        remedy = f"give key {some(sorted(without_default))} a default for the pods without its label"
     return Obstacle("its holders have different or unknown keys, so it would accept no new claim", remedy)
 
 

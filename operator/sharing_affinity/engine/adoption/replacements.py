@@ -15,6 +15,7 @@ from sharing_affinity.api import AffinityDriver, Claim, Pod, names
 from sharing_affinity.api.apps.controllers import Controller, Ref, workload_of
 from sharing_affinity.api.core.pods import PodClaim
 from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.keys import ABSENT
 from sharing_affinity.api.stored.marks import without_guard
 from sharing_affinity.engine.adoption import effects
 from sharing_affinity.engine.adoption.effects import Effect, Obstacle
@@ -83,7 +84,7 @@ def unreplaceable(
 def apart(inventory: Inventory, known: WorkloadObjects, name: str) -> Apart:
     """Simulate placing all running pods of the driver ``name`` again, as if all its keys were required."""
     driver = inventory.drivers[name]
-    strict = (replace(one, preferred=False, default=one.default or "(none)") for one in driver.extractors)
+    strict = (replace(one, preferred=False, default=one.default or ABSENT) for one in driver.extractors)
     driver = replace(driver, extractors=tuple(strict), spreads=False)
     return _Replacements(_with(inventory, [driver]), known, {name}, lambda: True).packed()
 

@@ -34,7 +34,6 @@ from sharing_affinity.engine.adoption.effects import Effect, Obstacle
 from sharing_affinity.engine.adoption.trial import ANY_POD, Entry, OutOfTime, Trial
 from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.engine.types import Decision, Placed, Reason, Unplaced
-from sharing_affinity.engine.workloads.held_labels import held_labels
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 from sharing_affinity.engine.workloads.reader import Workloads, lineage_of
 from sharing_affinity.nodes.fit import selects
@@ -292,9 +291,7 @@ class Replay:
 
     def _of_odd_holders(self, odd: Collection[Claim], users: Mapping[tuple[str, str], Pod]) -> Obstacle:
         named = {f"pod {_named(users[c.key])}" if c.key in users else f"claim {_named(c)}" for c in odd}
-        pools, labels = self._trial.state.pools, self._trial.state.holders.pod_labels
-        held = (one for claim in odd for one in held_labels(claim, pools, labels.get(claim.meta.uid, {})))
-        return effects.mixed_holders(named, {one.extractor.name for one in held if not one.value})
+        return effects.mixed_holders(named)
 
     def _crowded(self, pods: Collection[Pod]) -> Iterator[Effect]:
         trial = self._trial

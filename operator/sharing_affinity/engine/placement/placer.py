@@ -348,12 +348,17 @@ class Placer:
         steering = steering_of(state, view)
         if steering is not None and (decision := self._take_place(attempt, steering, new_uuid)):
             return decision
+        if places := state.departures.places_for(pod):
+            own = mixed_devices.devices_to_return_to(state, view)
+            if decision := self._return(attempt, own, places, new_uuid):
+                return decision
         choice = choose(state, self.reader, pod_claims, view.now)
         mixed: dict[DeviceId, str] = {}
         try:
             winner = node_choice.best_fitting(attempt, choice)
             if winner is None and (mixed := mixed_devices.devices_to_return_to(state, view)):
-                if decision := self._return(attempt, mixed, new_uuid):
+                places = [Destination(node, ()) for node in dict.fromkeys(mixed.values())]
+                if decision := self._return(attempt, mixed, places, new_uuid):
                     return decision
                 choice = choose(state, self.reader, pod_claims, view.now)  # the trial has changed the index
             winner = winner or node_choice.best_preempting(attempt, choice)
@@ -371,13 +376,16 @@ class Placer:
         return replace(placed, victims=winner.victims) if winner.victims else placed
 
     def _return(
-        self, attempt: Attempt, mixed: Mapping[DeviceId, str], new_uuid: Callable[[], str]
+        self,
+        attempt: Attempt,
+        mixed: Iterable[DeviceId],
+        places: Sequence[Destination],
+        new_uuid: Callable[[], str],
     ) -> Decision | None:
-        """Place a pod on the node of a ``mixed`` device, which its workload shares with other key values.
+        """Give a pod one of ``places``. It may get the ``mixed`` devices, although their locks differ.
 
-        Returns None if these nodes have no room.
+        Returns None if these places have no room.
         """
-        places = [Destination(node, ()) for node in dict.fromkeys(mixed.values())]
         with WhatIf(self._state) as world:
             mixed_devices.open_to(attempt.pod, mixed, self._state, world)
             return self._take_place(attempt, Steering(places, is_binding=False), new_uuid)

@@ -192,9 +192,14 @@ class PendingPods:
         self._make_new(pod.key)
 
     def backdate(self, pod: Pod, created: str) -> None:
-        """Sort a pod as if it had this creationTimestamp."""
-        self._backdated[pod.key] = created
+        """Sort a pod as if it had this creationTimestamp, unless it was given an earlier one."""
+        self._backdated[pod.key] = min(created, self._backdated.get(pod.key, created))
         self.put(pod)
+
+    def to_front(self, pod: Pod) -> None:
+        """Sort a pod before all others of its priority, if it is in the queue."""
+        if pod.key in self._places:
+            self.backdate(pod, "")
 
     def drop(self, key: PodKey) -> None:
         """Remove a pod from the queue, with its last refusal."""

@@ -14,6 +14,7 @@ from sharing_affinity.api.parsing import quantity
 from sharing_affinity.api.reasons import GONE, OBSOLETE
 from sharing_affinity.engine.reports.mixed_keys import by_keys, mixed_devices
 from sharing_affinity.engine.reports.mixing import mixed_in, mixed_values, with_unknown_lock
+from sharing_affinity.engine.reports.ways_back import ways_back
 from sharing_affinity.engine.state.acceptance import accept
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.devices.withdrawals import unpublished
@@ -67,6 +68,8 @@ def pool_locks(state: ClusterState, pool_id: PoolId) -> PoolLocks:
     )
     if cut_off := state.cut_off(pool_id):
         rows = tuple(replace(row, node_down=row.device in cut_off) for row in rows)
+    if pool is not None and (returning := ways_back(state, pool)):
+        rows = tuple(replace(row, ways_back=returning.get(row.device, ())) for row in rows)
     if pool is None:
         message = "no slice of it is there, and its holders keep their devices; it comes back with its driver"
         return PoolLocks(*pool_id, 0, "", False, GONE, message, (), rows)

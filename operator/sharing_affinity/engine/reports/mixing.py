@@ -21,6 +21,7 @@ from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import Pod
 from sharing_affinity.api.extractors import LabelExtractor, label_keys
+from sharing_affinity.api.keys import ABSENT
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import EXTRACTING, MixedValue
 
@@ -106,7 +107,7 @@ def _users(state: ClusterState, pool: Pool, hold: Hold) -> _Users:
     claim = state.claims.get((hold.namespace, hold.claim))
     if claim is None or state.allocation_of(claim) is None:
         return  # the record of a lost write
-    of_claim = dict((*(hold.keys or ()), *hold.preferred))
+    of_claim = _values(hold) | dict(hold.preferred)
     of_labels = [one for one in (*pool.extractors, *pool.preferred) if isinstance(one, LabelExtractor)]
     pods = pods_of(state, hold)
     for pod in pods:
@@ -115,9 +116,15 @@ def _users(state: ClusterState, pool: Pool, hold: Hold) -> _Users:
         yield hold.claim, of_claim
 
 
+def _values(hold: Hold) -> dict[str, str]:
+    """Return the values of a claim's required keys. That of an absent label is empty."""
+    values = dict(hold.keys or ())
+    return values | {key: "" for key in hold.label_keys if values.get(key) == ABSENT}
+
+
 def _held(state: ClusterState, pool: Pool, hold: Hold) -> dict[str, str]:
     """Return the key values of an allocated claim, including preferred keys. Unknown values are left out."""
-    values = {} if hold.keys is None else dict.fromkeys(pool.label_keys, "") | dict(hold.keys)
+    values = _values(hold)
     claim = state.claims.get((hold.namespace, hold.claim))
     if claim is not None and state.allocation_of(claim) and hold.uid not in state.holders.unextracted:
         values |= dict.fromkeys(label_keys(pool.preferred), "") | dict(hold.preferred)

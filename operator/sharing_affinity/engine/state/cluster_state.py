@@ -43,6 +43,7 @@ from sharing_affinity.api.core.pod_groups import parse_pod_group
 from sharing_affinity.api.core.pods import counted_by
 from sharing_affinity.api.dra.claims import parse_held_claim
 from sharing_affinity.api.findings import Finding
+from sharing_affinity.api.stored.way_back import read_ways_back
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
@@ -152,7 +153,7 @@ class ClusterState:
         self.failures = Failures()
 
         self.workload_objects = objects.WorkloadObjects(self.pods, weakly(self._owners_read))
-        self.departures = Departures(self.workload_objects.pods_of)
+        self.departures = Departures(self.workload_objects.pods_of, self.pending.to_front)
         self._owners, self._pods_seen = self.workload_objects.owners, -inf
         self.exemptions = Exemptions(
             self.nodes,
@@ -378,12 +379,20 @@ class ClusterState:
         kind = event.raw.get("kind")
         known = self.routes.get(kind) if isinstance(kind, str) else None
         if known is None:
-            return self._pools.restore(event.raw) if kind == names.POOL_KIND else Changes()
+            return self._restore(event.raw, now) if kind == names.POOL_KIND else Changes()
         try:
             view = known.parse(event.raw)
         except BadObject as problem:
             return self._refuse(problem, event, now)
         return self.take(str(kind), view, now)
+
+    def _restore(self, view: object, now: float) -> Changes:
+        """Take the last settings of devices, and the ways back to them, from a SharingAffinityPool."""
+        changes = self._pools.restore(view)
+        for device, stored in read_ways_back(view):
+            if self.departures.restore(device, stored, self.pods_on(device), now):
+                changes |= Changes(frozenset({hints.NODES}), frozenset({device[:2]}))
+        return changes
 
     def take(self, kind: str, view: Any, now: float) -> Changes:
         """Apply an added or changed object that is parsed already.

@@ -5,22 +5,30 @@ of its pods has no node, and for a short time after one has ended, in which the 
 So a later scale-up does not mix the device again. The last old pod of a rollout is forgotten earlier, because
 its replacement came before it left.
 
-Every replica of the operator follows the pods, so a new leader knows the same departures. A new process knows
-only those of pods that are still ending.
+A pod that lacks the label of a key without a default is remembered too, also if it had its device alone.
+
+Every replica of the operator follows the pods, so a new leader knows the same departures. A new process gets
+the earlier ones from the SharingAffinityPools (`api/stored/way_back.py`). These can be outdated. A workload
+may then return once more, but only beside values that it has shared the device with.
+
+No share was reserved for a pod that has left unnoticed. If the replacements chose freely, one could take the
+only place of another. So each goes to the front of the queue, and tries its predecessor's device first.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
-from sharing_affinity.affinity.pools import Pool
-from sharing_affinity.api import Pod
+from sharing_affinity.affinity.pools import Pool, PoolId
+from sharing_affinity.api import Pod, parse_pod
 from sharing_affinity.api.apps.controllers import Ref, is_released, workload_of
 from sharing_affinity.api.extractors import LabelExtractor
-from sharing_affinity.api.keys import NAMESPACE_KEY
+from sharing_affinity.api.keys import ABSENT, NAMESPACE_KEY
+from sharing_affinity.api.stored.moves import Destination
+from sharing_affinity.api.stored.way_back import WayBack
 from sharing_affinity.engine import durations
 
 _WORKLOADS: Final = 1024
@@ -32,7 +40,8 @@ def values_of(pod: Pod, pool: Pool) -> dict[str, str]:
 
     These are the keys from pod labels, and the namespace with `shareWithin`.
     """
-    values = {one.name: one.value(pod.labels) for one in pool.extractors if isinstance(one, LabelExtractor)}
+    keys = (one for one in pool.extractors if isinstance(one, LabelExtractor))
+    values = {one.name: one.value(pod.labels) or ABSENT for one in keys}
     if pool.by_namespace:
         values[NAMESPACE_KEY] = pod.meta.namespace
     return values
@@ -61,16 +70,18 @@ class _Record:
     departures: dict[tuple[str, DeviceId], Departure] = field(default_factory=dict)
     replaced: set[str] = field(default_factory=set)
     """The UIDs of the pods that are still ending, and whose replacements have a node."""
+    places: dict[str, list[Destination]] = field(default_factory=dict)
+    """The places of the pods that have left unnoticed, by the UID of the pod that tries them first."""
 
 
 class Departures:
     """Remembers the pods that have left a mixed device, so that their replacements may return to it.
 
-    ``pods_of`` lists the unfinished pods of a workload.
+    ``pods_of`` lists the unfinished pods of a workload. ``to_front`` moves a pod to the front of the queue.
     """
 
-    def __init__(self, pods_of: Callable[[Ref], list[Pod]]) -> None:
-        self._pods_of = pods_of
+    def __init__(self, pods_of: Callable[[Ref], list[Pod]], to_front: Callable[[Pod], None]) -> None:
+        self._pods_of, self._to_front = pods_of, to_front
         self._records: dict[Ref, _Record] = {}
 
     def __len__(self) -> int:
@@ -86,7 +97,8 @@ class Departures:
     def add(self, pod: Pod, device: DeviceId, pool: Pool, holders: Iterable[Pod], now: float) -> None:
         """Remember that a pod leaves a device, if it has shared the device with pods of other key values.
 
-        Such pods are among the current ``holders``, or have just left too.
+        Such pods are among the current ``holders``, or have just left too. A pod with an `ABSENT` value is
+        always remembered.
         """
         workload = workload_of(pod)
         if workload is None or is_released(pod):  # a moved pod is replaced already
@@ -99,17 +111,54 @@ class Departures:
             elif earlier.has_shared_with(pod, pool):
                 others.append(earlier.pod)
         by_values = {tuple(values_of(one, pool).items()): one for one in others}
-        by_values.pop(tuple(values_of(pod, pool).items()), None)
-        if not by_values:
-            return
+        own = values_of(pod, pool)
+        by_values.pop(tuple(own.items()), None)
+        if by_values or ABSENT in own.values():
+            self._keep(workload, Departure(pod, device, tuple(by_values.values())), now)
+
+    def restore(self, device: DeviceId, stored: Sequence[WayBack], holders: list[Pod], now: float) -> bool:
+        """Remember the pods that an earlier leader has stored for a device, unless they are still known.
+
+        ``holders`` are the pods on the device now. Returns whether a pod has left unnoticed.
+        """
+        neighbours, found = tuple(_stand_in(one, device, 0) for one in stored), False
+        for one in filter(lambda one: one.workload.kind, stored):
+            known = {pod.meta.uid for pod in holders if workload_of(pod) == one.workload}
+            known |= {left.pod.meta.uid for left in self.of(one.workload) if left.device == device}
+            for number in range(len(known), one.pods):
+                self._keep(one.workload, Departure(_stand_in(one, device, number), device, neighbours), now)
+                self._promise(one.workload, Destination(one.node, (device,)))
+                found = True
+        return found
+
+    def _promise(self, workload: Ref, place: Destination) -> None:
+        """Give the place of a pod that has left unnoticed to a pending pod of its workload, if any."""
+        places = self._records[workload].places
+        pending = (pod for pod in self._pods_of(workload) if not (pod.node_name or pod.meta.deleting))
+        if pod := min(pending, key=lambda pod: (pod.meta.uid in places, pod.meta.created), default=None):
+            places.setdefault(pod.meta.uid, []).append(place)
+            self._to_front(pod)
+
+    def places_for(self, pod: Pod) -> Sequence[Destination]:
+        """List the places that a pending pod tries first, because its predecessor has left them unnoticed."""
+        workload = workload_of(pod) if self._records else None
+        record = self._records.get(workload) if workload else None
+        return record.places.get(pod.meta.uid, ()) if record else ()
+
+    def in_pool(self, pool: PoolId) -> Iterator[tuple[Ref, Departure]]:
+        """Yield the pods that have left a device of a pool and are not replaced, with their workloads."""
+        for workload in self._records:
+            yield from ((workload, one) for one in self.of(workload) if one.device[:2] == pool)
+
+    def _keep(self, workload: Ref, departure: Departure, now: float) -> None:
         record = self._records.setdefault(workload, _Record(now))
         record.until = now + _time_to_replace(workload)
-        record.departures[pod.meta.uid, device] = Departure(pod, device, tuple(by_values.values()))
+        record.departures[departure.pod.meta.uid, departure.device] = departure
         if len(self._records) > _WORKLOADS:
             del self._records[next(iter(self._records))]
 
     def _from(self, device: DeviceId) -> list[Departure]:
-        return [one for workload in self._records for one in self.of(workload) if one.device == device]
+        return [one for _, one in self.in_pool(device[:2]) if one.device == device]
 
     def follow(self, before: Pod | None, pod: Pod | None, devices: Iterable[DeviceId], now: float) -> None:
         """Update a workload's record of pods that have left mixed devices, after one of its pods has changed.
@@ -182,6 +231,18 @@ class Departures:
     def _expire(self, now: float) -> None:
         for workload in [one for one in self._records if self._is_over(one, now)]:
             del self._records[workload]
+
+
+def _stand_in(stored: WayBack, device: DeviceId, number: int) -> Pod:
+    """Return a pod with the stored namespace, labels and node, in place of one that is gone."""
+    uid = f"{stored.workload} {stored.labels} {device} {number}"
+    metadata = {
+        "namespace": stored.workload.namespace,
+        "name": "gone",
+        "uid": uid,
+        "labels": dict(stored.labels),
+    }
+    return parse_pod({"kind": "Pod", "metadata": metadata, "spec": {"nodeName": stored.node}})
 
 
 def _time_to_replace(workload: Ref) -> float:

@@ -1,4 +1,4 @@
-"""Prepares a new leader for its first decision, by reading all claims and the last settings of devices.
+"""Prepares a new leader for its first decision, by reading all claims and the stored hints.
 
 The lease of the previous leader has expired, so it starts no new writes. A write that it has started may
 still succeed, but only on a claim with a record that announces the write. The engine counts the devices of
@@ -22,7 +22,7 @@ from sharing_affinity.engine.reports.inventory import classes_and_pools
 from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.kube.kinds import CLAIMS
 from sharing_affinity.kube.reflector import Reflector
-from sharing_affinity.runtime.leader.last_settings import LastSettings
+from sharing_affinity.runtime.leader.stored_hints import StoredHints
 from sharing_affinity.runtime.reporting.reporter import Reporting
 from sharing_affinity.runtime.writes.claim_writes import ClaimWrites
 from sharing_affinity.runtime.writes.lost_writes import Ask
@@ -44,7 +44,7 @@ class Lead(Protocol):
 
 
 class TakeOver:
-    """Prepares a new leader to allocate: cancels its old writes, and reads all claims and last settings.
+    """Prepares a new leader to allocate: cancels its old writes, and reads all claims and stored hints.
 
     `done` is true once this has finished for the current term.
     """
@@ -100,25 +100,24 @@ class TakeOver:
             log.info("allocating", term=term, unsettled=unsettled)
 
     async def _read_views(self, term: int) -> None:
-        """Start listing the stored SharingAffinityPools, from which a new leader gets the last settings.
+        """Start listing the stored SharingAffinityPools, from which a new leader gets hints.
 
-        Waits for the list, briefly, only if some pool has devices that keep their setting.
+        Waits for the list, briefly, only if some pool keeps its setting, or has keys from pods.
         """
-        pools, keeps_setting = await self._ask(_pools)
+        pools, has_hints = await self._ask(_pools)
         if self._leads(term):
-            last_settings = LastSettings(self._ask, self._reporting)
-            self._reporting.read_views(pools, last_settings)
-            if keeps_setting:
-                await last_settings.wait()
+            hints = StoredHints(self._ask, self._reporting)
+            self._reporting.read_views(pools, hints)
+            if has_hints:
+                await hints.wait()
 
     def _leads(self, term: int) -> bool:
         return self._lead.leading and self._lead.term == term
 
 
 def _pools(engine: Engine) -> tuple[tuple[PoolId, ...], bool]:
-    return affinity_pools(engine.state), any(
-        pool.keeps_setting for pool in classes_and_pools(engine.state)[1]
-    )
+    keeps_setting = any(pool.keeps_setting for pool in classes_and_pools(engine.state)[1])
+    return affinity_pools(engine.state), keeps_setting or engine.state.has_keys_from_pods()
 
 
 def _begin(engine: Engine, now: float) -> tuple[tuple[tuple[str, str], ...], int]:

@@ -13,6 +13,7 @@ from sharing_affinity.api.name_order import natural_order
 from sharing_affinity.api.parsing import quantity
 from sharing_affinity.api.reasons import ExtractorReason
 from sharing_affinity.api.sharing.last_settings import VALUE
+from sharing_affinity.api.stored import way_back
 from sharing_affinity.engine import DeviceLock, DeviceState, PoolLocks, SliceStatus
 from sharing_affinity.engine.types import NODE_DOWN, WITHDRAWN
 
@@ -180,12 +181,14 @@ def _device(device: DeviceLock) -> dict[str, Any]:
         texts.append(device.reason)
     if texts:
         view["message"] = cut("; ".join(texts), 1024)
-    if device.state is DeviceState.LOCKED:
+    if device.keys:  # server-side apply turns a map that becomes empty into null, which the schema refuses
         view["lock"] = {key: cut(value, VALUE) for key, value in device.keys}
     if device.last_setting:
         view["lastSetting"] = dict(device.last_setting)
     if device.retention:
         view["retention"] = device.retention
+    if device.ways_back:
+        view[way_back.FIELD] = [one.as_json() for one in device.ways_back[: way_back.MAX_PODS]]
     if device.capacity:
         view["capacity"] = {name: total for name, _, total in device.capacity[:64]}
         view["freeCapacity"] = {

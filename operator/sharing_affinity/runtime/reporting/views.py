@@ -1,8 +1,8 @@
 """Writes the SharingAffinityPool of each pool, and the conditions of each SharingAffinitySlice.
 
-These *views* are for users to read. A new leader takes only the last settings of devices from them, and
-writes no view before it has done so. Claim writes come first: each view is written at most once a second, and
-only its last state.
+These *views* are for users to read. A new leader takes only hints from them: the last settings of devices,
+and the workloads that may return to a device. It writes no view before it has done so. Claim writes come
+first: each view is written at most once a second, and only its last state.
 
 `Views` writes by server-side apply, so a view that was edited or deleted is restored.
 """
@@ -20,6 +20,7 @@ import structlog
 
 from sharing_affinity.api import names, reasons
 from sharing_affinity.api.parsing.reader import format_time
+from sharing_affinity.api.stored import way_back
 from sharing_affinity.engine import PoolId, PoolLocks, SliceStatus
 from sharing_affinity.kube.client import APPLY, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
@@ -67,7 +68,7 @@ async def apply_status(
 
 
 class Restorer(Protocol):
-    """Receives the stored SharingAffinityPools that have last settings; see :mod:`last_settings`."""
+    """Receives the stored SharingAffinityPools that have hints; see :mod:`stored_hints`."""
 
     async def restore(self, views: Sequence[Mapping[str, Any]]) -> Collection[PoolId]: ...
 
@@ -126,7 +127,7 @@ class Views:
         """Empty the write queue, and have the stored SharingAffinityPools listed before the next write.
 
         A new leader calls this, and then queues all states again. ``present`` are the pools that exist; the
-        objects of other pools are deleted. ``restorer`` receives the objects that have last settings.
+        objects of other pools are deleted. ``restorer`` receives the objects that have hints.
         """
         # A write of the last term may still be in progress. If it fails, its state goes to the old queue.
         self._pools, self._slices = {}, {}
@@ -180,7 +181,7 @@ class Views:
 
         Returns whether that worked.
 
-        Those with last settings are passed to the restorer. Those whose pool is not ``present`` are queued
+        Those with hints are passed to the restorer. Those whose pool is not ``present`` are queued
         for deletion.
         """
         stored: dict[PoolId, Any] = {}
@@ -191,7 +192,7 @@ class Views:
                 for view in page["items"]:
                     stored[view["spec"]["driver"], view["spec"]["pool"]] = view.get("status") or {}
                 if restorer is not None:
-                    for pool in await restorer.restore([*filter(_has_last_settings, page["items"])]):
+                    for pool in await restorer.restore([*filter(_has_hints, page["items"])]):
                         self._pools.pop(pool, None)  # this state would erase them
         except (ApiError, NoAnswerError) as error:
             log.debug("views not read", problem=str(error))
@@ -281,12 +282,12 @@ class Views:
         return format_time(self._wall().timestamp())
 
 
-def _has_last_settings(view: Mapping[str, Any]) -> bool:
-    """Return whether a SharingAffinityPool stores last settings. A copy under another name does not count."""
+def _has_hints(view: Mapping[str, Any]) -> bool:
+    """Check for last settings or ways back in a SharingAffinityPool. A copy under another name has none."""
     spec, status = view["spec"], view.get("status") or {}
-    return view_settings.HASH in status and view["metadata"]["name"] == view_name(
-        spec["driver"], spec["pool"]
-    )
+    has_ways_back = any(way_back.FIELD in device for device in status.get("devices") or ())
+    has_any = view_settings.HASH in status or has_ways_back
+    return has_any and view["metadata"]["name"] == view_name(spec["driver"], spec["pool"])
 
 
 def _timeless(status: Mapping[str, Any]) -> dict[str, Any]:

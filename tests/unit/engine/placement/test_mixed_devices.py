@@ -6,6 +6,10 @@ from harness.builders.apps import workload
 from harness.builders.running import LABEL, PREFERRED, TIER
 from harness.engine.preempting import Preempting
 
+from sharing_affinity.engine import Applied
+from sharing_affinity.engine.reports.lock_table import lock_table
+from sharing_affinity.runtime.reporting.statuses import pool_status
+
 REQUIRED = {"label": o.affinity_driver([TIER]), "namespace": o.affinity_driver([], shareWithin="Namespace")}
 
 
@@ -211,3 +215,123 @@ def test_a_device_stays_usable_when_a_key_of_an_adopted_driver_is_removed():
     assert world.replica("chat-0", subnet="a")
     world.show(o.affinity_driver([]))
     assert world.replica("batch-0", subnet="b") == ["gpu0"]
+
+
+# --- a key without a default ---
+
+STRICT = {"name": "tier", "podLabel": LABEL}
+
+
+def with_an_unlabelled_pod(neighbours=("chat-0",), **options):
+    world = Mixed(**options)
+    assert world.start("plain-0", None, owner="StatefulSet/plain") == ["gpu0"]
+    assert all(world.replica(name) == ["gpu0"] for name in neighbours)
+    world.show(o.device_slice(world.shares), o.affinity_driver([STRICT]))
+    return world
+
+
+def test_neighbour_of_a_pod_without_the_label_returns_to_its_device():
+    world = with_an_unlabelled_pod()
+    world.delete("chat-0")
+    assert not world.replica("other-0")
+    assert world.replica("chat-1") == ["gpu0"]
+
+
+@pytest.mark.parametrize("neighbours", [(), ("chat-0",)])
+def test_workload_that_runs_without_the_label_replaces_its_pod_again_and_again(neighbours):
+    world = with_an_unlabelled_pod(neighbours)
+    for number in range(3):
+        world.delete(f"plain-{number}")
+        assert not world.start(f"new-{number}", None, owner="StatefulSet/new")
+        assert world.start(f"plain-{number + 1}", None, owner="StatefulSet/plain") == ["gpu0"]
+        world.fail_over()
+
+
+def test_pod_without_the_label_takes_a_clean_device_and_no_other_workload_joins_it():
+    world = with_an_unlabelled_pod(devices=("gpu0", "gpu1"))
+    assert world.start("plain-1", None, owner="StatefulSet/plain") == ["gpu1"]
+    assert world.lock("gpu1").keys == (("tier", "(none)"),)
+    assert not world.replica("other-0") + world.start("new-0", None, owner="StatefulSet/new")
+
+
+def test_default_that_is_added_later_counts_for_the_replacement_of_a_pod_without_the_label():
+    world = with_an_unlabelled_pod(())
+    world.delete("plain-0")
+    assert world.start("plain-1", None, owner="StatefulSet/plain") == ["gpu0"]
+    world.show(REQUIRED["label"])
+    assert world.start("new-0", None, owner="StatefulSet/new") == ["gpu0"]
+
+
+# --- while no operator runs ---
+
+
+def restart_without(world, *pods):
+    """Let pods end while no process runs. The next process reads what the last one has stored."""
+    (locks,) = lock_table(world.engine.state)
+    spec = {"driver": locks.driver, "pool": locks.pool}
+    view = {"kind": "SharingAffinityPool", "spec": spec, "status": pool_status(locks)}
+    for name in pods:
+        for kind in ("Pod", "ResourceClaim"):
+            del world.objects[kind, world.where(name), name]
+    world.fail_over()
+    return lambda: (world.engine.observe(Applied(view), world.now), world.wait(12))
+
+
+@pytest.mark.parametrize("key", REQUIRED)
+def test_pod_that_left_while_no_operator_ran_returns_also_after_a_second_restart(key):
+    world = shared(key)
+    restart_without(world, "chat-0")()
+    restore = restart_without(world)
+    assert not world.replica("other-0") + world.replica("chat-1")
+    restore()
+    assert world.devices("chat-1", world.where("chat-1")) == ["gpu0"]
+
+
+@pytest.mark.parametrize("key", REQUIRED)
+def test_all_pods_that_left_a_mixed_device_while_no_operator_ran_return(key):
+    world = shared(key)
+    restart_without(world, "chat-0", "batch-0")()
+    assert world.replica("chat-1") == world.replica("batch-1") == ["gpu0"]
+
+
+def test_no_pod_takes_the_only_place_of_another_after_an_outage(monkeypatch):
+    world = Mixed(devices=("gpu0", "gpu1"))
+    assert world.replica("chat-0", "online") == world.replica("batch-0") == ["gpu0"]
+    world.require()
+    assert world.replica("web-0", "online") == world.replica("shop-0", "online") == ["gpu1"]
+    restore = restart_without(world, "chat-0", "web-0")
+    with monkeypatch.context() as before_it_leads:
+        before_it_leads.setattr(world, "run", lambda: None)
+        for name in ("new-0", "chat-1", "web-1"):
+            world.replica(name, "online")
+    restore()
+    assert [world.devices(name) for name in ("new-0", "chat-1", "web-1")] == [[], ["gpu0"], ["gpu1"]]
+
+
+def test_pod_without_the_label_that_left_while_no_operator_ran_is_replaced():
+    world = with_an_unlabelled_pod(())
+    restart_without(world, "plain-0")()
+    assert world.start("plain-1", None, owner="StatefulSet/plain") == ["gpu0"]
+
+
+def test_stored_way_back_leads_to_no_device_that_got_a_new_value():
+    world = shared()
+    restore = restart_without(world, "chat-0", "batch-0")
+    assert world.replica("other-0") == ["gpu0"]
+    restore()
+    assert not world.replica("chat-1")
+
+
+def test_restart_gives_no_way_back_to_a_pod_that_has_not_left():
+    world = shared()
+    restart_without(world)()
+    assert not world.engine.state.departures
+
+
+@pytest.mark.parametrize("entry", [None, "text", {"kind": 1}, {"kind": "Job", "pods": "many"}], ids=repr)
+def test_damaged_way_back_is_ignored(entry):
+    world = shared()
+    status = {"devices": [{"name": "gpu0", "mayReturn": [entry]}]}
+    view = {"kind": "SharingAffinityPool", "spec": {"driver": o.DRIVER, "pool": "node-a"}, "status": status}
+    world.engine.observe(Applied(view), world.now)
+    assert not world.engine.state.departures

@@ -33,6 +33,7 @@ from sharing_affinity.api.keys import with_namespace
 from sharing_affinity.api.limits import excess
 from sharing_affinity.api.parsing.spelling import meant
 from sharing_affinity.engine import hints
+from sharing_affinity.engine.placement.candidates.mixed_devices import labels_for
 from sharing_affinity.engine.queue import debts
 from sharing_affinity.engine.queue.extraction_queue import Awaited, weight
 from sharing_affinity.engine.state.acceptance import accept
@@ -509,7 +510,8 @@ class ClaimReader:
         request = next(r for r in claim.requests if r.name == parent)
         spec = dict(request.alternatives())[name]
         device_class = self.state.classes.get(spec.device_class)
-        return key_inputs(claim, driver, name, Pending(device_class, pod_claims.pod.labels))
+        labels = labels_for(self.state, pod_claims.pod, driver)
+        return key_inputs(claim, driver, name, Pending(device_class, labels))
 
     def keys_of_pod(self, key: PodKey) -> tuple[RequestKeys, ...]:
         """Return the affinity keys of a pending pod's claims. Call this after a decision on the pod."""

@@ -8,6 +8,7 @@ An unallocated claim is a holder as well, while the write that its record announ
 devices and keys come from the record, and the capacity from the claim.
 
 Keys from pod labels come from the allocation, or else from the claim's pod (`affinity/holder_labels.py`).
+If the pod lacks the label and the key has no default, the value is `ABSENT`.
 
 Where the namespace is a key, it always comes from the claim's metadata, which nobody can change.
 
@@ -35,7 +36,7 @@ from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.allocator import capacity
 from sharing_affinity.api import Allocation, Claim, KeyMap, Pod, Quantity, Record, RecordedResult, RequestSpec
 from sharing_affinity.api.dra.pod_labels import NO_LABELS, Labels
-from sharing_affinity.api.extractors import label_keys
+from sharing_affinity.api.extractors import label_keys, with_absent
 from sharing_affinity.api.keys import with_namespace, without_namespace
 from sharing_affinity.api.stored.record import all_keys
 from sharing_affinity.engine.queue.extraction_queue import Awaited, ExtractionQueue
@@ -127,6 +128,7 @@ class Holders:
                 labels = NO_LABELS
                 if pool.label_keys or pool.preferred:
                     labels = self._labels(claim, allocation, record, pool)
+                    labels = with_absent(labels, pool.label_keys.values())
                 inputs = key_inputs(claim, pool.driver, result.request, Allocated(allocation, labels))
                 keys, doubt = self._keys(
                     claim, allocation, result.request, pool, inputs, recorded.get(result.identity)

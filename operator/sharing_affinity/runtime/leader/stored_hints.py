@@ -1,7 +1,8 @@
-"""Gives a new leader's engine the last settings that the SharingAffinityPools have stored.
+"""Gives a new leader's engine the hints that the SharingAffinityPools have stored.
 
-`Views` lists these objects anyway, and passes each page here. A last setting is only a hint, so the leader
-waits for it only briefly. Settings that arrive later still count for later decisions.
+These are the last settings of devices, and the workloads that may return to a device (:mod:`departures`).
+`Views` lists the objects anyway, and passes each page here. No lock follows from a hint, so the leader waits
+for them only briefly. Hints that arrive later still count for later decisions.
 
 * Settings that the replica has seen as a standby take priority over stored settings.
 * If the last leader did not record a deallocation in the pool, the stored lock counts as the last setting.
@@ -26,15 +27,15 @@ from sharing_affinity.runtime.reporting.reporter import Reporting
 from sharing_affinity.runtime.writes.lost_writes import Ask
 
 PATIENCE: Final = 3.0
-"""Maximum seconds for which a new leader's first decision waits for the stored last settings."""
+"""Maximum seconds for which a new leader's first decision waits for the stored hints."""
 STEP: Final = 100
 """Number of SharingAffinityPools that are passed to the engine in one call."""
 
 log = structlog.get_logger("take-over")
 
 
-class LastSettings:
-    """Restores the last settings of devices from the SharingAffinityPools, once for each leadership term."""
+class StoredHints:
+    """Restores the hints from the SharingAffinityPools, once for each leadership term."""
 
     def __init__(self, ask: Ask, reporting: Reporting) -> None:
         self._ask, self._reporting = ask, reporting
@@ -42,7 +43,7 @@ class LastSettings:
         self._problem = ""
 
     async def restore(self, views: Sequence[Mapping[str, Any]]) -> frozenset[PoolId]:
-        """Give the engine the last settings of devices that the SharingAffinityPools ``views`` have stored.
+        """Give the engine the hints that the SharingAffinityPools ``views`` have stored.
 
         Returns the pools that this has changed, and queues their status for a new write.
         """
@@ -65,7 +66,10 @@ class LastSettings:
         except TimeoutError:
             self._problem = f"the list takes more than {PATIENCE:g} s"
         if self._problem:
-            log.warning("clean devices are cold until SharingAffinityPools are read", problem=self._problem)
+            log.warning(
+                "allocating without the hints of SharingAffinityPools",
+                problem=self._problem,
+            )
 
 
 def _observe(views: Iterable[Mapping[str, Any]], engine: Engine) -> frozenset[PoolId]:

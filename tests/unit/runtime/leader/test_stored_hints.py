@@ -14,7 +14,7 @@ from sharing_affinity.engine import Applied
 from sharing_affinity.kube.kinds import CLAIMS
 from sharing_affinity.kube.outcome import Outcome
 from sharing_affinity.kube.reflector import FeedStatus
-from sharing_affinity.runtime.leader import last_settings
+from sharing_affinity.runtime.leader import stored_hints
 from sharing_affinity.runtime.writes.writer import Result
 
 
@@ -48,11 +48,11 @@ async def taking_over(objects):
 
 @pytest.fixture
 def patient(monkeypatch):
-    monkeypatch.setattr(last_settings, "PATIENCE", 3600.0)
+    monkeypatch.setattr(stored_hints, "PATIENCE", 3600.0)
 
 
 async def test_new_leader_restores_all_last_device_settings_before_its_first_decision(patient, monkeypatch):
-    monkeypatch.setattr(last_settings, "STEP", 2)
+    monkeypatch.setattr(stored_hints, "STEP", 2)
     objects = keeping("node-a", "node-b", "node-c")
     async with taking_over(objects) as around:
         await asyncio.sleep(10)
