@@ -2,18 +2,21 @@
 
 1. Each workload has all its replicas available. The control shows that it has with kube-scheduler alone.
 2. No device has a mix of values of a required key that it did not have before the step.
-3. An adoption is held back if, and only if, pods with an extended resource run.
+3. An adoption is held back if, and only if, a workload has an extended resource, or lacks the label of a key
+   without a default. That also holds while its pods start, or while it has none.
 4. While the driver is adopted, the operator cannot be deleted.
+5. A Job whose workers need each other ends, although its GPU is closed and each worker fails once.
 """
 
 from collections import Counter, defaultdict
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 
 from e2e.api import MERGE_PATCH
 from e2e.errors import ApiError
 from harness.builders import apps
 from harness.builders.running import LABEL, TIER
-from harness.careless.histories import SLOTS
+from harness.careless.histories import SLOTS, STRICT
+from harness.careless.training import Training
 from harness.control_plane.adopted import DRIVERS
 from harness.control_plane.operator import ACCOUNT, SYSTEM, eventually
 from harness.control_plane.priorities import contest
@@ -23,13 +26,14 @@ _PATIENCE = 90
 
 
 @contextmanager
-def player(cluster, history):
-    with contest(cluster) as first, contest(cluster) as second:
-        yield Player(history, (first, second))
+def player(cluster, history, outages):
+    with contest(cluster) as first, contest(cluster) as second, contest(cluster) as third:
+        yield Player(history, (first, second, third), outages)
 
 
 class Player:
-    def __init__(self, history, tenants):
+    def __init__(self, history, tenants, outages):
+        self.outages = outages
         self.history, self.tenants, self.stage = history, tenants, tenants[0]
         self.cluster, self.workloads = self.stage.cluster, {one.name: one for one in history.workloads}
         self.counts, self.spec = Counter(), None
@@ -37,19 +41,24 @@ class Player:
     def play(self, *, adopts):
         """Without ``adopts``, this is the control. Returns what has happened."""
         self._fill()
+        training = None if self.history.trains_after is None else Training(self.stage)
         for number, step in enumerate(self.history.steps):
             before, required = self._values_by_device(), self._required()
             if adopts and step.spec:
                 self._apply(step.spec)
-            old = {
-                self._delete_a_pod(self.workloads[name]) for name in step.deleted if name in self.workloads
-            }
-            for name in set(step.rolled) & self.workloads.keys():
-                self._roll(self.workloads[name], number)
+            if number == 0:
+                self._start_the_others()
+            if adopts and step.outage:
+                eventually("the SharingAffinityPools", self._are_pools_current)
+            with self.outages.outage() if adopts and step.outage else nullcontext():
+                old = self._restart(step, number)
             self._until_at_rest(f"step {number}", old)
             self._judge_mixing(before, required & self._required(), f"step {number}")
             if self.spec:
                 self._until_adopted()
+            if number == self.history.trains_after:
+                training.play(closes=adopts)
+                self.counts["trained"] += 1
         return self.counts
 
     # --- steps ---
@@ -60,9 +69,37 @@ class Player:
             stage.publish(stage.node(f"n{number}"), gpus, slots=SLOTS, extractors=None, fenced=False)
         for tenant in self.tenants:
             tenant.template("gpu", stage.claim_spec(None))
+        self.tenants[2].starting = all(one.at_adoption != "starting" for one in self.history.workloads)
         for one in self.history.workloads:
-            self.cluster.apply(self._manifest(one))
-        self._until_at_rest("the start", set())
+            self.cluster.apply(
+                self._manifest(one._replace(replicas=0) if one.at_adoption == "absent" else one)
+            )
+
+        def is_prepared(one):
+            if one.at_adoption == "starting":
+                return any("nodeName" in pod["spec"] for pod in self._pods(one))
+            return one.at_adoption == "absent"
+
+        eventually("the start", lambda: all(map(is_prepared, self._lacking(set()))), _PATIENCE)
+
+    def _start_the_others(self):
+        """End the init containers, and scale up from zero."""
+        self.tenants[2].starting = True
+        for one in self.workloads.values():
+            if one.at_adoption != "running":
+                self.cluster.apply(self._manifest(one))
+                self.counts[one.at_adoption] += 1
+                eventually(f"{one.name} to run", lambda one=one: one not in self._lacking(set()), _PATIENCE)
+
+    def _restart(self, step, number):
+        """Delete and roll the pods of a step. Returns the UIDs of the deleted pods."""
+        present = self.workloads.keys()
+        old = {self._delete_a_pod(self.workloads[name]) for name in step.deleted if name in present}
+        for name in set(step.rolled) & present:
+            self._roll(self.workloads[name], number)
+        if step.outage:
+            eventually("the pods and their claims to end", lambda: old.isdisjoint(self._claim_owners()))
+        return old
 
     def _manifest(self, one):
         pod = {"terminationGracePeriodSeconds": 30}
@@ -96,7 +133,15 @@ class Player:
             # Until the fence stands, kube-scheduler can give the share of a deleted pod to a pod that waits.
             eventually("the fence, or its refusal", lambda: self._ready()["reason"] not in ("", "Unfenced"))
             is_held_back = self._ready()["reason"] == "AdoptionHeldBack"
-            assert is_held_back == any(one.by_resource for one in self.workloads.values()), self._ready()
+            by_resource = any(one.by_resource for one in self.workloads.values())
+            assert is_held_back == (by_resource or bool(self._unlabelled())), self._ready()
+        elif self._unlabelled():
+            self.counts["added without a default"] += 1
+
+    def _unlabelled(self):
+        """List the workloads that lack the label of a key without a default."""
+        is_strict = STRICT in self.spec["sharingAffinity"]
+        return [one for one in self.workloads.values() if is_strict and not one.tier]
 
     def _delete_a_pod(self, one):
         pod = min(
@@ -111,11 +156,13 @@ class Player:
         self.cluster.request("PATCH", self._path(one), patch, content_type=MERGE_PATCH)
 
     def _until_adopted(self):
-        """The administrator removes a workload that `Ready` names."""
+        """The administrator removes a workload that `Ready` names, and adds a default that a key needs."""
         for one in [one for one in self.workloads.values() if one.by_resource]:
             assert f"/{one.name}" in self._ready()["message"], self._ready()
             self.cluster.request("DELETE", self._path(self.workloads.pop(one.name)))
             self.counts["held back"] += 1
+        if self._ready()["reason"] == "AdoptionHeldBack" and self._unlabelled():
+            self._apply(self.spec | {"sharingAffinity": [TIER]})
         eventually("the driver to be ready", lambda: self._ready()["status"] == "True", _PATIENCE)
         eventually("the refusal to delete the operator", self._refuses_removal)
 
@@ -138,6 +185,23 @@ class Player:
         )
         current = (one for one in found if (one["type"], one["observedGeneration"]) == wanted)
         return next(current, {"status": "", "reason": ""})
+
+    def _claims(self):
+        return [
+            claim for one in self.tenants for claim in self.cluster.request("GET", one.path("claim"))["items"]
+        ]
+
+    def _claim_owners(self):
+        return {claim["metadata"]["ownerReferences"][0]["uid"] for claim in self._claims()}
+
+    def _are_pools_current(self):
+        """Check that the SharingAffinityPools, which are written late, have the present keys and claims."""
+        devices = self.stage.table().values()
+        shown = {holder["uid"] for device in devices for holder in device["holders"]}
+        allocated = {one["metadata"]["uid"] for one in self._claims() if "allocation" in one["status"]}
+        keys = {"tier" if key == "tier" else "@namespace" for key in self._required()}
+        locks = [device.get("lock", {}).keys() - {"mtu"} for device in devices if device["holders"]]
+        return shown == allocated and all(lock == keys for lock in locks)
 
     def _pods(self, one):
         return self.cluster.request(
@@ -168,7 +232,7 @@ class Player:
     def _required(self):
         if self.spec is None:
             return set()
-        keys = {"tier"} if TIER in self.spec["sharingAffinity"] else set()
+        keys = {"tier"} if any(key in (TIER, STRICT) for key in self.spec["sharingAffinity"]) else set()
         return keys | {"namespace"} if "shareWithin" in self.spec else keys
 
     def _values_by_device(self):
