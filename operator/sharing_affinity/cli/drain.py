@@ -14,7 +14,8 @@ examples:
   sharing-affinity drain device node-1/eth1 --timeout 10m
   sharing-affinity uncordon device node-1/eth1
 
-Exit code: 0 if the device is empty, 1 if it is not. The cordon stays.
+Exit code: 0 if the device is empty, 1 if it is not. The cordon stays. If a pod
+needs a further flag, nothing is changed.
 """
 
 arrange = _device.arrange
@@ -35,7 +36,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         action="store_true",
         help="also evict pods without a controller, and pods whose replacements can return to the device",
     )
-    add("--delete-emptydir-data", action="store_true", help="also evict pods with an emptyDir volume")
+    add("--delete-emptydir-data", action="store_true", help="also evict pods with an emptyDir on disk")
     add(
         "--grace-period",
         type=int,

@@ -300,10 +300,17 @@ def test_drain_needs_flags_for_bare_pods_and_empty_dirs_and_evicts_daemon_set_po
     assert "bare has no controller" in refused.stderr
     assert "add --delete-emptydir-data" in refused.stderr
     assert (rack.in_use(), rack.gone(daemon)) == (["eth1"] * 3, False)
+    assert (rack.cordons(), refused.stdout, "cordoned" in refused.stderr) == ([], "", False)
     done = rack.drain("--force", "--delete-emptydir-data")
     assert done.returncode == 0, done.stderr
     assert f"{daemon} needs another device on its node" in done.stderr
     eventually("the replacements", lambda: rack.in_use() == ["eth2", "eth2"])
+
+
+def test_drain_needs_no_flag_for_an_empty_dir_in_memory(rack):
+    (pod,) = rack.serve("model", volumes=[{"name": "shm", "emptyDir": {"medium": "Memory"}}])
+    done = rack.drain()
+    assert (done.returncode, rack.gone(pod), rack.cordons()) == (0, True, [CORDON]), done.stderr
 
 
 def test_drain_warns_when_its_evictions_can_fail_a_job(rack):

@@ -10,10 +10,12 @@ from typing import Any
 
 from sharing_affinity.api import Claim, names, parse_pod
 from sharing_affinity.api.apps.controllers import controller_of, parse_controller
-from sharing_affinity.api.core.replicas import INDEX_FAILURES, annotated_number
+from sharing_affinity.api.core.local_data import LocalData
+from sharing_affinity.api.core.replicas import read_replica
 from sharing_affinity.api.dra.claims import parse_claim, parse_held_claim
 from sharing_affinity.api.dra.cordons import CORDON, DeviceName
 from sharing_affinity.api.parsing.errors import BadObject
+from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.api.stored import marks
 from sharing_affinity.kube import snapshot, workloads
 from sharing_affinity.kube.client import Client
@@ -30,7 +32,7 @@ class User:
     name: str
     uid: str
     controller: str
-    has_empty_dir: bool
+    local_data: LocalData
     terminating: bool
     index_failures: int = 0
 
@@ -92,7 +94,7 @@ async def with_users(client: Client, holders: Iterable[Holder]) -> list[Holder]:
         pods = await _pods(client, holder)
         live = (pod for pod in pods if pod["status"].get("phase") not in ("Succeeded", "Failed"))
         injected = len(pods) == 1 and await _is_injected(client, holder.claim, pods[0])
-        return replace(holder, users=tuple(map(_user, live)), injected=injected)
+        return replace(holder, users=tuple(map(parse_user, live)), injected=injected)
 
     return await asyncio.gather(*map(complete, holders))
 
@@ -146,8 +148,8 @@ def parse_holder(raw: Raw) -> Holder | None:
     return holder if holder.devices else None
 
 
-def _user(pod: Raw) -> User:
-    meta = pod["metadata"]
+def parse_user(pod: Raw) -> User:
+    meta, replica = pod["metadata"], read_replica(Reader.document_of(pod, "Pod"))
     controllers = (
         f"{o['kind']} {o['name']}" for o in meta.get("ownerReferences") or () if o.get("controller")
     )
@@ -156,7 +158,7 @@ def _user(pod: Raw) -> User:
         meta["name"],
         meta["uid"],
         controller=next(controllers, ""),
-        has_empty_dir=any("emptyDir" in volume for volume in pod["spec"].get("volumes") or ()),
+        local_data=replica.local_data,
         terminating="deletionTimestamp" in meta,
-        index_failures=annotated_number((meta.get("annotations") or {}).get(INDEX_FAILURES)),
+        index_failures=replica.index_failures,
     )

@@ -1,8 +1,8 @@
 """Decides which pods a drain may evict, and which claims no eviction can remove.
 
 As in ``kubectl drain``, a pod without a controller needs ``--force``, and a pod with an emptyDir needs
-``--delete-emptydir-data``. Unlike there, the pod of a DaemonSet is evicted: the cordon holds for its
-replacement, too.
+``--delete-emptydir-data``. Unlike there, an emptyDir counts only if it also prevents a move
+(:mod:`local_data`). And the pod of a DaemonSet is evicted: the cordon holds for its replacement, too.
 
 A replacement passes the cordon if it joins a claim that is allocated already, or if its claim tolerates the
 cordon. Such a pod needs ``--force``, and its replacement is not evicted, so that no drain evicts for ever.
@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from sharing_affinity.api.core.local_data import LocalData
 from sharing_affinity.commands.drain.holders import Holder, User
 from sharing_affinity.engine.deallocations import is_own
 
@@ -30,7 +31,7 @@ def of_pod(user: User, holder: Holder, consent: Consent, *, newcomer: bool) -> I
     """Yield the reasons not to evict a pod. ``newcomer``: the pod got the device after the drain began."""
     if not user.controller and not consent.force:
         yield f"{user} has no controller, so nothing would replace it; add --force to evict it"
-    if user.has_empty_dir and not consent.delete_emptydir_data:
+    if LocalData.EMPTY_DIR in user.local_data and not consent.delete_emptydir_data:
         yield f"{user} would lose the data in its emptyDir; add --delete-emptydir-data to evict it"
     if user.controller and (way := _way_back(user, holder)):
         remedy = f"stop the pods of {user.controller}"

@@ -1,4 +1,4 @@
-"""The steps of a drain: check the caller's rights, cordon, evict, and wait until no claim holds the device.
+"""The steps of a drain: check rights and holders, cordon, evict, and wait until no claim holds the device.
 
 An allocator may not have seen the cordon yet, and its write may be under way. So all claims are listed again
 when the cordon has settled, and whenever the known ones have left. A device is drained only if such a list
@@ -59,7 +59,8 @@ class _Survey:
 async def drain(client: Client, name: str, driver: str | None, options: Options) -> None:
     """Cordon the device ``POOL/DEVICE``, evict its pods, and wait until no claim holds it.
 
-    The device stays cordoned. Raises `CommandError` if it is not empty in the end.
+    The device stays cordoned. Raises `CommandError` if it is not empty in the end. A drain that is refused
+    from the start changes nothing.
     """
     rules = await Rules.read(client)
     device, present = await find(rules, name, driver)
@@ -72,12 +73,13 @@ async def drain(client: Client, name: str, driver: str | None, options: Options)
             needed += [("get", PODS, namespace), ("create", rights.EVICTIONS, namespace)]
         await rights.require(client, needed)
     present = await holders.with_users(client, present)
-    state = "cordoned" if cordon is None else "already cordoned"
-    if cordon is None and options.dry_run != "client":
-        cordon = await rules.cordon(device, dry_run=options.dry_run == "server")
-    announce(device, state, options.dry_run)
     async with Client(client.login) as without_retries:
         run = _Drain(rules, device, options, Evictor(without_retries, options.grace_period), present)
+        await run.check()
+        state = "cordoned" if cordon is None else "already cordoned"
+        if cordon is None and options.dry_run != "client":
+            cordon = await rules.cordon(device, dry_run=options.dry_run == "server")
+        announce(device, state, options.dry_run)
         if cordon is None or options.dry_run != "none":
             await run.show_dry_run()
             announce(device, "drained", options.dry_run)
@@ -118,7 +120,7 @@ class _Drain:
 
         The API server checks each eviction alone, so a PodDisruptionBudget may still refuse them together.
         """
-        for user in (await self._first_survey()).victims:
+        for user in self._survey().victims:
             if self._options.dry_run == "server":
                 await self._evictor.evict(user, dry_run=True)
             else:
@@ -127,7 +129,6 @@ class _Drain:
             raise self._unfinished("cannot be drained now", problems)
 
     async def empty(self, cordon: TaintRule) -> None:
-        await self._first_survey()
         try:
             async with asyncio.timeout(self._options.timeout):
                 await self._until_empty(cordon)
@@ -136,21 +137,16 @@ class _Drain:
             left = [*survey.obstacles, *survey.awaited] or ["the cordon has not settled yet; see --settle"]
             raise self._unfinished(f"is not drained after {self._options.timeout:g}s", left) from None
 
-    async def _first_survey(self) -> _Survey:
-        """Return the pods to evict and the holders to wait for, before any eviction.
-
-        Prints warnings about DaemonSets and Jobs. Raises `CommandError` if the device would not become empty.
-        Then no pod is evicted, as in kubectl.
-        """
+    async def check(self) -> None:
+        """Raise `CommandError` if the device would not become empty. Warn about DaemonSets and Jobs."""
         survey = self._survey()
         if survey.obstacles:
-            raise self._unfinished("cannot be drained, so no pod was evicted", survey.obstacles)
+            raise self._unfinished("cannot be drained, so nothing was changed", survey.obstacles)
         for user in survey.victims:
             if user.controller.startswith("DaemonSet "):
                 print(f"warning: the replacement of {user} needs another device on its node", file=sys.stderr)
         for line in await job_warnings(self._client, survey.victims):
             print(f"warning: {line}", file=sys.stderr)
-        return survey
 
     async def _until_empty(self, cordon: TaintRule) -> None:
         # Both times are in whole seconds.

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import pytest
 from harness.builders import objects as o
+from harness.builders.running import TIER, dump, find, pending
 
 from sharing_affinity.api import names
+from sharing_affinity.api.core.local_data import SAFE_TO_EVICT, SAFE_VOLUMES
 from sharing_affinity.api.dra.cordons import DeviceName, cordon_of, cordoned_device
 from sharing_affinity.api.dra.taints import parse_taint_rule
 from sharing_affinity.api.stored import marks, record
 from sharing_affinity.commands.drain import obstacles
-from sharing_affinity.commands.drain.holders import parse_holder
+from sharing_affinity.commands.drain.holders import parse_holder, parse_user
 
 ETH1 = DeviceName(o.DRIVER, "node-a", "eth1")
 RECORD = record.Record("1", o.EPOCH, (record.RecordedResult("nic", *ETH1, "", ()),))
@@ -41,6 +43,28 @@ def test_claim_reserved_for_a_pod_group_blocks_a_drain():
     raw["status"]["reservedFor"] = [group]
     (obstacle,) = obstacles.of_claim(parse_holder(raw))
     assert "is reserved for podgroups/gang" in obstacle
+
+
+@pytest.mark.parametrize(
+    ("volume", "annotations", "is_kept"),
+    [
+        ({}, {}, True),
+        ({"medium": "Memory"}, {}, False),
+        ({}, {SAFE_TO_EVICT: "true"}, False),
+        ({}, {SAFE_VOLUMES: "scratch"}, False),
+        ({}, {SAFE_VOLUMES: "other"}, True),
+    ],
+)
+def test_drain_refuses_an_empty_dir_only_if_capacity_does(cli, volume, annotations, is_kept):
+    pods = {"A": {"volumes": [{"name": "scratch", "emptyDir": volume}]}}
+    objects = dump("A", "A", keys=[TIER], kinds={"A": "StatefulSet"}, pods=pods)
+    for name in ("online-a-0", "online-a-1"):
+        find(objects, "Pod", name)["metadata"]["annotations"] = annotations
+    (driver,) = cli.answer("capacity", "-f", cli.file(*objects, *pending()))["drivers"]
+    user = parse_user(find(objects, "Pod", "online-a-0"))
+    holder = parse_holder(find(objects, "ResourceClaim", "online-a-0"))
+    refusals = list(obstacles.of_pod(user, holder, obstacles.Consent(), newcomer=False))
+    assert (bool(refusals), not driver["drains"]) == (is_kept, is_kept)
 
 
 def test_only_a_rule_with_the_cordon_taint_for_one_device_counts_as_a_cordon():
