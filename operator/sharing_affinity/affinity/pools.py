@@ -38,6 +38,7 @@ from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, V1_38, Kube
 from sharing_affinity.api.parsing.spelling import meant
 from sharing_affinity.api.reasons import PoolState as PoolState
 from sharing_affinity.api.sharing.bounds import AcceptedValues
+from sharing_affinity.api.shell_words import word
 
 REMEDIES: Final = {
     PoolState.INCOMPLETE: "if this lasts, check that the driver runs and publishes all slices",
@@ -171,15 +172,19 @@ def leftover_problem(slices: Sequence[str]) -> str:
     return f"no ResourceSlice, only {names.SLICE_KIND} {some(slices)}"
 
 
-def leftover_remedy(selection: str, plural: str = names.SLICE_PLURAL) -> str:
-    """Advise on objects that outlive their driver. Nothing shows whether the driver will return."""
+def leftover_remedy(objects: Iterable[str], plural: str = names.SLICE_PLURAL, *, driver: str = "") -> str:
+    """Advise on objects that outlive their driver. Nothing shows whether the driver will return.
+
+    With ``driver``, the command selects all objects of that driver, instead of naming each.
+    """
+    selection = f"--field-selector spec.driver={word(driver)}" if driver else " ".join(map(word, objects))
     return f"check that the driver's pods run; if it was removed, run `kubectl delete {plural} {selection}`"
 
 
 def describe(pool: Pool) -> str:
     """The message of a pool, with what has to happen next."""
     usual = pool.remedy or REMEDIES.get(pool.state)
-    remedy = leftover_remedy(" ".join(pool.leftovers)) if pool.leftovers else usual
+    remedy = leftover_remedy(pool.leftovers) if pool.leftovers else usual
     return f"{pool.message}; {remedy}" if pool.message and remedy else pool.message
 
 

@@ -18,6 +18,7 @@ from dataclasses import dataclass, replace
 from enum import Enum, StrEnum
 from typing import Final, NamedTuple
 
+from sharing_affinity.api import shell_words
 from sharing_affinity.api.keys import cut, shorten
 
 LISTED: Final = 8
@@ -403,7 +404,7 @@ class Cause(Enum):
     )
     PAUSED_ROLLOUT = (
         "Deployment {name} is paused, and no new pod fits beside its old pods",
-        "run 'kubectl rollout resume deployment/{name}'",
+        "run `kubectl rollout resume deployment/{name}`",
         Actor.OWNER,
     )
     UNREADY_ROLLOUT = (
@@ -1034,7 +1035,7 @@ class Finding:
     @property
     def advice(self) -> str:
         advice = _WITHOUT_WAITING[self.cause] if self.lasting else (self.variant or self.cause).advice
-        return advice.format(**dict(self.names))
+        return shell_words.fill(advice, dict(self.names))
 
     @property
     def actor(self) -> Actor:

@@ -63,7 +63,7 @@ def without_pools(snapshot: Snapshot) -> Iterator[CheckResult]:
             hint = _withdrawn(snapshot.locks[driver]) or suggestion(driver, sorted(snapshot.publishing))
             remedy = "check that the driver's pods run, and read their logs"
             if driver in snapshot.statuses:
-                remedy = leftover_remedy(driver, names.DRIVER_PLURAL)
+                remedy = leftover_remedy([driver], names.DRIVER_PLURAL)
             yield CheckResult(
                 CHECK, WRONG, f"driver {driver} publishes no slices{hint}", remedy, driver_ref(driver)
             )
@@ -134,8 +134,8 @@ def _leftovers(driver: str, pools: Sequence[Pool], table: Sequence[PoolLocks]) -
     found = f"driver {driver}, pool {some(sorted(left))}: {leftover_problem(slices)}"
     if held := sum(len(pool.devices) for pool in table if pool.pool in left):
         found += f"; {held} device(s) are in use, and their pods cannot end without the driver"
-    selection = f"--field-selector spec.driver={driver}" if len(left) == len(pools) else " ".join(slices)
-    yield CheckResult(CHECK, WRONG, found, leftover_remedy(selection), Ref(names.SLICE_KIND, "", slices[0]))
+    remedy = leftover_remedy(slices, driver=driver if len(left) == len(pools) else "")
+    yield CheckResult(CHECK, WRONG, found, remedy, Ref(names.SLICE_KIND, "", slices[0]))
 
 
 def _pools(

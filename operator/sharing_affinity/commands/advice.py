@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Finding
+from sharing_affinity.api.shell_words import word
 from sharing_affinity.engine import Engine, PodKey, Unplaced
 from sharing_affinity.engine.features.drains import Drain
 from sharing_affinity.engine.features.node_groups.group_nodes import own_pools
@@ -82,7 +83,7 @@ def drain_fields(engine: Engine, drain: Drain) -> JSON:
         "lock": dict(drain.device.occupancy.keys),
         "pods": [_evicted(engine, move.pod, move.node) for move in drain.moves],
         "for": [pod_fields(key) for key in drain.served],
-        "command": f"sharing-affinity drain device {pool}/{device} --driver {driver}",
+        "command": f"sharing-affinity drain device {word(pool)}/{word(device)} --driver {word(driver)}",
     }
 
 

@@ -158,3 +158,15 @@ def test_missing_node_is_of_the_requested_model_whichever_node_is_newest(cli, ne
     kinds = [{"like": "n0", "models": ["A100"], "nodes": 1, "pods": 1}]
     assert report(cli, *objects)["scaleUp"] == {"nodes": 1, "pods": 1, "kinds": kinds}
     assert "1 more node(s) like n0 (A100) would serve 1" in cli.run("capacity", "-f", cli.file(*objects))[1]
+
+
+def test_block_of_drain_commands_has_no_comment_and_no_value(cli):
+    key = {"name": "tier", "podLabel": LABEL, "default": "$(id)"}
+    objects = dump("A", "A", keys=[key])
+    for raw in objects:
+        for metadata in (raw["metadata"], raw["spec"].get("template", {}).get("metadata", {})):
+            metadata.get("labels", {}).pop(LABEL, None)
+    text = cli.run("capacity", "-f", cli.file(*objects, *waiter("w")))[1]
+    before, _, after = text.partition("in this order, then uncordon the devices:\n")
+    assert "n0/gpu0 (tier=$(id)) for default/w" in before
+    assert after.partition("\n\n")[0] == f"  sharing-affinity drain device n0/gpu0 --driver {o.DRIVER}"

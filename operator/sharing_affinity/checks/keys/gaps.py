@@ -32,6 +32,7 @@ from sharing_affinity.api.extractors import ANY, FIELD, FieldExtractor, LabelExt
 from sharing_affinity.api.keys import shorten
 from sharing_affinity.api.parsing.spelling import is_slip
 from sharing_affinity.api.sharing.config_fields import Path, fields_of
+from sharing_affinity.api.shell_words import word
 from sharing_affinity.checks.findings import UNKNOWN, CheckResult, driver_ref, on_key
 from sharing_affinity.checks.keys.differences import Setting, settings
 from sharing_affinity.checks.keys.history import KEY_HISTORY, stored
@@ -204,7 +205,7 @@ def _of_earlier_key(driver: AffinityDriver, earlier: Extractor, samples: Samples
     change = "changed" if earlier.name in (one.name for one in driver.required) else "removed"
     remedy = (
         f"restore the earlier extractor; to accept the change after it is applied, run "
-        f"`kubectl patch sad {driver.meta.name} "
+        f"`kubectl patch sad {word(driver.meta.name)} "
         f"""--subresource=status --type=merge -p '{{"status":{{"{KEY_HISTORY}":null}}}}'`"""
     )
     problem = f"since the key was {change}, {subject} that it kept apart can share a device"

@@ -47,15 +47,21 @@ def show_node_kinds(kinds: Sequence[JSON]) -> None:
 
 
 def show_drains(drains: Sequence[JSON], wide: bool) -> None:
+    """Describe the drains, and then print their commands. People paste that block, so it has nothing else."""
     if not drains:
         return
     served = {(pod["namespace"], pod["name"]) for drain in drains for pod in drain["for"]}
-    print(f"Drains would serve {len(served)} pod(s). Run them in this order, then uncordon the devices:")
+    print(f"Drains would serve {len(served)} pod(s):")
     for drain in drains:
-        lock = keys.render(keys.key_map(drain["lock"])) or "(no keys)"
-        print(f"  # for {names(drain['for'], wide)}")
-        print(f"  # {lock}; evicts {len(drain['pods'])} pod(s): {names(drain['pods'], wide)}")
+        lock = keys.render(keys.key_map(drain["lock"])) or "no keys"
+        text = (
+            f"{drain['pool']}/{drain['device']} ({lock}) for {names(drain['for'], wide)}; "
+            f"evicts {len(drain['pods'])} pod(s): {names(drain['pods'], wide)}"
+        )
         if jobs := [pod for pod in drain["pods"] if "losesWork" in pod]:
-            print(f"  # warning: {len(jobs)} pod(s) of Jobs lose their work: {names(jobs, wide)}")
+            text += f"; warning: {len(jobs)} pod(s) of Jobs lose their work: {names(jobs, wide)}"
+        print(terminal.wrap(text, "    ", "  - "))
+    print("\nRun these commands in this order, then uncordon the devices:")
+    for drain in drains:
         print(f"  {drain['command']}")
     print()

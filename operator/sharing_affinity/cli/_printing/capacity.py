@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from sharing_affinity.api import keys
 from sharing_affinity.api.parsing import quantity
+from sharing_affinity.api.shell_words import word
 from sharing_affinity.cli._printing import advice, usage
 from sharing_affinity.process import tables, terminal
 
@@ -136,7 +137,7 @@ def _show_never_started(found: JSON, wide: bool) -> None:
     text = f"{len(pods)} pod(s) hold devices, but never started: {listed}."
     if found["devices"]:
         text += f" Without them, {found['devices']} device(s) would be clean."
-    print(terminal.wrap(f"{text} For the reason run `explain pod {pods[0]}`."), end="\n\n")
+    print(terminal.wrap(f"{text} For the reason run `explain pod {word(pods[0])}`."), end="\n\n")
 
 
 def _show_short_of_room(found: Sequence[JSON], wide: bool) -> None:

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from sharing_affinity.affinity.locks import several
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.shell_words import word
 from sharing_affinity.checks import named_holders
 from sharing_affinity.cli._printing import plans
 from sharing_affinity.commands.explain import stuck_holders
@@ -71,7 +72,7 @@ def _unstarted(rows: Sequence[Row], wide: bool) -> Iterator[str]:
             yield f"{_name(row)}: {len(found)} of {len(holders)} holder(s) never started: pod {listed}"
             example = example or pods[0]
     if example:
-        yield f"These holders keep their locks. For the reason run `explain pod {example}`."
+        yield f"These holders keep their locks. For the reason run `explain pod {word(example)}`."
 
 
 def _stuck(rows: Sequence[Row], wide: bool) -> Iterator[str]:

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Any, Final
 
+from sharing_affinity.api.shell_words import word
 from sharing_affinity.cli._printing import advice
 from sharing_affinity.process import tables, terminal
 
@@ -49,7 +50,7 @@ def show(content: JSON, *, wide: bool) -> None:
         print(terminal.wrap(text), end="\n\n")
     advice.show_node_kinds(content["newNodes"])
     if content["drains"]:
-        print(f"Without a new node, run `kubectl cordon {node}` and free devices before you drain it.")
+        print(f"Without a new node, run `kubectl cordon {word(node)}` and free devices before you drain it.")
         advice.show_drains(content["drains"], wide)
     if counts["Pending"] and not (content["newNodes"] or content["drains"]):
         print("To make room, add a node that fits the Pending pods, or scale down other workloads.")

@@ -241,7 +241,7 @@ def _warn_of_leftovers(now: Snapshot) -> None:
 
     left = [raw["metadata"]["name"] for pool in now.pools.values() if pool.abandoned for raw in pool.metadata]
     if left:
-        warn([f"{leftover_problem(left)}; {leftover_remedy(' '.join(left))}"])
+        warn([f"{leftover_problem(left)}; {leftover_remedy(left)}"])
 
 
 def _wanted(args: argparse.Namespace) -> Wanted:

@@ -16,6 +16,7 @@ from urllib.parse import quote
 from sharing_affinity.api import BadObject, Pod
 from sharing_affinity.api.apps.controllers import Ref, controller_of, workload_of
 from sharing_affinity.api.parsing.reader import Reader
+from sharing_affinity.api.shell_words import word
 from sharing_affinity.kube import snapshot, workloads
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError
@@ -76,7 +77,8 @@ class Subject:
         )
         if not pods and (count := sum(self._owns(simulation, pod) for pod in ending)):
             return Lack(f"it has no new pods yet, and {count} old pod(s) are still ending")
-        describe = f"kubectl describe {self.ref.kind.lower()} {self.ref.name} -n {self.ref.namespace}"
+        kind, namespace, name = map(word, self.ref)
+        describe = f"kubectl describe {kind.lower()} {name} -n {namespace}"
         advice = "see the warnings" if simulation.documents else f"see its Events with `{describe}`"
         return None if pods else Lack(f"it has no pods; {advice}")
 

@@ -173,7 +173,7 @@ def test_stall_message_follows_a_pause_and_ends_with_the_strategy_recreate():
     assert remedies(world)
     world.declare("Deployment", replicas=3, paused=True)
     world.wait(24)
-    assert remedies(world) == ["run 'kubectl rollout resume deployment/web'"]
+    assert remedies(world) == ["run `kubectl rollout resume deployment/web`"]
     world.declare("Deployment", replicas=3, strategy={"type": "Recreate"})
     world.wait(24)
     assert "rollout" not in world.answers["web-new"].message
