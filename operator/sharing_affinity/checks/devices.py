@@ -30,7 +30,7 @@ def mixed_preferences(snapshot: Snapshot) -> Iterator[CheckResult]:
 def _mixed(snapshot: Snapshot, *, in_required_key: bool) -> Iterator[CheckResult]:
     """Count the mixed devices of each driver, and name the emptiest ones."""
     for driver, table in snapshot.locks.items():
-        devices = {f"{pool.pool}/{one.device}": one for pool in table for one in pool.devices}
+        devices = {f"{pool.pool}/{one.device}": one for pool in table for one in pool.devices if one.offered}
         names = sorted(
             (name for name in devices if devices[name].mixed), key=lambda n: len(devices[n].holders)
         )

@@ -148,14 +148,16 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     from sharing_affinity.commands.cluster import last_settings, leadership
     from sharing_affinity.commands.cluster.reader import ClusterReader, follow
     from sharing_affinity.engine import Applied, Engine
-    from sharing_affinity.kube.kinds import FOR_LOCKS
+    from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS
 
     options = await leadership.options(client, args.lease)
     version = args.kubernetes_version or options.kubernetes_version
     fences = args.rule_fences or options.rule_fences
     engine = Engine(replace(options, rule_fences=fences, kubernetes_version=version))
     namespace = args.namespace or await client.login.namespace()
-    sight = await ClusterReader(client).look(FOR_LOCKS, namespace)
+    sight = await ClusterReader(client).look([*FOR_LOCKS, CLASSES], namespace)
+    # Without DeviceClasses, all devices count as offered.
+    sight = replace(sight, unseen=tuple(kind for kind in sight.unseen if kind.kind != CLASSES.kind))
     _access.require(sight.unseen, [kind.kind for kind in FOR_LOCKS])
     sight = await last_settings.add(client, sight)
     for raw in sight.objects:

@@ -135,6 +135,7 @@ class LockView:
             "reason": device.reason,
             **({"withdrawn": True} if device.reason == WITHDRAWN else {}),
             **({"nodeDown": True} if device.node_down else {}),
+            **({} if device.offered else {"notOffered": True}),
             **({"closedFor": pod_fields(device.closed_for)} if device.closed_for else {}),
             **({"reservations": self._reserved[key]} if key in self._reserved else {}),
             **mixing.fields(device),

@@ -82,6 +82,7 @@ class Handle:
         self.allocations, self.idle, self.withdrawals = state.allocations, state.idle, state.withdrawals
         self.extended_claims, self.mixed_values = partial(for_resources, state), partial(mixed_values, state)
         self.pool_cache, self.device_index = state.pool_cache, state.device_index
+        self.offered = state.offered
         self.lock_limits, self.limit_on = state.lock_limits, partial(limit_on, state)
 
         # Nodes, and what is broken

@@ -646,6 +646,8 @@ class DeviceLock:
     """The preferred keys on which the holders agree."""
     ways_back: tuple[WayBack, ...] = field(default=(), compare=False)
     """The workloads that may return to the device. They do not follow from the present objects alone."""
+    offered: bool = True
+    """False for a device without holders that ordinary claims cannot get. Sums leave it out."""
 
 
 @dataclass(frozen=True, slots=True)

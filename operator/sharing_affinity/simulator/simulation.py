@@ -235,6 +235,7 @@ def device_rows(engine: Engine) -> list[JSON]:
                     **({"lastSetting": dict(device.last_setting)} if device.last_setting else {}),
                     **({"withdrawn": True} if device.reason == WITHDRAWN else {}),
                     **({"nodeDown": True} if device.node_down else {}),
+                    **({} if device.offered else {"notOffered": True}),
                     **mixing.fields(device),
                 }
             )

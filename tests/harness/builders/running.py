@@ -45,6 +45,17 @@ def find(objects, kind, name):
     return next(raw for raw in objects if (raw["kind"], raw["metadata"]["name"]) == (kind, name))
 
 
+def with_admin_devices(objects, *, with_class=True):
+    """Add a device for admin access to each pool, as NVIDIA's driver does, and perhaps a class for it."""
+    of_type = f"device.attributes['{o.DRIVER}'].type == '{{}}'".format
+    for raw in (raw for raw in objects if raw["kind"] == "ResourceSlice"):
+        for device in raw["spec"]["devices"]:
+            device["attributes"] = {"type": {"string": "gpu"}}
+        raw["spec"]["devices"].append({"name": "admin", "attributes": {"type": {"string": "admin"}}})
+    find(objects, "DeviceClass", o.CLASS)["spec"]["selectors"].append(o.cel(of_type("gpu")))
+    return [*objects, *[o.device_class("admin", selectors=[o.cel(of_type("admin"))])] * with_class]
+
+
 def pending(name="late", tier="late", slots="1", count=1, **spec):
     pod = o.pod(name, **spec)
     pod["metadata"]["labels"][LABEL] = tier

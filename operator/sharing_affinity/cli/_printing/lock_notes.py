@@ -23,6 +23,8 @@ def lines(pools: Sequence[PoolLocks], rows: Sequence[Row], *, wide: bool) -> Ite
         yield f"key {key} of driver {driver} is the pod label {label}"
     if withdrawn := sum(row.lock.reason == WITHDRAWN for row in rows):
         yield f"{withdrawn} device(s) are in use, but no longer published; their claims keep them"
+    if left_out := sum(not row.lock.offered for row in rows):
+        yield f"{left_out} device(s) are not counted, because no DeviceClass offers them to ordinary claims"
     for key, count in sorted(Counter(key for row in rows for key in several(row.lock.keys)).items()):
         yield f"{count} device(s) have several values of key {key}, and take no other workload"
     for row in rows:

@@ -53,13 +53,14 @@ def show(view: LockView, labels: Sequence[str], *, wide: bool) -> None:
         seen = [user.labels for row in rows for user in row.users if user.labels is not None]
         for label in (one for one in labels if seen and not any(one in of_pod for of_pod in seen)):
             print(terminal.wrap(f"None of these pods has the label {label}."))
-        if _could_rebalance([row for row in rows if not row.pool.ordinary], view.why_idle, labels):
+        offered = [row for row in rows if row.lock.offered]
+        if _could_rebalance([row for row in offered if not row.pool.ordinary], view.why_idle, labels):
             print(
                 terminal.wrap(
                     "To see which pods could move apart, run `sharing-affinity rebalance --dry-run`."
                 )
             )
-        print(terminal.wrap(_summary(rows, view.why_idle, by_label=bool(labels))))
+        print(terminal.wrap(_summary(offered, view.why_idle, by_label=bool(labels))))
 
 
 def _columns(rows: Sequence[Row], labels: Sequence[str], consumed: Collection[str]) -> Iterator[Column]:

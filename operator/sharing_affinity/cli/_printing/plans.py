@@ -14,6 +14,8 @@ def pod_name(pod: Mapping[str, Any]) -> str:
 
 def state(device: Mapping[str, Any]) -> str:
     """The state of a device in a table, as kubectl shows that of a cordoned node."""
+    if "notOffered" in device:
+        return "NotOffered"
     shown = "Withdrawn" if device.get("withdrawn") else str(device["state"])
     shown += ",Mixed" if "mixed" in device else ""
     shown += ",NodeDown" if device.get("nodeDown") else ""

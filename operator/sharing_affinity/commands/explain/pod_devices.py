@@ -63,7 +63,7 @@ def _allocated(simulation: Simulation, pod: Pod, claim: Claim) -> Iterator[JSON]
 def _sharing(simulation: Simulation, pod: Pod, result: AllocationResult) -> JSON:
     """Return the fields that say how full a device is, and who else uses it."""
     state, pool = simulation.engine.state, (result.driver, result.pool)
-    use = next((one for one in device_uses(state, [pool], ordinary=True) if one.id[2] == result.device), None)
+    use = next((one for one in device_uses(state, [pool], every=True) if one.id[2] == result.device), None)
     if use is None:  # a claim with admin access holds nothing
         return {}
     is_published = pool in state.pools and any(one.name == result.device for one in state.pools[pool].listed)

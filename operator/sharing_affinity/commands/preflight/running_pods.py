@@ -32,7 +32,8 @@ def apart(after: Snapshot, known: WorkloadObjects, today: AffinityDriver) -> Ite
     proposal. ``today`` is the SharingAffinityDriver without it.
     """
     name, inventory = today.meta.name, after.inventory
-    driver, devices = inventory.drivers[name], [one for pool in after.locks[name] for one in pool.devices]
+    driver = inventory.drivers[name]
+    devices = [one for pool in after.locks[name] for one in pool.devices if one.offered]
     if not any(device.mixed for device in devices):
         is_known = all(device.state is not DeviceState.UNRECONSTRUCTABLE for device in devices)
         if is_known and (driver.extractors or driver.by_namespace):
@@ -121,8 +122,8 @@ def _kept_clean(after: Snapshot, name: str, *, has_moves: bool) -> Iterator[Chec
             found = f"driver {name}: {MAX_EXTRA_DEVICES} has no effect without a required key or shareWithin"
             yield CheckResult("placement", OK, found)
         return
-    unusable = frozenset(use.id for use in device_uses(state, (pool.id for pool in pools)) if use.obstacle)
-    devices = state.model_usage.of(name, unusable, lambda pool, one: (*pool.id, one.name) not in unusable)
+    usable = frozenset(use.id for use in device_uses(state, (pool.id for pool in pools)) if not use.obstacle)
+    devices = state.model_usage.of(name, usable, lambda pool, one: (*pool.id, one.name) in usable)
     names = {model_of(one.device): model_name(one.device) for pool in pools for one in pool.devices}
     for model, usage in sorted(devices.by_model.items()):
         spare = max(0, spare_devices(usage, limit))

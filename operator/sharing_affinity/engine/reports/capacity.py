@@ -138,25 +138,26 @@ def surplus(devices: int, capacities: Iterable[tuple[int, int]]) -> int:
     return min([devices - 1, *((total - used) * devices // total for total, used in capacities if total)])
 
 
-def device_uses(
-    state: ClusterState, pools: Iterable[PoolId], *, ordinary: bool = False
-) -> Iterator[DeviceUse]:
+def device_uses(state: ClusterState, pools: Iterable[PoolId], *, every: bool = False) -> Iterator[DeviceUse]:
     """Yield the state and the used capacity of each device in these pools.
 
-    Held devices that are no longer published count too. Pools that kube-scheduler allocates from are skipped,
-    unless ``ordinary`` is true.
+    Held devices that are no longer published count too. Unless ``every`` is true, these are skipped: pools
+    that kube-scheduler allocates from, and idle devices that are not offered to ordinary claims.
     """
     for pool_id in pools:
         pool = state.pools.get(pool_id)
-        if pool is not None and not (pool.affinity or ordinary):
+        if pool is not None and not (pool.affinity or every):
             continue
         usable = pool is not None and pool.usable and accepts(state, pool)
         listed = {entry.name: entry for entry in pool.listed} if pool is not None else {}
         cut_off = state.cut_off(pool_id)
         blocked = overlapped(pool, state.ledger) if pool is not None and pool.counter_sets else ()
+        left_out = () if every or pool is None else state.offered.left_out(pool)
         for name, entry in listed.items():
             device = (*pool_id, name)
             occupancy, node = state.ledger.occupancy(device), entry.device.node_name or entry.slice.node_name
+            if name in left_out and not occupancy.holds:
+                continue
             obstacle = (
                 _obstacle(state, entry, occupancy, node, name in cut_off)
                 if usable

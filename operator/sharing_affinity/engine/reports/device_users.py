@@ -50,7 +50,7 @@ def _pool(state: ClusterState, pool: PoolId, labels: Sequence[str]) -> PoolUsers
     if labels:
         rows = (replace(d, mixed=mixing.with_labels(state, (*pool, d.device), labels)) for d in locks.devices)
         locks = replace(locks, devices=tuple(rows))
-    uses = {use.id[2]: use for use in capacity.device_uses(state, [pool], ordinary=True)}
+    uses = {use.id[2]: use for use in capacity.device_uses(state, [pool], every=True)}
     users = {name: tuple(dict(_users(state, use)).values()) for name, use in uses.items()}
     found = state.pools.get(pool)
     return PoolUsers(locks, bool(found and not found.affinity), uses, users, bool(found and found.spreads))

@@ -70,6 +70,8 @@ def pool_locks(state: ClusterState, pool_id: PoolId) -> PoolLocks:
         rows = tuple(replace(row, node_down=row.device in cut_off) for row in rows)
     if pool is not None and (returning := ways_back(state, pool)):
         rows = tuple(replace(row, ways_back=returning.get(row.device, ())) for row in rows)
+    if pool is not None and (left_out := state.offered.left_out(pool)):
+        rows = tuple(replace(row, offered=bool(row.holders) or row.device not in left_out) for row in rows)
     if pool is None:
         message = "no slice of it is there, and its holders keep their devices; it comes back with its driver"
         return PoolLocks(*pool_id, 0, "", False, GONE, message, (), rows)

@@ -58,6 +58,7 @@ from sharing_affinity.engine.state.devices.fill import Fill
 from sharing_affinity.engine.state.devices.holders import Holders
 from sharing_affinity.engine.state.devices.last_settings import LastSettings, Use
 from sharing_affinity.engine.state.devices.model_usage import ModelUsage
+from sharing_affinity.engine.state.devices.offered import Offered
 from sharing_affinity.engine.state.devices.pool_cache import PoolCache
 from sharing_affinity.engine.state.devices.pools import PoolTracker
 from sharing_affinity.engine.state.devices.scarcity import Scarcity
@@ -182,6 +183,8 @@ class ClusterState:
         self.usage.followers.append(selections.pod_counted)
         self._nodes.followers += self.scarcity.node_changed, self.large_pods.cluster_changed
         self._pools.followers += self.scarcity.pool_changed, self.large_pods.cluster_changed
+        self.offered = Offered(self.classes, self.selectors)
+        self._pools.followers.append(self.offered.pool_changed)
         self.withdrawn = self._pools.withdrawn
         self.withdrawals = self._pools.withdrawals
         self.refresh_stale = self._pools.refresh_stale
@@ -601,16 +604,19 @@ class ClusterState:
         return changes
 
     def _apply_class(self, device_class: DeviceClass, _now: float) -> Changes:
+        before = self.classes.get(device_class.meta.name)
+        is_same = before is not None and before.selectors == device_class.selectors
+        pools = frozenset() if is_same else self.offered.classes_changed()
         self.classes[device_class.meta.name] = device_class
         self.scarcity.class_changed(device_class.meta.name)
         self._pods.refresh_extended(self.classes)
-        return Changes(frozenset({hints.device_class(device_class.meta.name)}))
+        return Changes(frozenset({hints.device_class(device_class.meta.name)}), pools)
 
     def _remove_class(self, name: str, _now: float) -> Changes:
         self.classes.pop(name, None)
         self.scarcity.class_changed(name)
         self._pods.refresh_extended(self.classes)
-        return Changes(frozenset({hints.device_class(name)}))
+        return Changes(frozenset({hints.device_class(name)}), self.offered.classes_changed())
 
 
 def _as_user(pod: Pod | None) -> object:

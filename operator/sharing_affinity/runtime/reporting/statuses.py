@@ -31,13 +31,14 @@ def pool_status(locks: PoolLocks) -> dict[str, Any]:
     # Held devices come first, because people look for these.
     devices = sorted(locks.devices, key=lambda device: (not device.holders, natural_order(device.device)))
     # A device without holders on a down node is not clean for any pod.
-    states = [DeviceState.UNKNOWN if one.node_down and not one.holders else one.state for one in devices]
+    offered = (one for one in devices if one.offered)
+    states = [DeviceState.UNKNOWN if one.node_down and not one.holders else one.state for one in offered]
     status: dict[str, Any] = {
         "generation": locks.generation,
         "keys": [name[:63] for name, _ in locks.extractors][:256],
         "summary": cut(", ".join(filter(None, map(_summary, devices))), 1024),
         "counts": {
-            "devices": len(devices),
+            "devices": len(states),
             "clean": states.count(DeviceState.CLEAN),
             "locked": states.count(DeviceState.LOCKED),
             "blocked": states.count(DeviceState.UNRECONSTRUCTABLE) + states.count(DeviceState.UNKNOWN),

@@ -3,6 +3,7 @@
 import pytest
 from harness.builders import objects as o
 from harness.builders.apps import makers_of, workload
+from harness.builders.running import with_admin_devices
 from harness.cli.commands import Cli
 from harness.engine.preempting import Preempting
 
@@ -209,6 +210,14 @@ def test_preflight_counts_the_devices_that_the_limit_keeps_clean(keys, spec, exp
     found = preflight(busy("aa", "a", *[""] * 6), *keys, **{"allocationPolicy": "Spread"} | spec)
     said = [one.found.partition("maxExtraDevices ")[2] for one in found if "maxExtraDevices" in one.found]
     assert said == ([expected] if expected else [])
+
+
+def test_preflight_does_not_count_a_device_for_admin_access():
+    def said(objects):
+        return [one.found for one in preflight(objects, TIER, allocationPolicy="Spread")]
+
+    for devices in (("aa", "a", *[""] * 6), ("ab", "a", ""), ("a", "b")):
+        assert said(with_admin_devices(busy(*devices))) == said(busy(*devices))
 
 
 def test_preflight_counts_the_limit_for_each_model_and_without_unusable_devices():

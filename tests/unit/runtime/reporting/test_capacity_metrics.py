@@ -9,13 +9,14 @@ from harness.runtime.controllers import controller
 from prometheus_client import generate_latest
 
 from sharing_affinity.api.parsing.reader import format_time
-from sharing_affinity.engine import Changes, Decided
+from sharing_affinity.engine import Applied, Changes, Decided
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
-from sharing_affinity.engine.reports.lock_table import affinity_pools
+from sharing_affinity.engine.reports.lock_table import affinity_pools, lock_table
 from sharing_affinity.kube.kinds import NODES, PODS
 from sharing_affinity.kube.reflector import Upsert
 from sharing_affinity.runtime.reporting import capacity_metrics, reporter, waits
 from sharing_affinity.runtime.reporting.metrics import Metrics
+from sharing_affinity.runtime.reporting.statuses import pool_status
 
 POOL = (o.DRIVER, "node-a")
 
@@ -55,6 +56,18 @@ def test_a_capacity_is_stranded_only_if_a_claim_consumes_it(cli, slots, stranded
     for use, amount in ("stranded", stranded), ("free", free):
         assert series.get(("slots", use), 0) == int(driver["capacity"]["slots"][use]) == amount
     assert sum(int(lock["capacity"]["slots"]["stranded"]) for lock in driver["locks"]) == stranded
+
+
+def test_device_counts_only_while_a_class_selects_it():
+    devices = [o.device("eth1"), o.device("eth2", attributes={"spare": {"bool": True}})]
+    world = World(o.node(), o.metadata_slice(), o.device_slice(devices), o.device_class())
+    leader = Leader(world)
+    assert leader["devices"] == {("clean",): 2}
+    narrower = o.device_class(selectors=[o.cel(f"!('spare' in device.attributes['{o.DRIVER}'])")])
+    leader.update(*world.engine.observe(Applied(narrower), 0.0).pools)
+    assert (leader["devices"], leader["capacity"]) == ({("clean",): 1}, {("slots", "free"): 16})
+    (locks,) = lock_table(world.engine.state)
+    assert pool_status(locks)["counts"]["clean"] == 1
 
 
 def test_capacity_metrics_follow_pool_changes_and_are_removed_with_the_last_pool():

@@ -303,7 +303,8 @@ class Admission:
             rivals = [p for p in others if p not in ended and any(d[0] == driver for d in p.content.devices)]
             if not rivals:
                 continue
-            total = sum(len(pool.listed) for pool in self._state.pools.values() if pool.driver == driver)
+            pools = (pool for pool in self._state.pools.values() if pool.driver == driver)
+            total = sum(len(pool.listed) - len(self._state.offered.left_out(pool)) for pool in pools)
             allowed = total * self._state.options.closed_share
             excess = count + sum(len(p.content.devices) for p in rivals) - allowed
             for plan in sorted(
