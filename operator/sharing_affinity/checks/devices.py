@@ -7,16 +7,20 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from sharing_affinity.api.apps.controllers import Ref
-from sharing_affinity.api.dra.cordons import cordoned_device
+from sharing_affinity.api.dra.cordons import CORDON, cordoned_device
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.keys import NAMESPACE_KEY, some
-from sharing_affinity.checks import named_holders
+from sharing_affinity.checks import named_holders, unusable_devices
 from sharing_affinity.checks.findings import WARNING, WRONG, CheckResult, driver_ref
 from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.engine import DeviceLock, DeviceState, PoolLocks
 from sharing_affinity.engine.adoption.effects import SEPARATE
+from sharing_affinity.engine.reports.capacity import DeviceUse, device_uses
+from sharing_affinity.engine.reports.device_users import users_of
 
 MIXED: Final = "mixed"
+_LISTED: Final = 10
+"""Maximum number of tainted devices with a finding of their own."""
 
 
 def mixed(snapshot: Snapshot) -> Iterator[CheckResult]:
@@ -97,7 +101,30 @@ def cordoned(snapshot: Snapshot) -> Iterator[CheckResult]:
     devices = filter(None, map(cordoned_device, snapshot.rules))
     if found := sorted(str(one) for one in devices if one.driver in snapshot.drivers):
         remedy = "when the maintenance is over, run `sharing-affinity uncordon device POOL/DEVICE`"
-        yield CheckResult("cordons", WARNING, f"cordoned devices get no new pods: {some(found)}", remedy)
+        state = snapshot.engine.state
+        uses = (use for use in _with_taints(snapshot) if any(one.key == CORDON.key for one in use.taints))
+        users = sorted({"/".join(user.ref[1:]) for use in uses for user in users_of(state, use)})
+        held = f"; in use by {some(users)}" if users else ""
+        yield CheckResult(
+            "cordons", WARNING, f"cordoned devices get no new pods: {some(found)}{held}", remedy
+        )
+
+
+def tainted(snapshot: Snapshot) -> Iterator[CheckResult]:
+    """Find the devices that a driver or an administrator has tainted. Those in use come first."""
+    uses = [use for use in _with_taints(snapshot) if any(one.key != CORDON.key for one in use.taints)]
+    uses.sort(key=lambda use: not use.occupancy.holds)
+    remedy = "repair the device, or delete its DeviceTaintRule; `sharing-affinity drain` evicts its pods"
+    for row in unusable_devices.rows(snapshot.engine.state, uses[:_LISTED]):
+        yield CheckResult("taints", WARNING, f"driver {row['driver']}: {unusable_devices.line(row)}", remedy)
+    if rest := len(uses[_LISTED:]):
+        found = f"{rest} more device(s) have a taint"
+        yield CheckResult("taints", WARNING, found, "`sharing-affinity locks` lists them")
+
+
+def _with_taints(snapshot: Snapshot) -> Iterator[DeviceUse]:
+    pools = ((pool.driver, pool.pool) for table in snapshot.locks.values() for pool in table)
+    return (use for use in device_uses(snapshot.engine.state, pools) if use.taints)
 
 
 def _devices(snapshot: Snapshot) -> Iterator[tuple[PoolLocks, DeviceLock]]:

@@ -7,6 +7,7 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Actor, Cause, Variant
+from sharing_affinity.checks import unusable_devices
 from sharing_affinity.commands import advice
 from sharing_affinity.commands.cluster import unstarted_holders
 from sharing_affinity.commands.rebalance.remedy import Remedies, Remedy
@@ -78,6 +79,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
             {
                 "driver": name or None,
                 **_devices(own),
+                **_unusable(simulation, own),
                 **_never_started(simulation, own, namespace),
                 **_short_of_room(simulation, name),
                 **_bounds(simulation, name, own),
@@ -108,9 +110,8 @@ def devices_only(simulation: Simulation, devices: Sequence[DeviceUse], namespace
     drivers = []
     for name in sorted({driver for driver, _ in affinity_pools(simulation.engine.state)}):
         own = [device for device in devices if device.id[0] == name]
-        drivers.append(
-            {"driver": name, **_devices(own), **_never_started(simulation, own, namespace), **empty}
-        )
+        troubles = _unusable(simulation, own) | _never_started(simulation, own, namespace)
+        drivers.append({"driver": name, **_devices(own), **troubles, **empty})
     return {"drivers": drivers, "fittingPods": 0, "drainsComplete": False, "devicesOnly": True}
 
 
@@ -200,6 +201,13 @@ def _devices(devices: Sequence[DeviceUse]) -> JSON:
             for (_, keys), locked in locks
         ],
     }
+
+
+def _unusable(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
+    """Return the field ``unusableDevices``, tainted devices first. An overlapped partition is no fault."""
+    found = (one for one in devices if one.obstacle not in (None, Obstacle.OVERLAPPED))
+    rows = unusable_devices.rows(simulation.engine.state, sorted(found, key=lambda one: not one.taints))
+    return {"unusableDevices": rows} if rows else {}
 
 
 def _never_started(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str) -> JSON:

@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.checks import unusable_devices
 from sharing_affinity.checks.named_holders import StuckHolders
 from sharing_affinity.commands.cluster import reservations
 from sharing_affinity.commands.cluster.unstarted_holders import Unstarted
@@ -91,7 +92,10 @@ class LockView:
     def rows(self, pool: PoolUsers) -> Iterator[Row]:
         for lock in pool.locks.devices:
             use = pool.uses[lock.device]
-            yield Row(pool, _node(pool, lock), lock, use, pool.users[lock.device], self._device(use.id, lock))
+            users, fields = pool.users[lock.device], self._device(use.id, lock)
+            if use.obstacle:
+                fields["unusable"] = unusable_devices.fields(use, users)
+            yield Row(pool, _node(pool, lock), lock, use, users, fields)
 
     def as_json(self) -> list[JSON]:
         return [*map(self._pool, self.pools)]
@@ -106,7 +110,7 @@ class LockView:
         def of_table(pool: PoolUsers, device: DeviceLock) -> object:
             pods = ((u.workload, *map((u.labels or {}).get, labels)) for u in pool.users[device.device])
             use = pool.uses[device.device]
-            return Counter(pods), use.obstacle, device.mixed, self.why_idle.get(use.id)
+            return Counter(pods), device.mixed, self.why_idle.get(use.id)
 
         return self.as_json(), users and [of_table(p, d) for p in self.pools for d in p.locks.devices]
 

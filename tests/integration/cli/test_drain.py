@@ -485,6 +485,42 @@ def test_nothing_changes_without_device_taint_rules(control_plane_1_36, namespac
         site.close()
 
 
+@pytest.mark.parametrize("source", ["driver", "administrator"])
+def test_reports_name_a_tainted_device_with_its_taint_and_its_pods(rack, operator, source):
+    rack.adopt()
+    (pod,) = rack.serve("web")
+    taint = {"key": "example.com/lost", "effect": "NoSchedule"}
+    if source == "driver":
+        patch = json.dumps([{"op": "add", "path": "/spec/devices/0/taints", "value": [taint]}])
+        rack.cluster.kubectl("patch", "resourceslice", rack.driver, "--type=json", "-p", patch)
+    else:
+        spec = {"deviceSelector": {"driver": rack.driver}, "taint": taint}
+        rack.cluster.request("POST", RULES, {"metadata": {"name": rack.namespace}, "spec": spec})
+    try:
+        rack.run("waits", "b")
+        said = f"{rack.eth1}: has the taint example.com/lost:NoSchedule; in use by pod {rack.namespace}/{pod}"
+        for question in ("locks", "capacity", f"explain pod {pod}", "explain pod waits"):
+            done = command(rack.cluster.kubeconfig, *question.split(), "-n", rack.namespace)
+            assert said in done.stdout, (question, done.stdout, done.stderr)
+        assert said in doctor(rack.cluster.kubeconfig, "--driver", rack.driver)["unknown"]["taints"]
+    finally:
+        rack.cluster.kubectl("delete", "devicetaintrule", rack.namespace, "--ignore-not-found")
+
+
+def test_locks_leaves_out_a_device_that_no_class_offers(rack, operator):
+    rack.adopt()
+    admin = {"name": "admin", "attributes": {"admin": {"bool": True}}}
+    selector = {"cel": {"expression": f"!('admin' in device.attributes['{rack.driver}'])"}}
+    for name, path, value in (
+        (f"resourceslice/{rack.driver}", "devices", admin),
+        (f"deviceclass/{rack.device_class}", "selectors", selector),
+    ):
+        patch = json.dumps([{"op": "add", "path": f"/spec/{path}/-", "value": value}])
+        rack.cluster.kubectl("patch", name, "--type=json", "-p", patch)
+    shown = command(rack.cluster.kubeconfig, "locks", "--driver", rack.driver).stdout
+    assert ("NotOffered" in shown, "1 device: 1 clean" in shown) == (True, True), shown
+
+
 def test_cordon_taints_the_device_and_keeps_its_claims(rack):
     def cordon(*flags, caller=rack.drainer):
         run = command(caller, "cordon", "device", rack.eth1, *flags)

@@ -26,7 +26,7 @@ def test_a_withdrawn_device_is_shown_as_such(cli):
     file = withdrawn(cli)
     assert ["node-a", "eth1", "Withdrawn", "1", "claim(s)", "claim:holder"] in rows(cli, "locks", "-f", file)
     assert [o.DRIVER, "node-a", "eth1", "Withdrawn", "-"] in rows(cli, "simulate", "-f", file)
-    assert "1 device(s) are in use, but no longer published" in cli.run("capacity", "-f", file)[1]
+    assert ": no longer published; in use by " in cli.run("capacity", "-f", file)[1]
     (pool,) = cli.answer("locks", "-f", file)["pools"]
     assert [(d["state"], d.get("withdrawn")) for d in pool["devices"]] == [("Clean", None), ("Unknown", True)]
     assert pool["devices"][1]["holders"][0]["keys"] == {"subnet": "A"}

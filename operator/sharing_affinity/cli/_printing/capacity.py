@@ -9,6 +9,7 @@ from typing import Any, Final
 from sharing_affinity.api import keys
 from sharing_affinity.api.parsing import quantity
 from sharing_affinity.api.shell_words import word
+from sharing_affinity.checks import unusable_devices
 from sharing_affinity.cli._printing import advice, usage
 from sharing_affinity.process import tables, terminal
 
@@ -16,7 +17,7 @@ JSON = Mapping[str, Any]
 
 BAR: Final = 20
 LOCKS: Final = 10
-"""Maximum number of locks of a driver, except with ``-o wide``."""
+"""Maximum number of locks, namespaces or unusable devices of a driver, except with ``-o wide``."""
 _MARKS: Final = {"locked": "#", "clean": ".", "used": "#", "stranded": "+", "free": ".", "unusable": "x"}
 _LEGEND: Final = "# locked or used   + stranded: free only for the lock's values   . free   x unusable"
 
@@ -34,10 +35,7 @@ def show(content: JSON, *, wide: bool) -> None:
             tables.show("", ("RESOURCE", "TOTAL", "USE", ""), _totals(driver))
         if driver["driver"] and "usage" in driver:
             usage.show(driver["usage"], namespace)
-        if withdrawn := driver["unusable"].get("Withdrawn"):
-            print(f"{withdrawn} device(s) are in use, but no longer published. `locks` has the holders.\n")
-        if down := driver["unusable"].get("DownNode"):
-            print(f"{down} device(s) are on nodes that are down. `locks` has the nodes and holders.\n")
+        _show_unusable(driver.get("unusableDevices", ()), wide)
         _show_locks(driver["locks"], wide)
         _show_bounds(driver, wide)
         if "neverStarted" in driver:
@@ -88,6 +86,15 @@ def _totals(driver: JSON) -> Iterator[tuple[str, ...]]:
     for name, amounts in driver["capacity"].items():
         text = ", ".join(f"{amount} {use}" for use, amount in amounts.items() if use != "total")
         yield name, amounts["total"], _capacity_bar(amounts), text
+
+
+def _show_unusable(rows: Sequence[JSON], wide: bool) -> None:
+    for row in rows if wide else rows[:LOCKS]:
+        print(terminal.wrap(unusable_devices.line(row, wide=wide), "  ", ""))
+    if not wide and rows[LOCKS:]:
+        print(f"{len(rows) - LOCKS} more unusable device(s) are shown with -o wide.")
+    if rows:
+        print()
 
 
 def _lock(lock: Mapping[str, str]) -> str:

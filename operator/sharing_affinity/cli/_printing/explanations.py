@@ -10,6 +10,7 @@ from typing import Any, Final
 from sharing_affinity.api.findings import CORRECTABLE, Actor, Cause
 from sharing_affinity.api.keys import NAMESPACE_KEY, key_map, render, some
 from sharing_affinity.api.name_order import natural_order
+from sharing_affinity.checks import unusable_devices
 from sharing_affinity.cli._printing import claim_keys, neighbours, plans, rankings
 from sharing_affinity.commands.explain.explanation import OUTAGE, is_fine
 from sharing_affinity.process import tables, terminal
@@ -20,7 +21,7 @@ _SERVE_AT_ONCE: Final = (Cause.COULD_REPACK.name, Cause.COULD_EVICT.name)
 _HOLDERS: Final = "neverStartedHolders"
 _STUCK: Final = "stuckHolders"
 _DEVICES: Final = 10
-"""Rows of devices for a group of pods, except with ``-o wide``."""
+"""Rows of devices for a group of pods, and of tainted devices, except with ``-o wide``."""
 _CORDON: Final = "cordon"
 _UNRECORDED: Final = "unknown: the claim records no setting; an administrator's `explain` shows it"
 
@@ -78,6 +79,7 @@ def show(
         for changed in content.get("changedLabels", ()):
             print(terminal.wrap(_changed_label(changed), "  "))
         _show_devices(alike or [content], wide)
+        _show_taints(content, wide)
         settings = [device["setting"] for one in alike or [content] for device in one["devices"]]
         if "reported" in content and None in settings:
             print(terminal.wrap(_UNRECORDED, "  ", ""))
@@ -107,6 +109,7 @@ def show(
         ]
         if rows:
             tables.show("", ("NODE", "DEVICE", "REASON"), rows)
+    _show_taints(content, wide)
     reasons = [d for n in nodes for d in (n, *_decisive(n))] + list(rest)
     # Nodes without devices are of interest only where no other node has any.
     reasons = [entry for entry in reasons if entry["cause"] != "NO_DEVICE"] or reasons
@@ -155,6 +158,16 @@ def show(
         print("What to do:")
     for actor, text in advice:
         print(terminal.wrap(text if actor == "nobody" else f"{text} ({actor})", "    ", "  - "))
+
+
+def _show_taints(content: Mapping[str, Any], wide: bool) -> None:
+    rows = content.get("taintedDevices", ())
+    for row in rows if wide else rows[:_DEVICES]:
+        print(terminal.wrap(unusable_devices.line(row, wide=wide), "  ", ""))
+    if rows[_DEVICES:] and not wide:
+        print(f"and {len(rows) - _DEVICES} more; -o wide lists all")
+    if rows and content["nodes"]:
+        print()
 
 
 def _changed_label(changed: Mapping[str, str]) -> str:

@@ -8,12 +8,12 @@ from collections.abc import Iterator, Sequence
 from sharing_affinity.affinity.locks import several
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.shell_words import word
-from sharing_affinity.checks import named_holders
+from sharing_affinity.checks import named_holders, unusable_devices
 from sharing_affinity.cli._printing import plans
 from sharing_affinity.commands.explain import stuck_holders
 from sharing_affinity.commands.lock_view import Row
 from sharing_affinity.engine import DeviceState, PoolLocks
-from sharing_affinity.engine.reports.capacity import Obstacle
+from sharing_affinity.engine.reports.lock_table import CORDONED
 from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.simulator import mixing
 
@@ -28,7 +28,7 @@ def lines(pools: Sequence[PoolLocks], rows: Sequence[Row], *, wide: bool) -> Ite
     for key, count in sorted(Counter(key for row in rows for key in several(row.lock.keys)).items()):
         yield f"{count} device(s) have several values of key {key}, and take no other workload"
     for row in rows:
-        yield from _of_device(row)
+        yield from _of_device(row, wide)
     for pool in pools:
         name = f"pool {pool.driver}/{pool.pool}"
         if down := sum(device.node_down for device in pool.devices):
@@ -48,15 +48,15 @@ def _name(row: Row) -> str:
     return f"device {'/'.join(row.use.id)}"
 
 
-def _of_device(row: Row) -> Iterator[str]:
+def _of_device(row: Row, wide: bool) -> Iterator[str]:
     device = row.lock
     unlocked = device.state is DeviceState.UNRECONSTRUCTABLE
-    is_counted = device.reason == WITHDRAWN or several(device.keys)
-    if device.reason and not is_counted and (row.pool.locks.status or unlocked):
+    has_other_line = device.reason in (WITHDRAWN, CORDONED) or several(device.keys)
+    if device.reason and not has_other_line and (row.pool.locks.status or unlocked):
         holders = f" ({named_holders.by_keys(device)})" if unlocked else ""
         yield f"{_name(row)}: {device.reason}{holders}"
-    elif row.use.obstacle is Obstacle.CORDONED:
-        yield f"{_name(row)}: cordoned"
+    if row.use.taints:
+        yield f"{_name(row)}: {unusable_devices.describe(row.fields['unusable'], wide=wide)}"
     if device.closed_for:
         yield f"{_name(row)}: closed for pod {'/'.join(device.closed_for)}"
     for one in row.fields.get("reservations", ()):

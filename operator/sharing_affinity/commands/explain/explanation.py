@@ -18,6 +18,7 @@ from sharing_affinity.commands.explain import (
     pod_devices,
     reported,
     stuck_holders,
+    tainted_devices,
 )
 from sharing_affinity.commands.explain.reported import OUTAGE as OUTAGE
 from sharing_affinity.commands.rebalance.remedy import Remedies, Remedy
@@ -79,8 +80,9 @@ def explanation(
         if partial_view.holds(decided, pod, simulation.unseen):
             if not brief and (remedy := remedy_for(decided, remedies or Remedies(simulation))):
                 _advise_only(remedy, decided)
-            return decided
-    return content | _reported(simulation, pod) | {"reported": True}
+            return decided | tainted_devices.of_answer(simulation, decided)
+    content |= _reported(simulation, pod) | {"reported": True}
+    return content | tainted_devices.of_answer(simulation, content)
 
 
 def remedy_for(content: Mapping[str, Any], remedies: Remedies) -> Remedy | None:

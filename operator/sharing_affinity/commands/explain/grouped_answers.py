@@ -50,4 +50,7 @@ def _likeness(simulation: Simulation, pod: Pod, brief: JSON) -> object:
     # Suggestions are not in a brief answer, and depend on these fields.
     suggested = (pod.priority, pod.preempts, pod.group) if brief["node"] is None else None
     # Each pod of a DaemonSet waits for the holders of another node.
-    return pod.meta.namespace, suggested, "neverStartedHolders" in brief, "stuckHolders" in brief, text
+    holders = "neverStartedHolders" in brief, "stuckHolders" in brief
+    # The answer of a group names only the tainted devices of its first pod.
+    tainted = json.dumps(brief.get("taintedDevices")) if brief["node"] else None
+    return pod.meta.namespace, suggested, holders, tainted, text

@@ -7,7 +7,7 @@ that no share of the driver's devices consumes keeps no pod waiting, so reports 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import NamedTuple
@@ -17,6 +17,7 @@ from sharing_affinity.affinity.pools import PoolDevice
 from sharing_affinity.allocator.partitions import overlapped
 from sharing_affinity.api import KeyMap, Quantity
 from sharing_affinity.api.dra.cordons import CORDON
+from sharing_affinity.api.dra.taints import Taint
 from sharing_affinity.api.parsing import quantity
 from sharing_affinity.engine.reports.lock_table import accepts
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -55,7 +56,8 @@ class Use(StrEnum):
 class DeviceUse(NamedTuple):
     """The state of one device: its claims, its used capacity, and why it is unusable, if it is.
 
-    ``capacity`` has the name, the total, and the used amount in billionths of each capacity.
+    ``capacity`` has the name, the total, and the used amount in billionths of each capacity. ``taints``
+    keep new claims off the device. A cordon is one of them, but the operator's own taint is not.
     """
 
     id: DeviceId
@@ -63,6 +65,7 @@ class DeviceUse(NamedTuple):
     obstacle: Obstacle | None
     occupancy: Occupancy
     capacity: tuple[tuple[str, Quantity, int], ...] = ()
+    taints: tuple[Taint, ...] = ()
 
     @property
     def availability(self) -> Availability:
@@ -158,27 +161,30 @@ def device_uses(state: ClusterState, pools: Iterable[PoolId], *, every: bool = F
             occupancy, node = state.ledger.occupancy(device), entry.device.node_name or entry.slice.node_name
             if name in left_out and not occupancy.holds:
                 continue
+            taints = tuple([taint for taint in entry.taints if taint.blocks_operator])
             obstacle = (
-                _obstacle(state, entry, occupancy, node, name in cut_off)
+                _obstacle(state, taints, occupancy, node, name in cut_off)
                 if usable
                 else Obstacle.WITHHELD_POOL
             )
             obstacle = obstacle or (Obstacle.OVERLAPPED if name in blocked else None)
-            yield DeviceUse(device, node, obstacle, occupancy, _capacity(pool_id[0], entry, occupancy))
+            yield DeviceUse(
+                device, node, obstacle, occupancy, _capacity(pool_id[0], entry, occupancy), taints
+            )
         obstacle = Obstacle.WITHDRAWN if pool is None or pool.complete else Obstacle.UNKNOWN_LOCK
         for device in ((*pool_id, name) for name in unpublished(state.ledger, pool_id, pool)):
             yield DeviceUse(device, "", obstacle, state.ledger.occupancy(device))
 
 
 def _obstacle(
-    state: ClusterState, entry: PoolDevice, occupancy: Occupancy, node: str, is_cut_off: bool
+    state: ClusterState, taints: Collection[Taint], occupancy: Occupancy, node: str, is_cut_off: bool
 ) -> Obstacle | None:
     if occupancy.state is LockState.UNRECONSTRUCTABLE:
         return Obstacle.UNKNOWN_LOCK
     if is_cut_off:
         return Obstacle.DOWN_NODE
-    if taints := [taint.key for taint in entry.taints if taint.blocks_operator]:
-        return Obstacle.CORDONED if CORDON.key in taints else Obstacle.TAINTED
+    if taints:
+        return Obstacle.CORDONED if any(taint.key == CORDON.key for taint in taints) else Obstacle.TAINTED
     return Obstacle.CORDONED_NODE if node in state.nodes and state.nodes[node].unschedulable else None
 
 

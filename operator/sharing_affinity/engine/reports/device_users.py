@@ -1,12 +1,12 @@
 """Lists who uses each device and how full it is, also in pools that kube-scheduler allocates.
 
-Only the command ``locks`` needs this. So it is no part of the lock table, which the operator derives after
+Only commands need this. So it is no part of the lock table, which the operator derives after
 each change.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -19,6 +19,7 @@ from sharing_affinity.engine.types import PoolId, PoolLocks
 class User(NamedTuple):
     """A pod that uses a device. A claim without a known pod is its own ``workload``, without ``labels``."""
 
+    ref: Ref
     workload: Ref
     labels: Mapping[str, str] | None
 
@@ -51,19 +52,20 @@ def _pool(state: ClusterState, pool: PoolId, labels: Sequence[str]) -> PoolUsers
         rows = (replace(d, mixed=mixing.with_labels(state, (*pool, d.device), labels)) for d in locks.devices)
         locks = replace(locks, devices=tuple(rows))
     uses = {use.id[2]: use for use in capacity.device_uses(state, [pool], every=True)}
-    users = {name: tuple(dict(_users(state, use)).values()) for name, use in uses.items()}
+    users = {name: users_of(state, use) for name, use in uses.items()}
     found = state.pools.get(pool)
     return PoolUsers(locks, bool(found and not found.affinity), uses, users, bool(found and found.spreads))
 
 
-def _users(state: ClusterState, use: capacity.DeviceUse) -> Iterator[tuple[Ref, User]]:
-    """Yield each pod on a device, or its claim if no pod is known, with a reference to that object.
-
-    Callers remove duplicates by the reference, because a pod can hold a device several times.
-    """
+def users_of(state: ClusterState, use: capacity.DeviceUse) -> tuple[User, ...]:
+    """List each pod on a device once, or its claim if no pod is known."""
+    found = {}
     for hold in use.occupancy.holds:
         pods = mixing.pods_of(state, hold)
         for pod in pods:
-            yield (ref := Ref("Pod", *pod.key)), User(workload_of(pod) or ref, pod.labels)
+            ref = Ref("Pod", *pod.key)
+            found[ref] = User(ref, workload_of(pod) or ref, pod.labels)
         if not pods:
-            yield (ref := Ref("ResourceClaim", hold.namespace, hold.claim)), User(ref, None)
+            ref = Ref("ResourceClaim", hold.namespace, hold.claim)
+            found[ref] = User(ref, ref, None)
+    return tuple(found.values())

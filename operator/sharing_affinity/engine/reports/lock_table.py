@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from dataclasses import replace
+from typing import Final
 
 from sharing_affinity.affinity.extraction import Failure
 from sharing_affinity.affinity.locks import Hold, Occupancy
@@ -29,6 +30,9 @@ from sharing_affinity.engine.types import (
     PoolLocks,
     SliceStatus,
 )
+
+CORDONED: Final = "cordoned"
+"""The reason of a cordoned device in the lock table."""
 
 
 def affinity_pools(state: ClusterState) -> tuple[PoolId, ...]:
@@ -112,7 +116,7 @@ def _device(
     elif several := ", ".join(occupancy.several):
         reason = f"its holders have several values of key {several}; it takes no other workload"
     elif cordoned and not reason:
-        reason = "cordoned"
+        reason = CORDONED
     rightful = next(iter(by_keys(cluster, occupancy)), ()) if occupancy.doubt else None
 
     def is_rightful(hold: Hold) -> bool:

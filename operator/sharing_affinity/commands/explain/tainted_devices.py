@@ -1,0 +1,26 @@
+"""Names the tainted devices that a pod holds, would get, or was refused, for ``explain``.
+
+A refusal has one reason for each device. So a broken device that is also full or locked would look as if the
+pod only had to wait for it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from sharing_affinity.checks import unusable_devices
+from sharing_affinity.engine.reports.capacity import device_uses
+from sharing_affinity.simulator.simulation import JSON, Simulation
+
+
+def of_answer(simulation: Simulation, answer: Mapping[str, Any]) -> JSON:
+    """Return the field ``taintedDevices`` for the devices that an answer names."""
+    named: Iterable[JSON] = (
+        *answer["devices"],
+        *(one for node in answer["nodes"] for one in node["devices"]),
+    )
+    devices, state = {(one["driver"], one["pool"], one["device"]) for one in named}, simulation.engine.state
+    uses = device_uses(state, sorted({device[:2] for device in devices}), every=True)
+    rows = unusable_devices.rows(state, (use for use in uses if use.taints and use.id in devices))
+    return {"taintedDevices": rows} if rows else {}
