@@ -107,7 +107,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _of_files(args: argparse.Namespace) -> dict[str, Any]:
-    """The state after all pods of the files are placed that fit."""
+    """Report on a dump as on its cluster. With manifests, the pods that fit are placed first."""
     from sharing_affinity.cli import simulate
     from sharing_affinity.commands import capacity
     from sharing_affinity.commands.cluster import workloads
@@ -118,10 +118,14 @@ def _of_files(args: argparse.Namespace) -> dict[str, Any]:
     from sharing_affinity.simulator.files.documents import warn
 
     simulation = simulate.load_files(args, simulate.options_of(args))
-    foresight.check_stored(simulation)
-    engine = offline.run(simulation).engine
+    engine = simulation.engine
+    if not simulation.is_dump:
+        foresight.apply_manifests(simulation)
     devices = tuple(device_uses(engine.state, affinity_pools(engine.state)))
     usage = Usage(engine.state, devices, args.group_by, args.namespace)
+    if simulation.is_dump:
+        foresight.check_stored(simulation)
+        offline.settle(simulation)
     report = capacity.report(simulation, devices, args.namespace)
     usage.add_to(report)
     warn((*controller_manager.stalled(simulation), *workloads.missing(simulation), *usage.warnings))

@@ -52,11 +52,11 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "explain",
         help="explain why a pod is pending, or if a node can be drained",
         description="Explain why a pod is pending: for each node and device the reason, what to do, and who "
-        "can do it. If the pod could be placed now, show the devices that it would get. With files, explain "
-        "the outcome of simulate. In a cluster, the flags that imitate the operator default to its "
-        "settings. For a workload or a selector, pods with equal answers are grouped. With rights in "
-        "only one namespace, show the operator's own answer from the pod, its claims and Events. "
-        "For a node, predict what kubectl drain would do to each pod, and what would make room.",
+        "can do it. If the pod could be placed now, show the devices that it would get. A dump gets the "
+        "answer of its cluster, and manifests are applied first. In a cluster, the flags that imitate the "
+        "operator default to its settings. For a workload or a selector, pods with equal answers are "
+        "grouped. With rights in only one namespace, show the operator's own answer from the pod, its claims "
+        "and Events. For a node, predict what kubectl drain would do to each pod, and what would make room.",
         epilog=_EPILOG,
     )
     target = parser.add_argument(
@@ -121,7 +121,9 @@ class _Question(NamedTuple):
         here = (pod for key, pod in sorted(simulation.every_pod.items()) if self.namespace in (None, key[0]))
         if self.pod:
             return [pod for pod in here if pod.meta.name == self.pod]
-        return [pod for pod in here if pod.claims and not pod.node_name and not pod.finished]
+        # A simulation of moves binds pods that were pending in the files.
+        pending = (pod for pod in here if not pod.node_name or pod.key in simulation.pods)
+        return [pod for pod in pending if pod.claims and not pod.finished]
 
     @property
     def where(self) -> str:
@@ -167,11 +169,12 @@ def _run(target: Target, args: argparse.Namespace) -> int:
         question, simulation, unseen, notes = _access.ask(
             args, lambda client: _of_cluster(client, target, args)
         )
-        if (args.lock_preemption or args.repack) and partial_view.can_decide(simulation.unseen):
-            foresight.plan_all(simulation)  # otherwise only the stored plans are true
-        elif partial_view.can_decide(simulation.unseen):
-            foresight.plan_moves(simulation)
     simulation.what_if = bool(args.lock_preemption or args.repack)
+    if (simulation.is_dump or not args.filename) and partial_view.can_decide(simulation.unseen):
+        if simulation.what_if:
+            foresight.plan_all(simulation)  # otherwise only the stored plans are true
+        else:
+            foresight.plan_moves(simulation)
     if question.workload or question.selector:
         answers, is_whole = _explain_groups(simulation, question, unseen, args.output)
     else:
@@ -289,13 +292,15 @@ def _of_files(target: Target, args: argparse.Namespace) -> tuple[_Question, Simu
     from sharing_affinity.api.apps.controllers import Ref
     from sharing_affinity.cli import simulate
     from sharing_affinity.commands.explain import workload_pods
-    from sharing_affinity.simulator import controller_manager, foresight, offline, pod_affinity
+    from sharing_affinity.simulator import controller_manager, foresight, pod_affinity
     from sharing_affinity.simulator.files.documents import warn
 
     simulation = simulate.load_files(args, simulate.options_of(args))
-    foresight.check_stored(simulation)
-    warn(controller_manager.stalled(offline.run(simulation)))
-    warn(pod_affinity.doubts(simulation))
+    if simulation.is_dump:
+        foresight.check_stored(simulation)
+    else:
+        foresight.apply_manifests(simulation)
+        warn((*controller_manager.stalled(simulation), *pod_affinity.doubts(simulation)))
     target, workload = target._replace(namespace=target.namespace or "default"), None
     if target.is_workload:
         workload = workload_pods.in_files(simulation, Ref(*target), args.namespace or "default")

@@ -133,7 +133,7 @@ def _from_files(args: argparse.Namespace) -> None:
     if unplaced and args.output not in _DATA:
         text = (
             f"{unplaced} pod(s) of the files have no devices yet, and `locks` places no pods. "
-            "`simulate` and `capacity` show the devices after these pods are placed."
+            "`simulate` shows the devices after these pods are placed."
         )
         print(terminal.wrap(text), end="\n\n")
     _show(view, engine, [], args)

@@ -13,7 +13,6 @@ from sharing_affinity.checks.findings import WRONG, CheckResult, title
 from sharing_affinity.checks.snapshot import LIVE, LOCKS, WORKLOADS, Snapshot, load, ref_of
 from sharing_affinity.engine import Options
 from sharing_affinity.simulator.api_server.applying import without_nulls
-from sharing_affinity.simulator.api_server.claim_rules import is_generated
 from sharing_affinity.simulator.files import naming
 from sharing_affinity.simulator.files.documents import NAMESPACED, Document
 from sharing_affinity.simulator.simulation import Simulation
@@ -53,9 +52,7 @@ def for_report(simulation: Simulation) -> list[CheckResult]:
     In a dump of a running cluster without any manifest, the many claims, pods and workloads are left out.
     `lint` and `simulate` check them.
     """
-    documents = simulation.documents
-    is_dump = all(one.is_dumped for one in documents) and any(is_generated(one.raw) for one in documents)
-    return of_simulation(simulation, [LOCKS, *_MANY] if is_dump else [LOCKS])[1]
+    return of_simulation(simulation, [LOCKS, *_MANY] if simulation.is_dump else [LOCKS])[1]
 
 
 def identified(documents: Iterable[Document], namespace: str) -> Iterator[Document]:

@@ -10,6 +10,15 @@ from sharing_affinity.simulator.offline import check_stored as check_stored
 from sharing_affinity.simulator.simulation import Simulation
 
 
+def apply_manifests(simulation: Simulation) -> None:
+    """Place the pods of files for a report. Moves are only planned if the files have pods with devices.
+
+    Otherwise the report would hide that a running pod has to be replaced first.
+    """
+    check_stored(simulation)
+    offline.run(simulation, moves=not any(p.claims and p.node_name for p in simulation.every_pod.values()))
+
+
 def plan_all(simulation: Simulation) -> None:
     """Make the plans for the given state alone: no pending pod gets its devices."""
     engine = simulation.engine

@@ -138,7 +138,7 @@ class _Loader:
     def __init__(self, inventory: Inventory, options: Options) -> None:
         self._inventory, self._defaults = inventory, PodDefaults(inventory)
         self._engine = Engine(replace(options, bind_wait=0.0))  # no pod is ever bound
-        self._simulation = Simulation(self._engine, {}, {}, {})
+        self._simulation = Simulation(self._engine, {}, {}, {}, is_dump=inventory.is_dump)
         self._manifests = {identity_of(one.raw) for one in inventory.manifests}
         self._claims: list[Claim] = []
         self._pods: list[Pod] = []

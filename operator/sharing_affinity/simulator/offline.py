@@ -56,10 +56,13 @@ def nodes_of_slices(objects: Iterable[JSON]) -> list[JSON]:
     ]
 
 
-def run(simulation: Simulation) -> Simulation:
-    """Decide on all pending pods, in the operator's order, until nothing changes."""
+def run(simulation: Simulation, *, moves: bool = True) -> Simulation:
+    """Decide on all pending pods, in the operator's order, until nothing changes.
+
+    Without ``moves``, the operator's moves are planned, but not carried out.
+    """
     engine, decisions = simulation.engine, simulation.decisions
-    play(simulation)
+    play(simulation, moves=moves)
     for key in simulation.pods:
         # Equal pods share an answer, which may name a claim of another pod.
         if isinstance(decisions.get(key), NotServed | None):
@@ -72,10 +75,14 @@ def run(simulation: Simulation) -> Simulation:
     return simulation
 
 
-def play(simulation: Simulation) -> None:
+def play(simulation: Simulation, *, moves: bool = True) -> None:
     """Decide, and take the steps of controllers and of repacking, until nothing changes."""
     settle(simulation)
-    while rollout_steps.roll(simulation) or repacking.play(simulation, settle) or _stop_keeping(simulation):
+    while (
+        rollout_steps.roll(simulation)
+        or (moves and repacking.play(simulation, settle))
+        or _stop_keeping(simulation)
+    ):
         settle(simulation)
 
 

@@ -121,6 +121,8 @@ class Simulation:
     """Why a kubelet has not prepared the devices of a pod, by its Events."""
     documents: Sequence[Document] = ()
     """The objects of the files as written, if there is no cluster."""
+    is_dump: bool = False
+    """Whether the files are the dump of a running cluster, without any manifest."""
     objects: list[Document] = field(default_factory=list)
     """Those of the files and the cluster, as an API server would have them."""
     controllers: dict[Ref, Controller] = field(default_factory=dict)

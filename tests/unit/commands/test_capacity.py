@@ -44,7 +44,8 @@ def test_capacity_table_shows_usage_bars_pending_causes_missing_nodes_and_drains
         f"sharing-affinity drain device node-a/eth1 --driver {o.DRIVER}",
     ):
         assert line in lines
-    assert "# subnet=A; evicts 1 pod(s): default/" in out
+    assert "(subnet=A) for default/" in out
+    assert "evicts 1 pod(s): default/" in out
 
 
 def test_capacity_gives_the_same_answer_in_json_and_yaml(cli, crowded):

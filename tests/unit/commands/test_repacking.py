@@ -69,7 +69,8 @@ def test_simulate_with_repack_moves_a_pod_to_place_a_pending_pod(cli):
     assert content["moves"] == [{**move, "for": {"namespace": "default", "name": "waiter"}, "downtime": True}]
     out = cli.run("simulate", "-f", file, "--repack=true")[1]
     assert "default/web-1 n1 n0 default/waiter yes" in [" ".join(line.split()) for line in out.splitlines()]
-    assert cli.run("explain", "pod", "waiter", "-f", file, "--repack=true")[0] == 0
+    plan = cli.answer("explain", "pod", "waiter", "-f", file, "--repack=true", code=1)["plan"]
+    assert plan["victims"] == [{"namespace": "default", "name": "web-1"}]
 
 
 @pytest.mark.parametrize(("priority", "moves"), [(0, 1), (-1, 0)])

@@ -64,6 +64,12 @@ class Inventory:
         self.unlisted = unlisted
         self._namespace, self._version, self.trusts_dumps = namespace, version, trusts_dumps
         documents, stored = list(documents), list(stored or ())
+        self.is_dump = (
+            not self.is_cluster
+            and all(one.is_dumped for one in documents)
+            and any(claim_rules.is_generated(one.raw) for one in documents)
+        )
+        """Whether the input is the dump of a running cluster, without any manifest."""
         self._too_long = claim_rules.too_long([*(document.raw for document in documents), *stored])
         # Only a status has last settings, and applying a file does not change a status.
         found = stored if self.is_cluster else (document.raw for document in documents)
@@ -166,6 +172,8 @@ class Inventory:
     def _is_refused(self, document: Document, applied: JSON | None) -> bool:
         """Note what the API server says about an object. Returns whether it is left out."""
         if self._version is None or (self.trusts_dumps and document.is_dumped):
+            return False
+        if claim_rules.is_generated(document.raw):  # a dump has many, and `lint` checks them
             return False
         verdict = validation.judge(document, self._version, applied, self._too_long)
         for problem in verdict.doubts:

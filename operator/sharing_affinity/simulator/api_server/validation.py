@@ -57,13 +57,13 @@ def judge(
     """
     raw = document.raw
     dumped = document.is_dumped
-    if claim_rules.is_generated(raw) or not is_checked(raw):
+    if not is_checked(raw):
         return Verdict()
     raw, applied = without_nulls(raw), without_nulls(applied)
     found = list(fields.problems(raw))
     unknown = [one for one in found if one.text.startswith(UNKNOWN_FIELD)]
-    # Their specs are immutable, so an edited copy cannot be applied anyway.
-    is_fixed = dumped and raw["kind"] in ("Pod", "ResourceClaim")
+    # An edited copy cannot be applied anyway: the spec is immutable, or a controller owns it.
+    is_fixed = (dumped and raw["kind"] in ("Pod", "ResourceClaim")) or claim_rules.is_generated(raw)
     if len(unknown) == len(found) and not is_fixed and not (applied and fields.has_wrong_types(applied)):
         found += _broken_rules(applied or raw, compiles=claim_rules.identity(raw) not in too_long)
     is_lenient = dumped or version > fields.version()

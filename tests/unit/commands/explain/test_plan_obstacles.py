@@ -77,4 +77,5 @@ def test_explain_names_the_disruption_budget_that_stops_repacking(cli, flags):
     reason = suggestion(cli, with_budget(3), REPACK, *flags)["reason"]
     assert "moving 1 pod(s) would free device" in reason
     assert "PodDisruptionBudget default/web does not allow their eviction" in reason
-    assert cli.run("explain", "pod", "waiter", "-f", cli.file(*with_budget(2)), REPACK, *flags)[0] == 0
+    allowed = cli.answer("explain", "pod", "waiter", "-f", cli.file(*with_budget(2)), REPACK, *flags, code=1)
+    assert allowed["outlook"]["cause"] == "AWAITS_MOVES"
