@@ -10,13 +10,13 @@ from typing import Any
 
 from sharing_affinity.api import Claim, names, parse_pod
 from sharing_affinity.api.apps.controllers import controller_of, parse_controller
-from sharing_affinity.api.core.local_data import LocalData
-from sharing_affinity.api.core.replicas import read_replica
+from sharing_affinity.api.core.local_data import LocalData, read_local_data
+from sharing_affinity.api.core.replicas import INDEX_FAILURES, annotated_number
 from sharing_affinity.api.dra.claims import parse_claim, parse_held_claim
 from sharing_affinity.api.dra.cordons import CORDON, DeviceName
 from sharing_affinity.api.parsing.errors import BadObject
 from sharing_affinity.api.parsing.reader import Reader
-from sharing_affinity.api.stored import marks
+from sharing_affinity.api.stored import marks, scale_down
 from sharing_affinity.kube import snapshot, workloads
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import CLAIMS, PODS
@@ -149,7 +149,9 @@ def parse_holder(raw: Raw) -> Holder | None:
 
 
 def parse_user(pod: Raw) -> User:
-    meta, replica = pod["metadata"], read_replica(Reader.document_of(pod, "Pod"))
+    """Read only what a drain needs, so that it can also evict a pod that the engine cannot parse."""
+    meta = pod["metadata"]
+    annotations = scale_down.of_owner(meta.get("annotations") or {})
     controllers = (
         f"{o['kind']} {o['name']}" for o in meta.get("ownerReferences") or () if o.get("controller")
     )
@@ -158,7 +160,7 @@ def parse_user(pod: Raw) -> User:
         meta["name"],
         meta["uid"],
         controller=next(controllers, ""),
-        local_data=replica.local_data,
+        local_data=read_local_data(Reader.document_of(pod, "Pod").obj("spec"), annotations),
         terminating="deletionTimestamp" in meta,
-        index_failures=replica.index_failures,
+        index_failures=annotated_number(annotations.get(INDEX_FAILURES)),
     )
