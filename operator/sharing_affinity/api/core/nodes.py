@@ -18,8 +18,10 @@ NOT_READY: Final = "node.kubernetes.io/not-ready"
 UNREACHABLE: Final = "node.kubernetes.io/unreachable"
 DOWN_TAINTS: Final = frozenset({NOT_READY, UNREACHABLE, "node.kubernetes.io/out-of-service"})
 """The keys of the taints that mark a node as down."""
-REMOVAL_TAINTS: Final = frozenset({"karpenter.sh/disrupted", "ToBeDeletedByClusterAutoscaler"})
-"""The keys of the taints that an autoscaler sets while it removes a node."""
+REMOVAL_TAINTS: Final = frozenset(
+    {"karpenter.sh/disrupted", "karpenter.sh/rebooting", "ToBeDeletedByClusterAutoscaler"}
+)
+"""The keys of the taints that an autoscaler sets while it drains a node, to remove or to reboot it."""
 REMOVAL_MARKS: Final = REMOVAL_TAINTS | {"DeletionCandidateOfClusterAutoscaler"}
 """Also the key of the taint by which an autoscaler announces that."""
 

@@ -42,11 +42,19 @@ def test_safe_to_evict_annotation_moves_to_another_holder_when_its_pod_ends():
     assert annotated(world) == {"second": {SAFE: "false"}}
 
 
-def test_a_node_of_karpenter_is_kept_until_it_is_cordoned():
+@pytest.mark.parametrize(
+    "spec",
+    [
+        {"unschedulable": True},
+        {"taints": [{"key": "karpenter.sh/disrupted", "effect": "NoSchedule"}]},
+        {"taints": [{"key": "karpenter.sh/rebooting", "effect": "NoSchedule"}]},
+    ],
+)
+def test_a_node_of_karpenter_is_kept_until_it_is_drained(spec):
     world = running()
     world.show(node := o.node(labels={"karpenter.sh/nodepool": "gpus"}))
     assert annotated(world) == {"first": {DISRUPT: "true"}}
-    world.show(node | {"spec": {"unschedulable": True}})
+    world.show(node | {"spec": spec})
     assert annotated(world) == {}
 
 

@@ -223,6 +223,7 @@ def test_a_node_that_is_cordoned_removed_or_relabelled_loses_its_keep_pod():
     changes = [
         {"unschedulable": True},
         {"taints": [{"key": "karpenter.sh/disrupted", "effect": "NoSchedule"}]},
+        {"taints": [{"key": "karpenter.sh/rebooting", "effect": "NoSchedule"}]},
         {"taints": [{"key": "ToBeDeletedByClusterAutoscaler", "effect": "NoSchedule"}]},
         {"labels": {"pool": "other"}},
     ]
