@@ -48,10 +48,12 @@ APPLICATIONS = {"operator": archives.OPERATOR, "driver": archives.DRIVER}
 #: File to the folder of manifests that it holds.
 MANIFESTS = {"install": "overlays/default", "driver-nic": "driver-nic", "driver-fpga": "driver-fpga"}
 PLUGIN = "kubectl-sharing_affinity"
+#: pipx would otherwise use its own Python, which can be older.
+PYTHON = f"--python python{python.VERSION}"
 LAUNCHER = f"""\
 #!/bin/sh
 # Runs the wheel beside this script; pipx keeps the environment for it.
-exec pipx run --spec "$(dirname "$(readlink -f "$0")")"/*.whl {PLUGIN} "$@"
+exec pipx run {PYTHON} --spec "$(dirname "$(readlink -f "$0")")"/*.whl {PLUGIN} "$@"
 """
 
 
@@ -152,7 +154,7 @@ def _write_plugin(version: str, registry: str, target: Path) -> None:
             "homepage": home,
             "shortDescription": "Show why pods wait for shared devices",
             "description": "Shows locks of shared devices and why a pod is pending (KEP-5981).\n",
-            "caveats": "Install pipx first.\n",
+            "caveats": f"Install pipx and Python {python.VERSION} first.\n",
             "platforms": [platform],
         },
     }
@@ -197,7 +199,8 @@ def _notes(version: str, registry: str, references: Mapping[str, str], target: P
         f"helm install sharing-affinity oci://{registry}/charts/sharing-affinity --version {version} \\",
         f"  --namespace {chart.NAMESPACE} --create-namespace",
         "```",
-        "or `kubectl apply --server-side -f install.yaml`. The command line: `pipx install` the wheel.",
+        "or `kubectl apply --server-side -f install.yaml`.",
+        f"For the command line, run `pipx install {PYTHON}` with the wheel.",
         "",
         "## Images",
         *(f"- `{reference}`" for reference in references.values()),

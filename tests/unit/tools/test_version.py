@@ -3,6 +3,7 @@
 import re
 import shlex
 import subprocess
+import tomllib
 
 import pytest
 import yaml
@@ -78,6 +79,14 @@ def test_release_notes_link_to_the_manual_of_their_tag(monkeypatch, tmp_path):
     notes = release._notes(__version__, "ghcr.io/team/name", {}, tmp_path)
     assert f"](https://github.com/team/name/blob/v{__version__}/docs/tasks/upgrade.md" in notes
     assert "](docs/" not in notes
+
+
+def test_the_plugin_and_the_release_notes_name_the_python_of_the_project(monkeypatch, tmp_path):
+    required = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["requires-python"]
+    flag = f"--python python{required.removeprefix('>=')}"
+    monkeypatch.setattr(release, "_foreign", lambda _: "")
+    assert f"pipx install {flag}" in release._notes(__version__, "ghcr.io/team/name", {}, tmp_path)
+    assert f"pipx run {flag} " in release.LAUNCHER
 
 
 def test_a_pre_release_has_the_notes_of_its_release(monkeypatch, tmp_path):
