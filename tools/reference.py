@@ -385,16 +385,18 @@ def metrics() -> Iterator[str]:
         "# Metrics",
         "",
         "All processes also have the usual metrics `process_*`, such as memory and CPU time.",
+        "Metrics with the label `claim_namespace` [need a token](../tasks/monitoring.md#use-by-namespace).",
     )
-    webhook = CollectorRegistry()
+    operator, webhook = Metrics(), CollectorRegistry()
     WebhookMetrics(webhook)
-    for title, registry in (
-        ("Operator", Metrics().registry),
+    for title, *registries in (
+        ("Operator", operator.registry, operator.namespace_registry),
         ("Webhook", webhook),
         ("Example drivers", DriverMetrics("nic.sharingaffinity.dev", ["subnet"]).registry),
     ):
         yield from ("", f"## {title}", "")
-        yield from _table(("metric", "type", "labels", "meaning"), _metrics(registry))
+        rows = (row for registry in registries for row in _metrics(registry))
+        yield from _table(("metric", "type", "labels", "meaning"), rows)
 
 
 def _metrics(registry: CollectorRegistry) -> Iterator[tuple[str, str, str, str]]:

@@ -116,7 +116,7 @@ networkPolicy:
 resourceQuota:
   enabled: true
 
-# ServiceMonitor, PrometheusRule and the Grafana dashboard; needs the Prometheus operator's definitions.
+# ServiceMonitors with their token, PrometheusRule and the Grafana dashboard; needs the Prometheus operator's definitions.
 monitoring:
   enabled: false
   # The address of the folder with docs/, with a slash at the end. Alerts link their runbooks below it.

@@ -4,6 +4,7 @@ kind: Kustomization
 resources:
   - service.yaml
   - servicemonitor.yaml
+  - token.yaml
   - rules.yaml
 configMapGenerator:
   - name: sharing-affinity-dashboard

@@ -19,3 +19,31 @@ spec:
       path: /metrics
       interval: 15s
       scrapeTimeout: 10s
+---
+# This one selects only its own namespace. Otherwise a tenant's Service with the label would be sent the token.
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: sharing-affinity-namespaces
+  namespace: sharing-affinity-system
+  labels:
+    app.kubernetes.io/part-of: sharing-affinity
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: sharing-affinity-metrics
+  endpoints:
+    - port: metrics
+      path: /metrics/namespaces
+      interval: 15s
+      scrapeTimeout: 10s
+      authorization:
+        credentials: {name: sharing-affinity-metrics, key: token}
+      relabelings:
+        - action: keep
+          sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_name]
+          regex: sharing-affinity-operator
+        # With the same job, both scrapes of a pod would write the same series `up`.
+        - action: replace
+          targetLabel: job
+          replacement: sharing-affinity-namespaces

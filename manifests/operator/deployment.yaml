@@ -69,9 +69,17 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
+            - name: metrics-token
+              mountPath: /etc/sharing-affinity/metrics
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir: {}
+        # manifests/monitoring has this Secret. Without it, the metrics that name namespaces are not served.
+        - name: metrics-token
+          secret:
+            secretName: sharing-affinity-metrics
+            optional: true
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

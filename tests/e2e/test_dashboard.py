@@ -1,7 +1,7 @@
 """The dashboard by a real Prometheus: after a little life of the product as pods, every panel has data, and
 every label that a legend names.
 
-Prometheus finds its targets as with the ServiceMonitor that ships: through the Services with its label.
+Prometheus finds its targets as with the ServiceMonitors that ship: through the Services with their label.
 """
 
 from __future__ import annotations
@@ -91,8 +91,8 @@ def targets(cluster: Cluster, labels: dict[str, str]) -> list[dict[str, Any]]:
 
 
 def configuration(cluster: Cluster) -> dict[str, Any]:
-    """Scrape the targets of the ServiceMonitor, with its job name."""
-    (monitor,) = yaml.safe_load_all((MANIFESTS / "monitoring/servicemonitor.yaml").read_text())
+    """Scrape the targets of the ServiceMonitors, with their job names."""
+    monitor, of_namespaces = monitoring.monitors()
     assert monitor["spec"]["namespaceSelector"] == {"any": True}
     labels = monitor["spec"]["selector"]["matchLabels"]
 
@@ -102,9 +102,17 @@ def configuration(cluster: Cluster) -> dict[str, Any]:
 
     scraped = wait_for(f"{PROCESSES} processes behind the metrics Services", all_there)
     job = labels[monitor["spec"]["jobLabel"]]
+    (endpoint,) = of_namespaces["spec"]["endpoints"]
+    keep, rename = endpoint["relabelings"]
+    with_token = {
+        "job_name": rename["replacement"],
+        "metrics_path": endpoint["path"],
+        "authorization": {"credentials": monitoring.token_of(cluster, of_namespaces)},
+        "static_configs": [one for one in scraped if one["labels"]["pod"].startswith(keep["regex"])],
+    }
     return {
         "global": {"scrape_interval": "1s", "scrape_timeout": "1s"},
-        "scrape_configs": [{"job_name": job, "static_configs": scraped}],
+        "scrape_configs": [{"job_name": job, "static_configs": scraped}, with_token],
     }
 
 
@@ -115,7 +123,8 @@ def product(two_nodes: Cluster) -> Iterator[AsPods]:
         made.driver("--fence-settle=1")
         made.operators(*STEADY_LEASE, "--fence-settle=1")
         two_nodes.apply(GROUP)
-        two_nodes.kubectl("apply", "-f", str(MANIFESTS / "monitoring/service.yaml"))
+        for name in ("service", "token"):
+            two_nodes.kubectl("apply", "-f", str(MANIFESTS / f"monitoring/{name}.yaml"))
         yield made
     finally:
         two_nodes.kubectl("delete", "sharingaffinitynodegroup", "dashboard", "--ignore-not-found")
@@ -125,7 +134,8 @@ def product(two_nodes: Cluster) -> Iterator[AsPods]:
 def test_every_panel_has_data(two_nodes: Cluster, product: AsPods, namespace: str, tmp_path: Path) -> None:
     prometheus = Prometheus(two_nodes, tmp_path)
     try:
-        wait_for("all are scraped", lambda: prometheus.query(f"sum(up) == {PROCESSES}"))
+        # Both operators are scraped twice. Their kubelets mount the new Secret only at the next sync.
+        wait_for("all are scraped", lambda: prometheus.query(f"sum(up) == {PROCESSES + 2}"), seconds=300)
         pods = Pods(two_nodes, namespace)
         for name, subnet in (("a1", "a"), ("a2", "a"), ("b1", "b")):
             pods.start(name, subnet)

@@ -1,6 +1,20 @@
 {{- /* Made by tools/chart.py from manifests/monitoring: change it there. */ -}}
 {{- if .Values.monitoring.enabled }}
 apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: sharing-affinity-metrics
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+---
+apiVersion: v1
 data:
   sharing-affinity.json: |
     {
@@ -3534,6 +3548,21 @@ metadata:
   {{- end }}
 ---
 apiVersion: v1
+kind: Secret
+metadata:
+  name: sharing-affinity-metrics
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"kubernetes.io/service-account.name": "sharing-affinity-metrics"}`) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+type: kubernetes.io/service-account-token
+---
+apiVersion: v1
 kind: Service
 metadata:
   name: sharing-affinity-metrics
@@ -3884,6 +3913,41 @@ spec:
   jobLabel: app.kubernetes.io/name
   namespaceSelector:
     any: true
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: sharing-affinity-metrics
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: sharing-affinity-namespaces
+  namespace: {{ include "sharing-affinity.namespace" . }}
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  endpoints:
+  - authorization:
+      credentials:
+        key: token
+        name: sharing-affinity-metrics
+    interval: 15s
+    path: /metrics/namespaces
+    port: metrics
+    relabelings:
+    - action: keep
+      regex: sharing-affinity-operator
+      sourceLabels:
+      - __meta_kubernetes_pod_label_app_kubernetes_io_name
+    - action: replace
+      replacement: sharing-affinity-namespaces
+      targetLabel: job
+    scrapeTimeout: 10s
   selector:
     matchLabels:
       app.kubernetes.io/name: sharing-affinity-metrics

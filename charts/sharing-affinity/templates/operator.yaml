@@ -1024,6 +1024,9 @@ spec:
         volumeMounts:
         - mountPath: /tmp
           name: tmp
+        - mountPath: /etc/sharing-affinity/metrics
+          name: metrics-token
+          readOnly: true
       priorityClassName: {{ .Values.operator.priorityClassName }}
       securityContext: {{- mergeOverwrite (dict) (fromJson `{"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}}`) (.Values.operator.podSecurityContext | default dict) | toYaml | nindent 8 }}
       serviceAccountName: sharing-affinity-operator
@@ -1040,6 +1043,10 @@ spec:
       volumes:
       - emptyDir: {}
         name: tmp
+      - name: metrics-token
+        secret:
+          optional: true
+          secretName: sharing-affinity-metrics
       {{- with .Values.operator.nodeSelector }}
       nodeSelector:
         {{- toYaml . | nindent 8 }}

@@ -35,6 +35,12 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     )
     add_process(parser, "the Lease")
     add = parser.add_argument
+    add(
+        "--metrics-token-file",
+        metavar="FILE",
+        default="/etc/sharing-affinity/metrics/token",
+        help="serve /metrics/namespaces to callers with the bearer token in this file" + _DEFAULT,
+    )
     _arguments.add_schedulers(parser)
     _arguments.add_gates(parser)
     _arguments.add_rule_fences(parser)
@@ -262,6 +268,7 @@ def run(args: argparse.Namespace) -> int:
             pod_conditions=args.pod_conditions,
             placeholders=Placeholders(args.placeholder_namespace, args.placeholder_image),
             http=args.http,
+            metrics_token_file=args.metrics_token_file,
             strict_audit=args.strict_audit,
             self_tainting_drivers=frozenset(args.self_tainting_drivers.replace(",", " ").split()),
         )

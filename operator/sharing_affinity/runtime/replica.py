@@ -20,6 +20,7 @@ import socket
 import time
 import uuid
 from collections.abc import AsyncIterator, Coroutine
+from pathlib import Path
 from random import Random
 from typing import Any, Final
 
@@ -36,7 +37,7 @@ from sharing_affinity.kube.reflector import Reflector
 from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.process import clock, memory
 from sharing_affinity.process.pacing import Pacer
-from sharing_affinity.process.probes import Probes
+from sharing_affinity.process.probes import PrivateMetrics, Probes
 from sharing_affinity.runtime import (
     audit,
     deletion_costs,
@@ -211,6 +212,9 @@ class Replica:
                 unhealthy=self.unhealthy,
                 unready=self.controller.blind,
                 registry=self.metrics.registry,
+                private=PrivateMetrics(
+                    "/metrics/namespaces", self.metrics.namespace_registry, Path(settings.metrics_token_file)
+                ),
             )
             if settings.http
             else None

@@ -43,6 +43,8 @@ class Settings:
     placeholders: Placeholders = field(default_factory=Placeholders)
     #: ``host:port`` of /healthz, /readyz and /metrics. Empty: no probes.
     http: str = ":8080"
+    #: The file with the bearer token for /metrics/namespaces. While it is missing, no caller is admitted.
+    metrics_token_file: str = "/etc/sharing-affinity/metrics/token"
     #: Seconds without a turn of the control loop after which /healthz fails.
     hung_after: float = 30.0
     drain: float = 5.0

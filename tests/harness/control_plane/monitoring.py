@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import re
 from collections.abc import Iterator
@@ -10,13 +11,28 @@ from typing import Any
 import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
-from harness.control_plane.operator import ROOT
+from e2e.cluster import Cluster
+from harness.control_plane.operator import ROOT, eventually
 
 FOLDER = ROOT / "manifests" / "monitoring"
 #: Labels that Prometheus adds to the targets of the ServiceMonitor.
 SCRAPED = {"instance", "job", "pod"}
 OURS = r"\b(?:sharing_affinity|affinity_driver|process)_[a-z0-9_]+"
 RECORDED = r"\bsharing_affinity:[a-z0-9_:]+"
+
+
+def monitors() -> list[dict[str, Any]]:
+    """The ServiceMonitor for all processes, and the one for the metrics that name namespaces."""
+    return list(yaml.safe_load_all((FOLDER / "servicemonitor.yaml").read_text()))
+
+
+def token_of(cluster: Cluster, monitor: dict[str, Any]) -> str:
+    """Wait until Kubernetes has filled the Secret that a ServiceMonitor names, and return the token."""
+    (endpoint,) = monitor["spec"]["endpoints"]
+    secret = endpoint["authorization"]["credentials"]
+    path = f"/api/v1/namespaces/{monitor['metadata']['namespace']}/secrets/{secret['name']}"
+    encoded = eventually("the token", lambda: cluster.request("GET", path)["data"][secret["key"]])
+    return base64.b64decode(encoded).decode()
 
 
 def groups() -> list[dict[str, Any]]:

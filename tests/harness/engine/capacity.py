@@ -24,7 +24,8 @@ def samples(metrics, name):
     """The values of a metric by their label values, in the order in which the metric declares its labels."""
     return {
         tuple(sample.labels.values()): sample.value
-        for family in metrics.registry.collect()
+        for registry in (metrics.registry, metrics.namespace_registry)
+        for family in registry.collect()
         for sample in family.samples
         if sample.name == f"sharing_affinity_{name}"
     }

@@ -21,6 +21,7 @@ pytestmark = pytest.mark.integration
 
 KINDS = "nodes,deviceclasses,resourceslices,sharingaffinityslices,resourceclaims,pods"
 KINDS += ",replicasets,resourceclaimtemplates"
+TOKEN = "token"
 
 
 @pytest.fixture(scope="module")
@@ -56,12 +57,13 @@ def as_metrics(driver):
 
 
 def scraped(process, driver):
+    text = process.get("/metrics")[1] + process.get("/metrics/namespaces", TOKEN)[1]
     return {
         (
             family.name.removeprefix("sharing_affinity_"),
             *(v for k, v in sorted(labels.items()) if k != "driver"),
         ): value
-        for family in text_string_to_metric_families(process.get("/metrics")[1])
+        for family in text_string_to_metric_families(text)
         if "pod_wait_seconds" not in family.name
         for _, labels, value, *_ in family.samples
         if labels.get("driver") == driver and value
@@ -78,7 +80,9 @@ def replica_set(site, name, subnet):
 
 def test_capacity_of_cluster_dump_and_metrics_agree(control_plane, namespace, tmp_path):
     cluster, site, kubeconfig = control_plane, Site(control_plane, namespace), control_plane.kubeconfig
-    with operator.running(operator.install(cluster), "--fence-settle=0") as process:
+    (tmp_path / "token").write_text(TOKEN)
+    flags = "--fence-settle=0", f"--metrics-token-file={tmp_path / 'token'}"
+    with operator.running(operator.install(cluster), *flags) as process:
         first, second, spare = site.node("n1"), site.node("n2"), site.node("n3", unschedulable=True)
         site.publish(first, ("eth1",), slots=4)
         replica_set(site, "web", "a")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import subprocess
+from pathlib import Path
 
 from harness.control_plane import monitoring, operator, webhook
 from harness.control_plane.operator import Site, eventually
@@ -49,12 +50,15 @@ BOUNDED = {
 }
 
 
-def life(cluster: Cluster, namespace: str) -> str:
+def life(cluster: Cluster, namespace: str, token_file: Path) -> str:
     """What an operator exposes that has placed, shared, refused for a lock and refused for want of keys."""
     kubeconfig = operator.install(cluster)
     site = Site(cluster, namespace)
+    token_file.write_text("token")
     try:
-        with operator.running(kubeconfig, "--fence-settle=0") as process:
+        with operator.running(
+            kubeconfig, "--fence-settle=0", f"--metrics-token-file={token_file}"
+        ) as process:
             site.publish(site.node("n1"), devices=("eth1",), slots=4)
             site.run("first", "a")
             eventually("placement", lambda: site.node_of("first"), process=process)
@@ -66,15 +70,15 @@ def life(cluster: Cluster, namespace: str) -> str:
             for name in counted:
                 eventually(name, lambda name=name: process.metric(name) >= 1, process=process)  # type: ignore[misc]
             eventually("gauges", lambda: process.metric("locked_devices") == 1, process=process)
-            return process.get("/metrics")[1]
+            return process.get("/metrics")[1] + process.get("/metrics/namespaces", "token")[1]
     finally:
         site.close()
 
 
 def test_dashboard_and_alert_queries_use_only_exposed_metrics_and_labels(
-    control_plane: Cluster, namespace: str
+    control_plane: Cluster, namespace: str, tmp_path: Path
 ) -> None:
-    exposed = monitoring.exposed(life(control_plane, namespace))
+    exposed = monitoring.exposed(life(control_plane, namespace, tmp_path / "token"))
     assert exposed.keys() >= KEP
     account = webhook.install(control_plane)
     try:

@@ -67,6 +67,7 @@ spec:
           timeoutSeconds: 5
         volumeMounts:
         - {mountPath: /tmp, name: tmp}
+        - {mountPath: /etc/sharing-affinity/metrics, name: metrics-token, readOnly: true}
       priorityClassName: system-cluster-critical
       securityContext:
         runAsNonRoot: true
@@ -83,6 +84,8 @@ spec:
       volumes:
       - emptyDir: {}
         name: tmp
+      - name: metrics-token
+        secret: {optional: true, secretName: sharing-affinity-metrics}
 ---
 apiVersion: apps/v1
 kind: Deployment

@@ -93,7 +93,9 @@ class _Share(NamedTuple):
 
 
 class CapacityMetrics:
-    def __init__(self, gauge: Callable[..., Gauge], wait_seconds: Histogram) -> None:
+    def __init__(
+        self, gauge: Callable[..., Gauge], wait_seconds: Histogram, namespaces: NamespaceMetrics
+    ) -> None:
         self._series = {
             name: Series(gauge(name, text, "driver", *labels))
             for name, text, *labels in (
@@ -119,7 +121,7 @@ class CapacityMetrics:
                 ("pods_needing_nodes", "Waiting pods that new nodes would serve."),
             )
         }
-        self._namespaces = NamespaceMetrics(gauge)
+        self._namespaces = namespaces
         self._wait_seconds = wait_seconds
         self._label = BoundedLabel(DRIVERS)
         self._pools: dict[PoolId, _Share] = {}

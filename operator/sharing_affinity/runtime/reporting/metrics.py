@@ -1,6 +1,6 @@
 """Prometheus metrics. Those that KEP-5981 names have the names of the KEP.
 
-No metric has a label whose values a tenant controls.
+Every pod can read `Metrics.registry`, so none of its labels has a value that a tenant controls.
 
 * ``pod_wait_seconds`` ends with a pod's last allocation, so a reallocated pod counts twice. A
   creationTimestamp has whole seconds, which adds up to a second.
@@ -25,6 +25,7 @@ from sharing_affinity.engine.types import Ending, Review
 from sharing_affinity.kube.kinds import FEEDS
 from sharing_affinity.kube.outcome import Outcome
 from sharing_affinity.runtime.reporting.capacity_metrics import CapacityMetrics
+from sharing_affinity.runtime.reporting.namespace_metrics import NamespaceMetrics
 from sharing_affinity.runtime.reporting.series import Series
 
 PREFIX = "sharing_affinity_"
@@ -39,10 +40,12 @@ class Planner(StrEnum):
 
 
 class Metrics:
-    """The metrics of one operator, in their own registry."""
+    """The metrics of one operator, in their own registries."""
 
     def __init__(self) -> None:
         self.registry = CollectorRegistry()
+        self.namespace_registry = CollectorRegistry()
+        """The metrics that name namespaces. Only a caller with a token gets them."""
         self._locks: dict[PoolId, tuple[int, int]] = {}
         # Memory, CPU, and the start time, which shows restarts.
         ProcessCollector(registry=self.registry)
@@ -111,7 +114,7 @@ class Metrics:
             (2, 5, 15, 30, 60, 120, 300, 600, 1800, 3600, 4 * 3600, 24 * 3600),
             "driver",
         )
-        self.capacity = CapacityMetrics(self._gauge, waits)
+        self.capacity = CapacityMetrics(self._gauge, waits, NamespaceMetrics(self._namespace_gauge))
         self._groups = {
             name: self._gauge(f"node_group_{name}", text, "group")
             for name, text in (
@@ -213,6 +216,9 @@ class Metrics:
 
     def _gauge(self, name: str, text: str, *labels: str) -> Gauge:
         return Gauge(PREFIX + name, text, labels, registry=self.registry)
+
+    def _namespace_gauge(self, name: str, text: str, *labels: str) -> Gauge:
+        return Gauge(PREFIX + name, text, labels, registry=self.namespace_registry)
 
     def _counter(self, name: str, text: str, *labels: str) -> prometheus_client.Counter:
         return prometheus_client.Counter(PREFIX + name, text, labels, registry=self.registry)
