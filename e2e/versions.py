@@ -100,6 +100,8 @@ DRANET = Component("dranet", GO_MODULES / "dranet", "1.5.0")
 KUEUE = Component("kueue", GO_MODULES / "kueue", "0.17.8")
 # Only long tests need Argo Rollouts. It has the libraries of 1.36, so that it shares Go's cache with them.
 ARGO_ROLLOUTS = Component("argo-rollouts", GO_MODULES / "argo-rollouts", "1.10.0")
+# A program of ours around Flux's library for applying and pruning, for a long test.
+FLUX = Component("flux", GO_MODULES / "flux", "0.88.0", rename=(("localflux", "flux"),), sources=("main.go",))
 # Two released drivers that share devices, for long tests. Start them only through `harness.released_drivers`.
 NVIDIA_DRIVER = Component("nvidia", GO_MODULES / "nvidia", "0.5.0", cgo=True)
 # It does not compile with the libraries of 1.37, so it has those of 1.36.

@@ -7,6 +7,10 @@ metadata:
   name: affinity-driver-nic-own-node
   labels:
     app.kubernetes.io/part-of: sharing-affinity
+  # The limit has to outlast the right: Argo CD deletes it last, and Flux leaves it.
+  annotations:
+    argocd.argoproj.io/sync-wave: "-1"
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   failurePolicy: Fail
   # With all defaults: server-side apply compares this field as a whole.
@@ -57,6 +61,9 @@ metadata:
   name: affinity-driver-nic-own-node
   labels:
     app.kubernetes.io/part-of: sharing-affinity
+  annotations:
+    argocd.argoproj.io/sync-wave: "-1"
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   policyName: affinity-driver-nic-own-node
   validationActions: [Deny]

@@ -2,6 +2,7 @@
 # needs. The parameter names the adoptions as its owners, and Kubernetes removes a deleted one also without an operator.
 #
 # No policy can protect policies. Argo CD deletes this one last because of its wave, and the chart has a hook for Helm.
+# Flux would delete it first, so Flux leaves it to `sharing-affinity cleanup`.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -10,6 +11,7 @@ metadata:
     app.kubernetes.io/part-of: sharing-affinity
   annotations:
     argocd.argoproj.io/sync-wave: "-1"
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   failurePolicy: Ignore
   paramKind:
@@ -17,7 +19,10 @@ spec:
     kind: DeviceClass
   matchConstraints:
     matchPolicy: Equivalent
-    namespaceSelector: {}
+    # The Role for placeholders has the operator's name too. It has to go with the policy that limits it.
+    namespaceSelector:
+      matchExpressions:
+        - {key: kubernetes.io/metadata.name, operator: NotIn, values: [sharing-affinity-placeholders]}
     objectSelector: {}
     resourceRules:
       - apiGroups: ["", apps, rbac.authorization.k8s.io]
@@ -70,6 +75,7 @@ metadata:
     app.kubernetes.io/part-of: sharing-affinity
   annotations:
     argocd.argoproj.io/sync-wave: "-1"
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   policyName: sharing-affinity-in-use
   paramRef:

@@ -7,6 +7,10 @@ metadata:
   name: sharing-affinity-operator-rules
   labels:
     app.kubernetes.io/part-of: sharing-affinity
+  # The limit has to outlast the right: Argo CD deletes it last, and Flux leaves it.
+  annotations:
+    argocd.argoproj.io/sync-wave: "-1"
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -45,6 +49,9 @@ metadata:
   name: sharing-affinity-operator-rules
   labels:
     app.kubernetes.io/part-of: sharing-affinity
+  annotations:
+    argocd.argoproj.io/sync-wave: "-1"
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   policyName: sharing-affinity-operator-rules
   validationActions: [Deny]

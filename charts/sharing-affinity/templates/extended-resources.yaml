@@ -243,7 +243,7 @@ metadata:
   labels:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"argocd.argoproj.io/sync-wave": "-1", "kustomize.toolkit.fluxcd.io/prune": "disabled"}`) }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -299,7 +299,7 @@ metadata:
   labels:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"argocd.argoproj.io/sync-wave": "-1", "kustomize.toolkit.fluxcd.io/prune": "disabled"}`) }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}

@@ -402,6 +402,34 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  name: sharing-affinity-limited
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+rules:
+- apiGroups:
+  - resource.k8s.io
+  resources:
+  - devicetaintrules
+  verbs:
+  - create
+  - update
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - pods/status
+  verbs:
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
   name: sharing-affinity-moves
   {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
   labels:
@@ -541,9 +569,6 @@ rules:
   - get
   - list
   - watch
-  - create
-  - update
-  - delete
 - apiGroups:
   - resource.k8s.io
   resourceNames:
@@ -631,12 +656,6 @@ rules:
   - create
   - patch
   - delete
-- apiGroups:
-  - ''
-  resources:
-  - pods/status
-  verbs:
-  - patch
 - apiGroups:
   - events.k8s.io
   resources:
@@ -915,6 +934,27 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: sharing-affinity-operator
+subjects:
+- kind: ServiceAccount
+  name: sharing-affinity-operator
+  namespace: {{ include "sharing-affinity.namespace" . }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: sharing-affinity-limited
+  {{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (fromJson `{"app.kubernetes.io/part-of": "sharing-affinity"}`) }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: sharing-affinity-limited
 subjects:
 - kind: ServiceAccount
   name: sharing-affinity-operator

@@ -475,7 +475,7 @@ metadata:
   labels:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"argocd.argoproj.io/sync-wave": "-1"}`) }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"argocd.argoproj.io/sync-wave": "-1", "kustomize.toolkit.fluxcd.io/prune": "disabled"}`) }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -483,7 +483,12 @@ spec:
   failurePolicy: Ignore
   matchConstraints:
     matchPolicy: Equivalent
-    namespaceSelector: {}
+    namespaceSelector:
+      matchExpressions:
+      - key: kubernetes.io/metadata.name
+        operator: NotIn
+        values:
+        - sharing-affinity-placeholders
     objectSelector: {}
     resourceRules:
     - apiGroups:
@@ -609,7 +614,7 @@ metadata:
   labels:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"argocd.argoproj.io/sync-wave": "-1", "kustomize.toolkit.fluxcd.io/prune": "disabled"}`) }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -634,34 +639,65 @@ spec:
       - DELETE
       resources:
       - pods
+      - pods/status
       scope: Namespaced
   validations:
-  - expression: variables.hasClaims && (variables.controllers.exists(kind, kind in ['ReplicaSet', 'Deployment']) || 'sharingaffinity.dev/moving' in oldObject.metadata.?labels.orValue({}))
+  - expression: variables.isStatus || variables.hasClaims && (variables.controllers.exists(kind, kind in ['ReplicaSet', 'Deployment']) || 'sharingaffinity.dev/moving' in oldObject.metadata.?labels.orValue({}))
     message: the operator may change and delete only the pods of Deployments that have ResourceClaims
     reason: Forbidden
   - expression: request.operation != 'DELETE' || variables.controllers == ['Deployment']
     message: the operator may delete only a pod that it has released from its ReplicaSet
     reason: Forbidden
-  - expression: |-
-      request.operation == 'DELETE' || ( object.spec == oldObject.spec && object.metadata.?finalizers == oldObject.metadata.?finalizers && variables.labels.all(labels, labels.all(key,
-
-        key in ['pod-template-hash', 'sharingaffinity.dev/moving'] ||
-        variables.labels[0][?key] == variables.labels[1][?key])) &&
-      variables.annotations.all(annotations, annotations.all(key,
-
-        key in ['sharingaffinity.dev/move', 'controller.kubernetes.io/pod-deletion-cost'] ||
-        variables.annotations[0][?key] == variables.annotations[1][?key])))
+  - expression: request.operation == 'DELETE' || variables.isStatus || object.spec == oldObject.spec && variables.metadataIsAllowed
     message: the operator may change only the labels, annotations and owners that a move needs
+    reason: Forbidden
+  - expression: '!variables.isStatus || variables.metadataIsAllowed'
+    message: through pods/status, the operator may change only its own labels and annotations
+    reason: Forbidden
+  - expression: |-
+      !variables.isStatus || variables.statuses.all(status, status.all(field,
+
+        variables.statuses[0][?field] == variables.statuses[1][?field] || field == 'conditions' ||
+        field == 'nominatedNodeName' && object.status.?nominatedNodeName.orValue('') in ['', 'waking.sharingaffinity.invalid']))
+    message: in the status of a pod, the operator may change only conditions, and the mark that wakes the pod
+    reason: Forbidden
+  - expression: |-
+      !variables.isStatus || variables.conditionsOfOthers.all(conditions, conditions.all(c, variables.conditionsOfOthers.all(others,
+
+        c in others || c.type == 'PodScheduled' &&
+        others.exists(o, o.type == c.type && o.status == c.status && o.?reason == c.?reason))))
+    message: the operator may change only its own conditions, and the message of PodScheduled
     reason: Forbidden
   variables:
   - expression: has(oldObject.spec.resourceClaims) || oldObject.?status.?extendedResourceClaimStatus.hasValue()
     name: hasClaims
   - expression: oldObject.metadata.?ownerReferences.orValue([]).filter(o, o.?controller.orValue(false)).map(o, string(o.kind))
     name: controllers
+  - expression: request.?subResource.orValue('') == 'status'
+    name: isStatus
   - expression: '[oldObject.metadata.?labels.orValue({}), object.metadata.?labels.orValue({})]'
     name: labels
   - expression: '[oldObject.metadata.?annotations.orValue({}), object.metadata.?annotations.orValue({})]'
     name: annotations
+  - expression: '[dyn(oldObject.status), dyn(object.status)]'
+    name: statuses
+  - expression: variables.statuses.map(status, status.?conditions.orValue([]).filter(c, !c.type.startsWith('sharingaffinity.dev/')))
+    name: conditionsOfOthers
+  - expression: |-
+      !variables.isStatus ? ['pod-template-hash', 'sharingaffinity.dev/moving'] : request.userInfo.username.split(':')[2] == request.namespace
+
+        ? ['sharingaffinity.dev/waking', 'sharingaffinity.dev/leader'] : ['sharingaffinity.dev/waking']
+    name: allowedLabels
+  - expression: '[''controller.kubernetes.io/pod-deletion-cost''] + (!variables.isStatus ? [''sharingaffinity.dev/move''] : [''sharingaffinity.dev/keeps-node'', ''cluster-autoscaler.kubernetes.io/safe-to-evict'', ''karpenter.sh/do-not-disrupt''])'
+    name: allowedAnnotations
+  - expression: |-
+      object.metadata.?finalizers == oldObject.metadata.?finalizers && (variables.labels[0] == variables.labels[1] || variables.labels.all(labels, labels.all(key,
+
+        variables.labels[0][?key] == variables.labels[1][?key] || key in variables.allowedLabels))) &&
+      (variables.annotations[0] == variables.annotations[1] || variables.annotations.all(annotations, annotations.all(key,
+
+        variables.annotations[0][?key] == variables.annotations[1][?key] || key in variables.allowedAnnotations)))
+    name: metadataIsAllowed
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -671,7 +707,7 @@ metadata:
   labels:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"argocd.argoproj.io/sync-wave": "-1", "kustomize.toolkit.fluxcd.io/prune": "disabled"}`) }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -970,7 +1006,7 @@ metadata:
   labels:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"argocd.argoproj.io/sync-wave": "-1"}`) }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"argocd.argoproj.io/sync-wave": "-1", "kustomize.toolkit.fluxcd.io/prune": "disabled"}`) }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -1009,7 +1045,7 @@ metadata:
   labels:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"argocd.argoproj.io/sync-wave": "-1", "kustomize.toolkit.fluxcd.io/prune": "disabled"}`) }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -1026,7 +1062,7 @@ metadata:
   labels:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) }}
+  {{- with mergeOverwrite (dict) (.Values.commonAnnotations | default dict) (fromJson `{"argocd.argoproj.io/sync-wave": "-1", "kustomize.toolkit.fluxcd.io/prune": "disabled"}`) }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}

@@ -5,6 +5,10 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: crypto-driver-own-node
+  # The limit has to outlast the right: Argo CD deletes it last, and Flux leaves it.
+  annotations:
+    argocd.argoproj.io/sync-wave: "-1"
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   failurePolicy: Fail
   # With all defaults: server-side apply compares this field as a whole.
@@ -53,6 +57,9 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: crypto-driver-own-node
+  annotations:
+    argocd.argoproj.io/sync-wave: "-1"
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   policyName: crypto-driver-own-node
   validationActions: [Deny]

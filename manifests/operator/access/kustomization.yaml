@@ -4,6 +4,7 @@ kind: Kustomization
 resources:
   - namespace.yaml
   - rbac.yaml
+  - limited.yaml
   - moves.yaml
   - people.yaml
   - flowschemas.yaml

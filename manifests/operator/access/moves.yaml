@@ -1,8 +1,7 @@
 # The right to move pods. It is empty until manifests/components/moves or repacking fills it.
 #
 # The role is always installed, because `kubectl apply` deletes nothing: applying the default again empties it.
-# It is separate from the operator's role, which the policy sharing-affinity-in-use protects. So an uninstall that is
-# refused removes this right together with the policy that limits it, sharing-affinity-operator-pods.
+# The policy sharing-affinity-operator-pods limits the right. limited.yaml says why such a right needs its own role.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

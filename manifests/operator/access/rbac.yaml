@@ -1,5 +1,5 @@
 # Least privilege: every rule below is exercised by a test with a token of this very ServiceAccount, and a test fails
-# when one is not needed any more.
+# when one is not needed any more. A right that an admission policy limits belongs in limited.yaml.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -54,16 +54,15 @@ rules:
   - apiGroups: [scheduling.k8s.io]
     resources: [priorityclasses]
     verbs: [list, watch]
-  # Drivers that a SharingAffinityDriver names, and the rule that fences their devices. The policy
-  # sharing-affinity-operator-rules limits what the rules may be.
+  # Drivers that a SharingAffinityDriver names, and the rule that fences their devices.
   - apiGroups: [sharingaffinity.dev]
     resources: [sharingaffinitydrivers]
     verbs: [get, list, watch]
-  # Some clusters, such as OpenShift, ask for delete when a rule gets another owner. The policy refuses deletions.
   - apiGroups: [resource.k8s.io]
     resources: [devicetaintrules]
-    verbs: [get, list, watch, create, update, delete]
-  # The parameter of the admission policies, and its lasting owner. Delete is for changes of owners, as above.
+    verbs: [get, list, watch]
+  # The parameter of the admission policies, and its lasting owner.
+  # Some clusters, such as OpenShift, ask for delete when an object gets another owner.
   - apiGroups: [resource.k8s.io]
     resources: [deviceclasses]
     resourceNames: [sharing-affinity-fence]
@@ -106,10 +105,6 @@ rules:
   - apiGroups: [sharingaffinity.dev]
     resources: [sharingaffinitypools]
     verbs: [list, create, patch, delete]
-  # The condition of pods that wait (--pod-conditions), the marks that wake a preempting pod, and deletion costs.
-  - apiGroups: [""]
-    resources: [pods/status]
-    verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]

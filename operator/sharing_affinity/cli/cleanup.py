@@ -32,7 +32,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         help="remove what an uninstalled operator left behind",
         description="List what an uninstalled operator left behind: its annotation on claims, unused "
         "allocations, conditions, placeholder pods, SharingAffinityPools, DeviceTaintRules, the parameter of "
-        "the policies, the Lease. "
+        "the policies, the policies that Flux leaves, the Lease. "
         "With --yes, remove it. Allocations in use stay. Cordons of devices, and the rule of a driver that "
         "still has a SharingAffinityDriver, are listed, and stay.",
         epilog=_EPILOG,
@@ -123,7 +123,7 @@ def _show(
     if any("ValidatingAdmissionPolicy" in p for p in problems) and not any(one.obstacle for one in found):
         print(
             "an admission policy protects the claims; "
-            "run kubectl delete -k manifests/policies, then this again"
+            "remove the operator by step 3 of docs/tasks/uninstall.md, then run this again"
         )
     if rows and not args.yes:
         print("nothing was changed; add --yes to do this")

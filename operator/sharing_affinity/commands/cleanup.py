@@ -3,8 +3,8 @@
 Nothing here blocks a deletion: the finalizer on allocated claims belongs to Kubernetes. But allocations
 without a pod would hold their devices, outdated conditions would stay on pods, taint rules would keep devices
 from all pods, and placeholders would keep their nodes for ever. Pods whose extended resources are still
-converted would wait for a template. `find` lists these objects, and `Remover` removes them. Objects of
-drivers stay, and so does everything that fences an adopted driver.
+converted would wait for a template. Flux leaves some admission policies. `find` lists these objects, and
+`Remover` removes them. Objects of drivers stay, and so does everything that fences an adopted driver.
 """
 
 from __future__ import annotations
@@ -34,6 +34,7 @@ from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import MERGE_PATCH, STRATEGIC_PATCH, Client
 from sharing_affinity.kube.errors import ApiError, unless_forbidden
 from sharing_affinity.kube.kinds import (
+    BINDINGS,
     CLAIMS,
     CLASSES,
     DRIVERS,
@@ -42,6 +43,7 @@ from sharing_affinity.kube.kinds import (
     MUTATING_BINDINGS,
     NODE_GROUPS,
     PODS,
+    POLICIES,
     POOL_VIEWS,
     SLICES,
     TAINT_RULES,
@@ -58,7 +60,13 @@ from sharing_affinity.simulator.workloads.workload import valid
 
 LEASE = "sharing-affinity-operator"
 PREFIX = f"{names.GROUP}/"
-_DELETED = (POOL_VIEWS, TAINT_RULES, CLASSES, LEASES, PODS, TEMPLATES, MUTATING_BINDINGS)
+_DELETED = (POOL_VIEWS, TAINT_RULES, CLASSES, LEASES, PODS, TEMPLATES, MUTATING_BINDINGS, BINDINGS, POLICIES)
+_ACCOUNT = "sharing-affinity-operator"
+_FLUX_PRUNE = "kustomize.toolkit.fluxcd.io/prune"
+_ROLE_BINDINGS = (
+    Kind("ClusterRoleBinding", "rbac.authorization.k8s.io/v1", "clusterrolebindings"),
+    Kind("RoleBinding", "rbac.authorization.k8s.io/v1", "rolebindings", namespaced=True),
+)
 
 
 class Action(StrEnum):
@@ -163,6 +171,8 @@ async def find(client: Client, namespace: str) -> list[Leftover]:
     found += [_leftover(view, Action.DELETE) for view in objects["SharingAffinityPool"]]
     adopted = sorted(driver["metadata"]["name"] for driver in objects[DRIVERS.kind])
     found += [_rule_leftover(rule, adopted) for rule in objects["DeviceTaintRule"] if _fences(rule)]
+    if not adopted:
+        found += await _policies_left_by_flux(client)
     # The policies need their parameter as long as any device is fenced.
     if not adopted and not await fenced_devices(client):
         found += await _named(client, CLASSES, "", PARAMETER)
@@ -206,12 +216,32 @@ async def _of_conversion(client: Client, pods: Iterable[Mapping[str, Any]]) -> l
     ]
 
 
+async def _policies_left_by_flux(client: Client) -> list[Leftover]:
+    """Find the operator's admission policies that Flux does not prune, with their bindings.
+
+    Most of them limit a right of the operator, so they all stay while a role may still be bound to it.
+    """
+    bindings = await unless_forbidden(snapshot.read(client, _ROLE_BINDINGS))
+    if bindings is None or any(
+        one["name"] == _ACCOUNT for raw in bindings for one in raw.get("subjects") or ()
+    ):
+        return []
+    return [
+        _leftover(raw, Action.DELETE)
+        for kind in (BINDINGS, POLICIES)
+        for raw in await _if_allowed(client, kind)
+        if raw["metadata"]["name"].startswith("sharing-affinity-")
+        and _FLUX_PRUNE in (raw["metadata"].get("annotations") or {})
+    ]
+
+
 async def unseen(client: Client) -> tuple[Kind, ...]:
     """Return the kinds that ``cleanup`` cannot search for leftovers, because the caller may not list them.
 
-    Only node groups, bindings of mutating policies and claim templates are tested.
+    Only the kinds that `find` can do without are tested.
     """
-    return (await ClusterReader(client).look((NODE_GROUPS, MUTATING_BINDINGS, TEMPLATES), "default")).unseen
+    kinds = NODE_GROUPS, *_ROLE_BINDINGS, POLICIES, BINDINGS, MUTATING_BINDINGS, TEMPLATES
+    return (await ClusterReader(client).look(kinds, "default")).unseen
 
 
 async def _if_allowed(client: Client, kind: Kind) -> list[dict[str, Any]]:
