@@ -233,6 +233,16 @@ def test_scaling_a_workload_does_not_stall_its_move(replicas):
     assert (cluster.waiting(), reopened(cluster)) == ([], [])
 
 
+def test_moved_replica_runs_again_if_its_stateful_set_grows_before_that_is_read(monkeypatch):
+    cluster = pair(controller="StatefulSet", grace=2 * TICK, wants=(Want("a", 3),))
+    start(cluster, WAITER)
+    assert done(cluster, "move") == ["web-0"]
+    monkeypatch.setattr(cluster, "read", list)
+    cluster.scale(ask_of(cluster), 2)
+    cluster.wait(5 * TICK)
+    assert (cluster.node_of("web-0"), cluster.node_of("web-1")) == (HOME, TARGET)
+
+
 @pytest.mark.parametrize("mode", ["off", "evict"])
 @pytest.mark.parametrize(("grace", "moves"), [(45, 0), (float("inf"), 1)])
 def test_nothing_moves_while_a_terminating_pod_is_freeing_a_device_unless_it_is_stuck(mode, grace, moves):

@@ -23,6 +23,7 @@ from sharing_affinity.api.apps.controllers import (
     workload_of,
 )
 from sharing_affinity.api.core.pods import PodClaim
+from sharing_affinity.api.core.replicas import annotated_number
 from sharing_affinity.api.dra.claim_templates import TEMPLATE, parse_templates
 from sharing_affinity.api.extractors import LabelExtractor
 from sharing_affinity.api.parsing.reader import parse_time
@@ -159,6 +160,18 @@ class Workloads:
             return Replicas(lineage.workload, pods, top.replicas, top.min_ready)
         live = sum(not pod.meta.deleting for pod in pods)
         return Replicas(lineage.workload, pods, live if self.objects.is_deleted(ref) else max(live, had))
+
+    def with_further_ordinals(self, replicas: Replicas) -> Replicas:
+        """Also count as desired the pods that a StatefulSet has beyond its ordinals.
+
+        The pods of a scale-up can come before the StatefulSet is read again. They replace no missing pod.
+        """
+        view = self.objects.views.get(replicas.workload)
+        if not (isinstance(view, Controller) and view.stateful):
+            return replicas
+        ordinals = (annotated_number(pod.meta.name.rpartition("-")[2]) for pod in replicas.live)
+        further = sum(ordinal not in view.stateful.ordinals for ordinal in ordinals)
+        return replicas._replace(wanted=replicas.wanted + further)
 
     def unrest(self, pod: Pod, now: float, moved: Container[str] = ()) -> Stay | None:
         """Return why a pod's workload is not fully available and stable, or None if it is.

@@ -67,7 +67,8 @@ class RepackPlan(Plan):
         reader, lineages = self.plans.state.workloads(since), self.lineages
         for uid, _ in self.content.replicas:
             lineages[uid] = lineages.get(uid) or reader.lineage(uid)
-        return [reader.replicas(lineages[uid] or Lineage.by_uid(uid), n) for uid, n in self.content.replicas]
+        found = (reader.replicas(lineages[uid] or Lineage.by_uid(uid), n) for uid, n in self.content.replicas)
+        return list(map(reader.with_further_ordinals, found))
 
     def reserve(self, since: float = -inf) -> None:
         """Add a `MovedWorkload` reservation for each of the victims' workloads that has none yet.
