@@ -11,7 +11,7 @@ from sharing_affinity.api.apps.controllers import VERSIONS, Ref
 from sharing_affinity.engine.workloads.objects import BY_UID, Answers
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import Client
-from sharing_affinity.kube.errors import THROTTLED, ApiError, NoAnswerError
+from sharing_affinity.kube.errors import THROTTLED, ApiError, NoAnswerError, unless_forbidden
 from sharing_affinity.kube.kinds import CRON_JOBS, TEMPLATES, Kind
 from sharing_affinity.process.pacing import Pacer
 
@@ -53,14 +53,8 @@ async def read(client: Client, refs: Iterable[Ref], pacer: Pacer | None = None) 
 
 async def list_all(client: Client) -> list[dict[str, Any]]:
     """List the workloads of all kinds that the client may list. Raises `ApiError`, `NoAnswerError`."""
-    found: list[dict[str, Any]] = []
-    for kind in WORKLOADS:
-        try:
-            found += await snapshot.read(client, [kind])
-        except ApiError as error:
-            if error.status != 403:
-                raise
-    return found
+    lists = await asyncio.gather(*(unless_forbidden(snapshot.read(client, [kind])) for kind in WORKLOADS))
+    return [raw for found in lists for raw in found or ()]
 
 
 async def _get(client: Client, ref: Ref) -> dict[str, Any]:

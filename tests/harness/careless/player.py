@@ -163,7 +163,10 @@ class Player:
             self.counts["held back"] += 1
         if self._ready()["reason"] == "AdoptionHeldBack" and self._unlabelled():
             self._apply(self.spec | {"sharingAffinity": [TIER]})
-        eventually("the driver to be ready", lambda: self._ready()["status"] == "True", _PATIENCE)
+        try:
+            eventually("the driver to be ready", lambda: self._ready()["status"] == "True", _PATIENCE)
+        except AssertionError as error:
+            raise AssertionError(f"seed {self.history.seed}, {self.spec}: {self._ready()}") from error
         eventually("the refusal to delete the operator", self._refuses_removal)
 
     def _refuses_removal(self):

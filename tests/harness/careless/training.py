@@ -5,6 +5,7 @@ from harness.builders import apps
 from harness.builders.running import LABEL
 from harness.careless.histories import SLOTS
 from harness.control_plane.operator import eventually
+from sharing_affinity.api.reasons import PlanReason
 
 _TAINT = {"key": "training", "effect": "NoSchedule"}
 
@@ -24,7 +25,8 @@ class Training:
         self._start("urgent", "whole", self.stage.priority(100))
         (urgent,) = eventually("the important pod", lambda: self.stage.pods("urgent"))
         if closes:
-            eventually("the closing", lambda: self.stage.plan_of(urgent["metadata"]["name"]) == "Closing")
+            waiting = urgent["metadata"]["name"]
+            eventually("the closing", lambda: self.stage.plan_of(waiting) == PlanReason.CLOSING)
         for name in self._until_running("train", 2):
             self._end(name, "Failed")
             self._until_running("train", 2)

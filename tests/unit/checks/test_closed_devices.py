@@ -99,12 +99,21 @@ def test_pods_that_were_all_relabelled_alike_are_separated():
     assert (separated(w), doctor(w)) == (True, {})
 
 
-@pytest.mark.parametrize("key", [NEEDED, o.SUBNET])
-def test_a_device_whose_holder_has_no_value_is_not_separated(key):
+def test_a_device_whose_holder_lacks_the_label_is_separated_and_takes_no_labelled_pod():
     w = Preempting("off", o.node(), o.affinity_driver([]), o.device_slice([o.device()]))
     assert w.start("old", None)
-    assert "no device is mixed" not in preflight(w, key)
-    w.show(o.affinity_driver([key]))
+    w.show(o.affinity_driver([NEEDED]))
+    assert (w.start("new", "A", labels=ONLINE), separated(w)) == ([], True)
+    w.end("old")
+    w.wait(12)
+    assert w.devices("new") == ["eth1"]
+
+
+def test_a_device_whose_holder_has_no_value_is_not_separated():
+    w = Preempting("off", o.node(), o.affinity_driver([]), o.device_slice([o.device()]))
+    assert w.start("old", None)
+    assert "no device is mixed" not in preflight(w, o.SUBNET)
+    w.show(o.affinity_driver([o.SUBNET]))
     assert (w.start("new", "A", labels=ONLINE), separated(w)) == ([], False)
     assert "delete the pods" in doctor(w)["Unreconstructable"].remedy
     w.end("old")

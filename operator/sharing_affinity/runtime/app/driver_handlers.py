@@ -157,10 +157,9 @@ class Fences:
         body = {**fence_of(name, driver["metadata"]["uid"]), "apiVersion": self.rules.group_version}
         if rule is None:
             is_first = not (status.fenced or _adopts_anyway(driver) or await self._was_fenced(name))
-            began = self._now()
             outlook = await self.others.show(name, status.uid, status.generation, is_first=is_first)
             if is_first and (reason := _reason_to_wait(outlook)):
-                pause = min((self._now() - began) / HELD_BACK_SHARE, MAX_HELD_BACK_PAUSE)
+                pause = min(self.others.cost[name] / HELD_BACK_SHARE, MAX_HELD_BACK_PAUSE)
                 await self._hold_back(driver, reason, pause)
                 return _Outcome.HELD_BACK
             self._held_back.pop(status.uid, None)

@@ -103,20 +103,22 @@ def test_a_new_revision_joins_its_siblings_on_a_closed_device(shape):
 
 
 @pytest.mark.parametrize(
-    ("owner", "spec"),
+    ("owner", "spec", "is_worker"),
     [
-        (("argoproj.io/v1alpha1", "Workflow", "web"), {"restartPolicy": "Never"}),
-        (("batch.volcano.sh/v1alpha1", "Job", "web"), {"restartPolicy": "OnFailure"}),
-        (("v1", "Pod", "driver"), {}),
+        (("argoproj.io/v1alpha1", "Workflow", "web"), {"restartPolicy": "Never"}, True),
+        (("batch.volcano.sh/v1alpha1", "Job", "web"), {"restartPolicy": "OnFailure"}, True),
+        (("v1", "Pod", "driver"), {}, False),
     ],
 )
-def test_run_to_completion_pods_and_pods_of_pods_neither_join_closed_devices_nor_reserve(owner, spec):
+def test_run_to_completion_pods_join_only_their_own_workers_and_reserve_nothing(owner, spec, is_worker):
     world = Foreign(mode="close")
     world.pod_of(owner, "first", "a", **spec)
     world.start("waiter", "w")
     world.wait(120)
     assert world.closed() == {"eth1": "waiter"}
-    assert not world.pod_of(owner, "second", "a", **spec)
+    assert not world.pod_of((*owner[:2], "other"), "stranger", "a", **spec)
+    assert bool(world.pod_of(owner, "second", "a", **spec)) == is_worker
+    world.end("second")
     world.end("first")
     assert world.devices("waiter")
 
