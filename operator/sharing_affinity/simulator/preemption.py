@@ -24,9 +24,11 @@ def moved(pod: Pod, real_now: float, now: float) -> Pod:
 
 
 def ending[View: (Pod, Claim)](view: View, shift: float) -> View:
-    """The pod or claim with an end that is ``shift`` seconds earlier, on the clock of a simulation."""
+    """The pod or claim with a start and end ``shift`` seconds earlier, on the clock of a simulation."""
     if isinstance(view, Pod) and view.finished_at is not None:
         view = replace(view, finished_at=view.finished_at - shift)
+    if isinstance(view, Pod) and view.running_since is not None:
+        view = replace(view, running_since=view.running_since - shift)
     if not view.meta.deleting or (end := parse_time(view.meta.deletion_time)) is None:
         return view
     end = min(max(end - shift, 0.0), _LATEST)

@@ -146,6 +146,8 @@ class Pod:
     """Since when a bound pod has been Pending without progress. None while an init container is at work."""
     finished_at: float | None = None
     """When a pod finished, if its conditions show that."""
+    running_since: float | None = None
+    """When a pod with claims started, if it ends by itself."""
     top: str = ""
     """Kind and name of the topmost controller, if the engine knows more than `controller` says."""
     move: moves.OpenMove | None = None
@@ -233,6 +235,7 @@ def parse_pod(raw: object) -> Pod:
         replica=NO_REPLICA if common.containers is None else read_replica(root, common.containers),
         starting_since=_starting_since(status) if node and phase == "Pending" else None,
         finished_at=_finished_at(status) if phase in ("Succeeded", "Failed") else None,
+        running_since=parse_time(status.text("startTime")) if claims and common.ends else None,
         top=common.top,
         move=moves.read(metadata) if moves.LABEL in labels else None,
         crash_loops=bool(claims) and not ready and _crash_loops(status),

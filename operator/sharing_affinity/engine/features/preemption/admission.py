@@ -96,13 +96,16 @@ class Admission:
     def closes_for(self, pod: Pod) -> bool:
         """Check whether `--lock-preemption` allows closing a device for this pod.
 
-        The default mode `jobs` needs a PriorityClass in the cluster. The pod's priority must also be above 0,
-        or above that of another pod.
+        The default mode `jobs` needs a PriorityClass in the cluster, and a pod that `is_important`.
         """
         state = self._state
         if state.options.lock_preemption != LockPreemption.JOBS:
             return closes_any_device(state.options)
-        return bool(state.priority_classes) and (pod.priority > 0 or state.usage.has_below(pod.priority))
+        return bool(state.priority_classes) and self.is_important(pod)
+
+    def is_important(self, pod: Pod) -> bool:
+        """Check whether pods of lower priority than this pod exist, or may come."""
+        return pod.priority > 0 or self._state.usage.has_below(pod.priority)
 
     def may_evict(self, pod: Pod, now: float) -> bool:
         """Check whether a pod may start to evict pods of lower priority, whatever `--lock-preemption` says.

@@ -7,7 +7,6 @@ from typing import NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.stored.marks import without_guard
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.moves.budgets import Allowance
@@ -60,7 +59,7 @@ class Holder(NamedTuple):
 
 def _has_run_too_long(pod: Pod, now: float) -> bool:
     limit = durations.JOB_RUN_TIME if pod.controller else durations.BARE_POD_RUN_TIME
-    return now >= (parse_time(pod.started) or now) + limit
+    return pod.running_since is not None and now >= pod.running_since + limit
 
 
 def holders_of(state: Handle, devices: Iterable[DeviceId], evicted: Collection[str] = ()) -> list[Holder]:

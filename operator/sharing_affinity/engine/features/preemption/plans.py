@@ -14,7 +14,7 @@ also open to:
 5. older pods of the preemptor's priority;
 6. younger pods of that priority, during the first minute, unless the device is empty. In the mode `jobs`,
    always;
-7. pods that a holder may need in order to end (:mod:`workers`);
+7. pods that running pods may need in order to end (:mod:`workers`);
 8. pods whose Job has the same controller as the Job of a holder, if that holder was created before the end
    of the first minute. Later ones admit nobody, or a controller of ever new Jobs would keep the device.
 
@@ -141,7 +141,7 @@ class Plan(Reservation):
             view.now < self.content.since + state.options.close_after and state.ledger.occupancy(device).holds
         )
         is_behind = pod.priority < self.priority or (not early and rank(self.preemptor) < rank(pod))
-        if not is_behind or self.plans.workers.is_needed_on(self.devices, pod, view.now):
+        if not is_behind or self.plans.workers.is_needed(pod, self.devices, self.content.since, view.now):
             return False
         return not (job_of(pod) and self._has_sibling(pod, device, view.now))
 
@@ -256,7 +256,7 @@ class Plans:
         self.by_device |= dict.fromkeys(plan.devices, plan)
         self._by_victim |= dict.fromkeys(plan.victims, plan)
         if not plan.victims:
-            self.workers.requeue_for(plan.devices)
+            self.workers.requeue()
         return Changes(self.state.reservations.add(plan), frozenset(device[:2] for device in plan.devices))
 
     def end(self, plan: Plan, now: float) -> Changes:

@@ -107,7 +107,7 @@ class Execution:
         if not plan.victims:
             if mode == LockPreemption.JOBS:
                 will_end = all(one.will_end(self._now) for one in holders_of(self._state, plan.devices))
-                return self._admission.closes_for(plan.preemptor) and will_end
+                return self._admission.is_important(plan.preemptor) and will_end
             return mode != LockPreemption.OFF
         is_own_kind = plan.content.reason is PlanReason.EVICTING
         return is_own_kind and mode == LockPreemption.EVICT and plan.preemptor.preempts

@@ -1,5 +1,7 @@
 """By default, a device whose pods end by themselves is closed to pods of lower priority."""
 
+import json
+
 import pytest
 from harness.builders import objects as o
 from harness.engine.preempting import Preempting
@@ -75,3 +77,14 @@ def test_closed_device_reopens_when_a_long_running_pod_joins_it():
 def test_no_device_is_closed_with_mode_off_equal_priority_or_a_long_running_holder(case):
     world = with_a_waiting_pod(**case)
     assert (world.closed(), world.start("later", "a", **JOB)) == ({}, ["eth1"])
+
+
+@pytest.mark.parametrize(("hours", "is_closed"), [(0.5, True), (1.5, False)])
+def test_explain_on_a_dump_shows_the_closing_until_the_pod_has_run_too_long(cli, hours, is_closed):
+    world = with_a_waiting_pod()
+    world.wait(4)
+    world.now += hours * 3600
+    world.start("youngest", "c")
+    dump = json.loads(json.dumps([*world.objects.values()]))
+    out = cli.run("explain", "important", "-f", cli.file(*dump))[1]
+    assert ("the operator has closed device node-a/eth1" in " ".join(out.split())) == is_closed

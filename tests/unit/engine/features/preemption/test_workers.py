@@ -89,6 +89,26 @@ def test_job_does_not_return_once_all_its_workers_have_left():
     assert not world.work("train-1")
 
 
+def with_a_worker_on_another_device():
+    world = Training("jobs", "gpu0", "gpu1", slots="2")
+    assert world.work("other-0") == world.work("train-0") == ["gpu0"]
+    assert world.work("train-1") == ["gpu1"]
+    assert world.start("server", "a") == ["gpu1"]
+    world.close()
+    world.end("train-0")
+    return world
+
+
+def test_replacement_returns_to_a_closed_device_while_the_other_worker_runs_elsewhere():
+    assert with_a_worker_on_another_device().work("train-2") == ["gpu0"]
+
+
+def test_job_that_begins_after_the_closing_gets_no_worker_on_the_closed_device():
+    world = with_a_worker_on_another_device()
+    world.end("train-1")
+    assert world.work("late-0") + world.work("late-1") == ["gpu1"]
+
+
 def test_worker_that_waited_before_the_closing_gets_the_next_free_share():
     world = Training(slots="2")
     assert world.work("short-0") == ["gpu0"]
