@@ -160,6 +160,7 @@ spec:
                       format: int64
                       minimum: 0
                     blocked:
+                      description: Devices with an unknown lock, and idle devices that have a taint or whose node is down.
                       type: integer
                       format: int64
                       minimum: 0

@@ -788,6 +788,7 @@ spec:
                 description: Numbers of devices and holders in the whole pool.
                 properties:
                   blocked:
+                    description: Devices with an unknown lock, and idle devices that have a taint or whose node is down.
                     format: int64
                     minimum: 0
                     type: integer

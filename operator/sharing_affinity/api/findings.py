@@ -633,7 +633,8 @@ class Cause(Enum):
     )
     DEVICE_TAINT = (
         "device has untolerated taint {taint}",
-        "tolerate it in the claim, or remove it; `sharing-affinity uncordon` removes a cordon",
+        "mend the device and remove the taint, or tolerate it in the claim; "
+        "`sharing-affinity uncordon` removes a cordon",
         Actor.ADMINISTRATOR,
     )
     NO_CAPACITY = (

@@ -646,6 +646,8 @@ class DeviceLock:
     """The preferred keys on which the holders agree."""
     ways_back: tuple[WayBack, ...] = field(default=(), compare=False)
     """The workloads that may return to the device. They do not follow from the present objects alone."""
+    taints: tuple[str, ...] = ()
+    """The keys of the taints that keep new claims off the device. A cordon is one of them."""
     offered: bool = True
     """False for a device without holders that ordinary claims cannot get. Sums leave it out."""
 

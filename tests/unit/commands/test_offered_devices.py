@@ -5,6 +5,10 @@ from harness.builders import apps
 from harness.builders import objects as o
 from harness.builders.running import LABEL, TIER, dump, find, with_admin_devices
 
+from sharing_affinity.checks.snapshot import load
+from sharing_affinity.engine import Options
+from sharing_affinity.engine.reports.lock_table import driver_statuses
+
 BARE = {"name": "vf", "attributes": {"type": {"string": "vf"}}}
 OF_VFS = o.device_class("vf", selectors=[o.cel(f"device.attributes['{o.DRIVER}'].type == 'vf'")])
 
@@ -68,3 +72,8 @@ def test_devices_for_admin_access_do_not_let_pods_spread_further(cli, limit):
         return dump(*[""] * 8, per_node=1, policy="Spread", keys=[TIER])
 
     assert locked(with_admin_devices(idle())) == locked(idle()) < 8
+
+
+def test_status_of_the_driver_leaves_out_a_device_for_admin_access():
+    engine, _ = load(with_admin_devices(cluster()), Options(fence_settle=0.0))
+    assert [status.devices for status in driver_statuses(engine.state, 0.0)] == [2]

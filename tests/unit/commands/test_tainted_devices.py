@@ -9,6 +9,8 @@ from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
 from sharing_affinity.checks.catalog import mistakes
 from sharing_affinity.checks.snapshot import Snapshot, load
 from sharing_affinity.engine import Options
+from sharing_affinity.engine.reports.lock_table import lock_table
+from sharing_affinity.runtime.reporting.statuses import pool_status
 
 TAINT = {"key": "example.com/lost", "value": "79", "effect": "NoSchedule"}
 SAID = "n0/gpu0: has the taint example.com/lost=79:NoSchedule; in use by pod default/online-a-0"
@@ -83,3 +85,10 @@ def test_doctor_names_the_tainted_devices_in_use_first_and_counts_the_rest():
     found = findings([*objects, rule])
     assert found[0] == ("Tainted", f"driver {o.DRIVER}: device {SAID.replace('gpu0', 'gpu11')}")
     assert found[10:] == [("Tainted", "2 more device(s) have a taint")]
+
+
+def test_pool_status_counts_an_idle_tainted_or_cordoned_device_as_blocked():
+    engine, _ = load([*broken("", "", ""), cordon("gpu1")], Options(fence_settle=0.0))
+    status = pool_status(*lock_table(engine.state))
+    assert (status["counts"]["clean"], status["counts"]["blocked"]) == (1, 2)
+    assert status["summary"] == "gpu0 (taint example.com/lost)"

@@ -10,8 +10,8 @@ from sharing_affinity.api.keys import some
 
 COLUMNS: Final = ("USED", "NEIGHBOURS")
 _PARTIAL: Final = (
-    "USED and further neighbours are unknown without the ResourceSlices and the claims of all namespaces; "
-    "an administrator's `explain` shows them"
+    "USED and further neighbours are unknown without the ResourceSlices and the claims of all namespaces, "
+    "and so are the taints of a broken device; an administrator's `explain` shows them"
 )
 _SIMULATED: Final = "USED and NEIGHBOURS count {} pending pod(s) that would get these devices"
 

@@ -57,16 +57,14 @@ def pool_locks(state: ClusterState, pool_id: PoolId) -> PoolLocks:
     listed = {d.name: d.device.capacity for d in pool.listed} if pool is not None else {}
     here = [*listed, *unpublished(state.ledger, pool_id, pool)]
     incomplete = "its pool is not complete; what it holds stays held" if pool and not pool.complete else ""
-    cordoned: set[str] = set()
-    if pool is not None:
-        cordoned = {d.name for d in pool.listed for t in d.taints if t.key == CORDON.key}
+    taints = {d.name: d.taints for d in pool.listed} if pool is not None else {}
     rows = tuple(
         _device(
             state,
             (*pool_id, name),
             incomplete or ("" if name in listed else WITHDRAWN),
             {c: v.value for c, v in listed.get(name, {}).items()},
-            name in cordoned,
+            tuple(one.key for one in taints.get(name, ()) if one.blocks_operator),
         )
         for name in here
     )
@@ -101,7 +99,7 @@ def _device(
     device: tuple[str, str, str],
     unknown: str,
     totals: dict[str, Quantity],
-    cordoned: bool,
+    taints: tuple[str, ...],
 ) -> DeviceLock:
     """Build the row of one device in the lock table.
 
@@ -115,7 +113,7 @@ def _device(
         reason = "claims of several namespaces hold it; it takes no other workload"
     elif several := ", ".join(occupancy.several):
         reason = f"its holders have several values of key {several}; it takes no other workload"
-    elif cordoned and not reason:
+    elif CORDON.key in taints and not reason:
         reason = CORDONED
     rightful = next(iter(by_keys(cluster, occupancy)), ()) if occupancy.doubt else None
 
@@ -152,6 +150,7 @@ def _device(
         retention=last.retention,
         mixed=mixed_values(cluster, device),
         preferred=tuple(sorted(occupancy.unmixed())),
+        taints=taints,
     )
 
 
@@ -192,7 +191,7 @@ def _driver(
     declared = state.pool_cache.drivers[name]
     accepted = accept(state, declared.required, declared=True)
     pools = state.pool_cache.published_by(name)
-    devices = sum(len(pool.listed) for pool in pools)
+    devices = [device for pool in pools for device in pool.listed]
     # All of them have the same extractors.
     declared_pool = next((pool for pool in pools if pool.declared), None)
     rule = state.pool_cache.rules.get(names.fence_rule(name))
@@ -206,11 +205,11 @@ def _driver(
         accepted_reason=accepted.reason,
         accepted_message=accepted.message,
         failures=_failures(state, declared_pool) if declared_pool else (),
-        fenced=covers or (devices > 0 and all(d.fenced for pool in pools for d in pool.listed)),
+        fenced=covers or (bool(devices) and all(device.fenced for device in devices)),
         has_rule=covers,
         settling=covers and state.pool_cache.rule_settles_at(name) > now,
         pools=len(pools),
-        devices=devices,
+        devices=len(devices) - sum(len(state.offered.left_out(pool)) for pool in pools),
         # On nodes without devices, drivers publish empty pools.
         withheld=tuple(
             (p.name, p.state.value, describe(p))

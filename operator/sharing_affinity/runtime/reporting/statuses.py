@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from sharing_affinity.affinity.extraction import Failure
 from sharing_affinity.api import reasons
+from sharing_affinity.api.dra.cordons import CORDON
 from sharing_affinity.api.keys import KeyMap, cut
 from sharing_affinity.api.name_order import natural_order
 from sharing_affinity.api.parsing import quantity
@@ -30,9 +31,7 @@ def pool_status(locks: PoolLocks) -> dict[str, Any]:
     """Return the ``status`` of a SharingAffinityPool, without timestamps."""
     # Held devices come first, because people look for these.
     devices = sorted(locks.devices, key=lambda device: (not device.holders, natural_order(device.device)))
-    # A device without holders on a down node is not clean for any pod.
-    offered = (one for one in devices if one.offered)
-    states = [DeviceState.UNKNOWN if one.node_down and not one.holders else one.state for one in offered]
+    states = [_counted_state(one) for one in devices if one.offered]
     status: dict[str, Any] = {
         "generation": locks.generation,
         "keys": [name[:63] for name, _ in locks.extractors][:256],
@@ -54,6 +53,12 @@ def pool_status(locks: PoolLocks) -> dict[str, Any]:
     if locks.extractors_hash:
         status["extractorsHash"] = locks.extractors_hash
     return status
+
+
+def _counted_state(device: DeviceLock) -> DeviceState:
+    """A device without holders is not clean for a pod if it has a taint, or if its node is down."""
+    is_blocked = not device.holders and (device.node_down or device.taints)
+    return DeviceState.UNKNOWN if is_blocked else device.state
 
 
 def slice_conditions(
@@ -132,6 +137,7 @@ def _summary(device: DeviceLock) -> str:
         marks.append("closed")
     if device.node_down:
         marks.append("node down")
+    marks += (f"taint {key}" for key in device.taints if key != CORDON.key)
     if not device.holders:
         if device.last_setting:
             marks.append(f"last {_setting(device.last_setting)}")
