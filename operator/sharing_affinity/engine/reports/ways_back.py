@@ -17,7 +17,7 @@ def ways_back(state: ClusterState, pool: Pool) -> dict[str, tuple[WayBack, ...]]
     """Return the entries by the name of their device.
 
     All pods are listed while any device has inherited values, because each may then have only one place.
-    So are the pods that have left a device, and are not replaced yet.
+    So are the pods that have left a device, while their workload lacks a pod.
     """
     if not (pool.label_keys or pool.by_namespace):
         return {}
@@ -29,6 +29,8 @@ def ways_back(state: ClusterState, pool: Pool) -> dict[str, tuple[WayBack, ...]]
         uids[device][owner, pod.node_name or pool.node_name, tuple(labels)].add(pod.meta.uid)
 
     for workload, departure in state.departures.in_pool(pool.id):
+        if not state.departures.is_awaited(workload):
+            continue
         add(departure.device[2], workload, departure.pod)
         for neighbour in departure.neighbours:
             add(departure.device[2], None, neighbour)

@@ -514,6 +514,8 @@ class ClusterState:
         self.workload_objects.follow(before, pod)
         if before is not None and before.node_name and before.claims:
             self._follow_failures(before, pod, now)
+        if self.departures and (either := pod or before):
+            changes |= Changes(pools=self.departures.pools_left_by(either))  # these store the departures
         self._follow_departures(before, pod, now)
         if self.pool_cache.key_labels and _as_user(before) != _as_user(pod):
             claims = (claim for one in (before, pod) if one for claim in self.claims_of(one))

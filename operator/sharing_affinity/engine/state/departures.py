@@ -8,8 +8,8 @@ its replacement came before it left.
 A pod that lacks the label of a key without a default is remembered too, also if it had its device alone.
 
 Every replica of the operator follows the pods, so a new leader knows the same departures. A new process gets
-the earlier ones from the SharingAffinityPools (`api/stored/way_back.py`). These can be outdated. A workload
-may then return once more, but only beside values that it has shared the device with.
+the earlier ones from the SharingAffinityPools (`api/stored/way_back.py`). These are written with a delay. A
+workload may then return once more, but only beside values that it has shared the device with.
 
 No share was reserved for a pod that has left unnoticed. If the replacements chose freely, one could take the
 only place of another. So each goes to the front of the queue, and tries its predecessor's device first.
@@ -149,6 +149,15 @@ class Departures:
         """Yield the pods that have left a device of a pool and are not replaced, with their workloads."""
         for workload in self._records:
             yield from ((workload, one) for one in self.of(workload) if one.device[:2] == pool)
+
+    def is_awaited(self, workload: Ref) -> bool:
+        """Check whether a workload lacks a pod. It does not after a rollout or a scale-down."""
+        pods = self._pods_of(workload)
+        return not pods or not all(pod.node_name for pod in pods)
+
+    def pools_left_by(self, pod: Pod) -> frozenset[PoolId]:
+        """Return the pools that pods of this pod's workload have left."""
+        return frozenset(one.device[:2] for one in self.of(workload_of(pod)))
 
     def _keep(self, workload: Ref, departure: Departure, now: float) -> None:
         record = self._records.setdefault(workload, _Record(now))

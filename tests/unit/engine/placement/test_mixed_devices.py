@@ -322,6 +322,26 @@ def test_stored_way_back_leads_to_no_device_that_got_a_new_value():
     assert not world.replica("chat-1")
 
 
+def test_device_that_a_rollout_has_left_is_not_mixed_again_after_an_outage():
+    world = rolled_off_a_mixed_device()
+    restore = restart_without(world, "web-b")
+    world.show(o.node(unschedulable=True))
+    assert not web(world, "web-c", "2")
+    restore()
+    world.show(o.node())
+    world.wait(12)
+    assert world.devices("web-c") == ["gpu1"]
+
+
+def test_pool_is_written_again_when_its_pod_is_replaced_elsewhere():
+    world = shared()
+    world.delete("chat-0")
+    pod = o.pod("chat-1", nodeName="node-b")
+    pod["metadata"]["ownerReferences"] = [{"kind": "StatefulSet", "name": "chat", "controller": True}]
+    assert (o.DRIVER, "node-a") in world.show(pod).pools
+    assert lock_table(world.engine.state)[0].devices[0].ways_back == ()
+
+
 def test_restart_gives_no_way_back_to_a_pod_that_has_not_left():
     world = shared()
     restart_without(world)()
