@@ -233,7 +233,13 @@ def _show_devices(devices: Sequence[Any]) -> None:
     if any("lastSetting" in device for device in devices):
         settings["LAST SETTING"] = "lastSetting"
     rows = (
-        (d["driver"], d["pool"], d["device"], plans.state(d), *(_lock(d.get(f)) for f in settings.values()))
+        (
+            d["driver"],
+            d["pool"],
+            d["device"],
+            plans.state(d, d.get("taints", ())),
+            *(_lock(d.get(field)) for field in settings.values()),
+        )
         for d in devices
     )
     tables.show("Devices", ("DRIVER", "POOL", "DEVICE", "STATE", *settings), rows)

@@ -237,6 +237,7 @@ def device_rows(engine: Engine) -> list[JSON]:
                     **({"lastSetting": dict(device.last_setting)} if device.last_setting else {}),
                     **({"withdrawn": True} if device.reason == WITHDRAWN else {}),
                     **({"nodeDown": True} if device.node_down else {}),
+                    **({"taints": list(device.taints)} if device.taints else {}),
                     **({} if device.offered else {"notOffered": True}),
                     **mixing.fields(device),
                 }

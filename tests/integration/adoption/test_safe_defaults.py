@@ -5,7 +5,7 @@ import time
 
 import pytest
 from harness.builders import apps
-from harness.builders.running import TIER
+from harness.builders.running import LABEL, TIER
 from harness.control_plane.operator import command, eventually, running
 from harness.control_plane.priorities import cluster_with_priorities, contest
 from harness.control_plane.shop import Shop
@@ -20,7 +20,7 @@ SAFE_TO_EVICT = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 
 @pytest.fixture(scope="module")
 def plane():
-    with cluster_with_priorities() as (cluster, kubeconfig):
+    with cluster_with_priorities("job") as (cluster, kubeconfig):
         yield cluster, kubeconfig
 
 
@@ -126,6 +126,32 @@ def test_two_drivers_of_one_claim_are_adopted_when_both_are_declared(shop):
     shop.kubectl("wait", "--for=condition=Ready", "sad", stage.driver, other.driver, "--timeout=1m")
     shop.kubectl("rollout", "restart", "deployment/train")
     shop.kubectl("rollout", "status", "deployment/train", "--timeout=1m")
+
+
+def test_job_across_two_gpus_replaces_its_worker_on_the_closed_one(shop):
+    stage = shop.stage
+    stage.template("half", stage.claim_spec(None, slots=2))
+    stage.declare(TIER)
+    until_ready(shop)
+
+    def running(job):
+        return [pod for pod in shop.pods(job).values() if pod["status"]["phase"] == "Running"]
+
+    for job, pods in (("other", 1), ("train", 2)):
+        shop.apply(apps.workload("Job", job, "half", completions=pods, parallelism=pods))
+        eventually(f"Job {job}", lambda job=job, pods=pods: len(running(job)) == pods)
+    shop.apply(apps.workload("Deployment", "filler", "half", replicas=3))
+    eventually("the other shares to fill", lambda: len(running("filler")) == 3)
+    urgent = apps.workload("Deployment", "urgent", "gpu", stage.priority(100), replicas=1)
+    urgent["spec"]["template"]["metadata"]["labels"][LABEL] = "urgent"
+    shop.apply(urgent)
+    closed = eventually("the closing", lambda: [row for row in stage.table().values() if row.get("closed")])
+    (worker,) = (one["name"] for one in closed[0]["holders"] if one["name"].startswith("train"))
+
+    name = stage.get_claim(worker)["metadata"]["ownerReferences"][0]["name"]
+    body = {"status": {"phase": "Failed"}}
+    shop.cluster.request("PATCH", stage.path("pod", name, "status"), body, content_type=STRATEGIC_PATCH)
+    eventually("the replacement", lambda: len(running("train")) == 2)
 
 
 def test_pool_status_follows_the_removal_of_the_last_key(shop):

@@ -92,3 +92,13 @@ def test_pool_status_counts_an_idle_tainted_or_cordoned_device_as_blocked():
     status = pool_status(*lock_table(engine.state))
     assert (status["counts"]["clean"], status["counts"]["blocked"]) == (1, 2)
     assert status["summary"] == "gpu0 (taint example.com/lost)"
+
+
+def test_simulate_shows_an_idle_tainted_device_as_tainted(cli):
+    file = cli.file(*broken("", ""))
+    assert [one.get("taints") for one in cli.answer("simulate", "-f", file)["devices"]] == [
+        [TAINT["key"]],
+        None,
+    ]
+    rows = (line.split() for line in cli.run("simulate", "-f", file)[1].splitlines() if " n0 " in line)
+    assert [row[3] for row in rows] == ["Tainted", "Clean"]

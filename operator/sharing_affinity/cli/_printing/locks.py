@@ -10,7 +10,6 @@ from typing import Final
 from sharing_affinity.affinity.locks import DeviceId, several
 from sharing_affinity.api import Quantity, keys
 from sharing_affinity.api.apps.controllers import Ref
-from sharing_affinity.api.dra.cordons import CORDON
 from sharing_affinity.api.name_order import natural_order
 from sharing_affinity.cli._printing import lock_notes, plans
 from sharing_affinity.commands.lock_view import LockView, Row
@@ -111,11 +110,9 @@ def _devices(rows: Sequence[Row], hidden: Collection[str] = ()) -> Iterator[Colu
 
 
 def _state(row: Row) -> str:
-    state = plans.state(row.fields)
+    state = plans.state(row.fields, (one.key for one in row.use.taints))
     if row.use.obstacle is Obstacle.OVERLAPPED:
         return state.replace("Clean", "Overlapped")
-    if marks := sorted({"Cordoned" if one.key == CORDON.key else "Tainted" for one in row.use.taints}):
-        state = ",".join([state, *marks]).removeprefix("Clean,")
     if row.use.obstacle is Obstacle.CORDONED_NODE:
         state += ",NodeCordoned"
     return state.replace("Locked,Mixed", "Mixed").replace("Locked", "InUse") if row.pool.ordinary else state

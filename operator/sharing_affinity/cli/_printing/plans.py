@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from sharing_affinity.api.dra.cordons import CORDON
 from sharing_affinity.process import tables
 
 
@@ -12,8 +13,8 @@ def pod_name(pod: Mapping[str, Any]) -> str:
     return f"{pod['namespace']}/{pod['name']}"
 
 
-def state(device: Mapping[str, Any]) -> str:
-    """The state of a device in a table, as kubectl shows that of a cordoned node."""
+def state(device: Mapping[str, Any], taints: Iterable[str]) -> str:
+    """The state of a device in a table, as kubectl shows that of a cordoned node. ``taints`` are keys."""
     if "notOffered" in device:
         return "NotOffered"
     shown = "Withdrawn" if device.get("withdrawn") else str(device["state"])
@@ -21,7 +22,9 @@ def state(device: Mapping[str, Any]) -> str:
     shown += ",NodeDown" if device.get("nodeDown") else ""
     shown += ",Closed" if "closedFor" in device else ""
     for_workload = any(one["for"]["kind"] != "Pod" for one in device.get("reservations", ()))
-    return f"{shown},Reserved" if for_workload else shown
+    shown += ",Reserved" if for_workload else ""
+    marks = sorted({"Cordoned" if key == CORDON.key else "Tainted" for key in taints})
+    return ",".join([shown, *marks]).removeprefix("Clean,") if marks else shown
 
 
 def show(pods: Iterable[Mapping[str, Any]]) -> None:
