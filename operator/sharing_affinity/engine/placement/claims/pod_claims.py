@@ -33,7 +33,7 @@ from sharing_affinity.api.keys import with_namespace
 from sharing_affinity.api.limits import excess
 from sharing_affinity.api.parsing.spelling import meant
 from sharing_affinity.engine import hints
-from sharing_affinity.engine.placement.candidates.mixed_devices import labels_for
+from sharing_affinity.engine.placement.claims.absent_labels import labels_for
 from sharing_affinity.engine.queue import debts
 from sharing_affinity.engine.queue.extraction_queue import Awaited, weight
 from sharing_affinity.engine.state.acceptance import accept
