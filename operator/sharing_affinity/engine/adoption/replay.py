@@ -15,7 +15,7 @@ Only obstacles that come with the fence are reported. A pod that kube-scheduler 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from sharing_affinity.affinity.key_inputs import key_likeness
@@ -57,6 +57,8 @@ class Outlook:
     complete: bool = True
     unconverted: tuple[tuple[str, str, bool], ...] = ()
     stranded: tuple[Effect, ...] = ()
+    seconds: float = field(default=0.0, compare=False)
+    """The work that the caller has spent on the prediction, without its waits for the API server."""
 
 
 def controllers_to_read(pods: Iterable[Pod]) -> set[Ref]:

@@ -159,7 +159,7 @@ class Fences:
             is_first = not (status.fenced or _adopts_anyway(driver) or await self._was_fenced(name))
             outlook = await self.others.show(name, status.uid, status.generation, is_first=is_first)
             if is_first and (reason := _reason_to_wait(outlook)):
-                pause = min(self.others.cost[name] / HELD_BACK_SHARE, MAX_HELD_BACK_PAUSE)
+                pause = min(outlook.seconds / HELD_BACK_SHARE, MAX_HELD_BACK_PAUSE)
                 await self._hold_back(driver, reason, pause)
                 return _Outcome.HELD_BACK
             self._held_back.pop(status.uid, None)

@@ -135,8 +135,6 @@ class OthersAffected:
         self._last: dict[tuple[str, int], _Replayed] = {}
         self._stranded: dict[tuple[str, int], _Stranded] = {}
         self._gaps: dict[str, int] = {}
-        self.cost: dict[str, float] = {}
-        """The seconds of work for the last scan of each driver, without its waits for the API server."""
 
     async def run(self) -> None:
         """Regularly scan the workloads for each fenced driver, and write its conditions, until cancelled."""
@@ -265,7 +263,7 @@ class OthersAffected:
             outlook, checked, seconds = await self._replay(name, key, stored, until, spare_time, is_first)
         self._due[uid, generation] = self._now() + max(PAUSE, seconds / SHARE)
         self._gaps[name] = len(checked.gaps) if checked else 0
-        self.cost[name] = seconds
+        outlook = replace(outlook, seconds=seconds)
         conditions = (condition(outlook), *check_conditions.conditions(checked))
         await self._write(name, uid, [{**one, "observedGeneration": generation} for one in conditions])
         return self._with_recent(outlook, (uid, generation)) if is_first else outlook
