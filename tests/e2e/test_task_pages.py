@@ -205,7 +205,7 @@ def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
     reader.check("kubectl drain node-a --ignore-daemonsets --delete-emptydir-data --timeout=3m")
 
     moved = (
-        "node-a fpga0 Clean bitstream=video ░░░░ 0/4",
+        "node-a fpga0 Clean,NodeCordoned bitstream=video ░░░░ 0/4",
         "node-b fpga0 Locked bitstream=video ██░░ 2/4 ...",
     )
     reader.check("sharing-affinity locks", ("...", *moved))
