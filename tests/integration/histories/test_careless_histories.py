@@ -19,7 +19,8 @@ AT_ONCE = 5
 
 def test_some_careless_administrators():
     chosen = os.environ.get("CARELESS_SEEDS")
-    counts = played(seeds_in(chosen) if chosen else range(4))
+    # Seed 5 adds a key without a default while a pod lacks its label.
+    counts = played(seeds_in(chosen) if chosen else (0, 1, 2, 3, 5))
     assert chosen or all(
         counts[one] for one in ("starting", "still mixed", "trained", "added without a default")
     )
