@@ -1,7 +1,5 @@
 """`python -m bench [NAME] [arguments]`: every module here with a `main(argv) -> int` is a benchmark."""
 
-from __future__ import annotations
-
 import importlib
 import os
 import pkgutil

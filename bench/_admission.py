@@ -5,8 +5,6 @@ wait for nothing else, and a wait can only add time. So pods come one by one, wi
 the lower quartile counts: that of each plugin and operation, which takes about a millisecond.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable

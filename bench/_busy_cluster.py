@@ -4,8 +4,6 @@ Each node has 30 pods of real size, and a tenth of the pods has a claim. Every f
 adopted driver, and belongs to a node group. All devices are locked, and have room for more holders.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections import defaultdict

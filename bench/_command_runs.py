@@ -1,7 +1,5 @@
 """Measures one run of a command in a process of its own, which prints to a terminal of 80 columns."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -4,8 +4,6 @@ A control plane needs minutes to store 50,000 objects, and a benchmark of a comm
 Selectors are ignored, and all kinds exist.
 """
 
-from __future__ import annotations
-
 import json
 import threading
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """The part of `bench commands` that needs no control plane: five commands on dumps of three sizes."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import tempfile

@@ -1,7 +1,5 @@
 """Draws curves and bars as SVG. A white card keeps them readable on dark pages."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from html import escape

@@ -8,8 +8,6 @@ For each run, all programs start anew on a saved state of etcd. That of kube-sch
 this project. In the other, the driver was adopted under the running pods, and its key has four values.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

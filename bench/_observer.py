@@ -10,8 +10,6 @@ the second version, claims are not watched, so the API server need not encode th
 seconds of the monotonic clock, which all processes share, and ``resumed``.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -5,8 +5,6 @@ average. Every third has preferred anti-affinity. All pods run. Those of the fir
 each, which the operator has allocated.
 """
 
-from __future__ import annotations
-
 import itertools
 import uuid
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Pods of real size on a control plane: what a user writes, and what a kubelet reports."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from harness.builders import real_pods

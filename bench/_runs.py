@@ -1,7 +1,5 @@
 """Runs on a control plane: the operator's process, a load of pods, and what they cost."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

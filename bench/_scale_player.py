@@ -3,8 +3,6 @@
 This program runs alone, and uses only names that the checkout of `--other` has too.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import itertools

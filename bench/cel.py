@@ -9,8 +9,6 @@ Each number is the best of several rounds, and the three engines take turns, so 
 of them. Exit code 1 when a target is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

@@ -18,8 +18,6 @@ Targets: ten times the nodes take at most 12 times the CPU time and memory. Agai
 takes at most half the CPU time, and a dump of one node at most 1.1 times as much, which allows for noise.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import uuid

@@ -14,8 +14,6 @@ scaling:  in turn, and then 60 times one of them gets a new size, five minutes a
 The shares are means over the seeds and sizes, with the range. No figure depends on the machine.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections import Counter
 from collections.abc import Iterator, Sequence

@@ -9,8 +9,6 @@ reading;
 * while one FPGA is being programmed, a prepare on another takes at most twice what it takes otherwise.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

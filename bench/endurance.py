@@ -10,8 +10,6 @@ minute. A run of less than twenty minutes compares with its middle. Exit code 1 
 when the operator has stopped allocating. Pages of files are left out, since the kernel drops them at will.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import itertools

@@ -12,8 +12,6 @@ the plain pods come replicas, 20 of each ReplicaSet. They prefer a tenth of the 
 app, and nodes without a replica. Some have default spreading, some a soft constraint for zones and hosts.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import itertools

@@ -33,8 +33,6 @@ With `--other-nodes`, only the number of nodes differs between the sides. The ta
 and 1.3 with `--spread`.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -7,8 +7,6 @@ plane needs about 8 GiB.
 Target: 400 MiB with 100,000 pods and 20,000 claims. Exit code 1 when it is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import itertools

@@ -19,8 +19,6 @@ Targets: both 99th percentiles are at most 1 s, and the first pass takes at most
 ``off``.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import itertools

@@ -21,8 +21,6 @@ each pod; the policies add at most 3 % to the API server's CPU with the other ch
 times the bare list and under 250 MiB. Exit code 1 when one is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

@@ -14,8 +14,6 @@ all pods together wait at most 1.4 times as long. In `cpu`, the webhook must onl
 `locks` has no target. Exit code 1 when one is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence

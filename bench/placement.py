@@ -4,8 +4,6 @@ The workloads are those of tests/harness/workloads. Each is played with ordinary
 affinity, in turns. A figure is the median time from creating the pods until all are bound.
 """
 
-from __future__ import annotations
-
 import argparse
 import io
 import sys

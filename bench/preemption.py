@@ -10,8 +10,6 @@ holder. So it waits at most that and the longest job, and with equal priority al
 95 % as many jobs finish as with ``off``. Exit code 1 when one is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import itertools

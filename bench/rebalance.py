@@ -11,8 +11,6 @@ Targets: ten times the GPUs take at most 12 times the CPU, and four times the no
 code 1 when one is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import io

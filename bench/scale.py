@@ -12,8 +12,6 @@ Stalls and the steps of planners are CPU time of their thread. A busy machine lo
 The targets are for 5,000 nodes, with `--other` at the last release. Exit code 1 when one is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -12,8 +12,6 @@ Targets: the newcomers' 99th percentile is at most 1 s, and that pod gets its as
 Exit code 1 when a target is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import itertools

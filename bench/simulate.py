@@ -10,8 +10,6 @@ claims:   manifests of pending pods, each with a ResourceClaim.
 template: manifests of pending pods that use 8 ResourceClaimTemplates.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -19,8 +19,6 @@ of address space. Target: under a second of CPU.
 Exit code 1 when a target is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

@@ -37,8 +37,6 @@ By default all run, except `crowding`, `live`, `moving`, `waiting` and `warm`, a
 Exit code: 0 if all targets are met, 1 if one is missed, 2 for bad data or a wrong answer.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 import shlex

@@ -12,8 +12,6 @@ Targets: a placement takes at most 50 ms (median), and a newcomer waits at most 
 code 1 when one is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import gc

@@ -1,7 +1,5 @@
 """For all tests: skip policy, stages, cluster fixtures, hypothesis profiles, and no proxy for loopback."""
 
-from __future__ import annotations
-
 import gc
 import os
 import sys

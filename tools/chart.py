@@ -16,8 +16,6 @@ render the manifests' setting when a value is absent.
 The pods that `sharing-affinity preflight` tries by default are written from the same source.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import re

@@ -4,8 +4,6 @@ The seed of a round decides the order of the modules, the examples of hypothesis
 order of sets.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import random

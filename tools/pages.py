@@ -9,8 +9,6 @@ On the site, each link of this paragraph is replaced by the section, or by the w
 such a file leads to the page that includes it.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -4,8 +4,6 @@ Each picture is what a terminal showed, taken through a pseudo-terminal, colours
 is worth a look is kept. Run it where nodes can run, when what is shown has changed.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import pty

@@ -7,8 +7,6 @@ The pages name every command, flag, field, value and metric. They explain each t
 that few readers need to `--help` and `kubectl explain`.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 import sys

@@ -5,8 +5,6 @@ name images by digest, which is known before anything is pushed. `--push` brings
 registry; the same sources give the same digests, so a push that failed can be repeated.
 """
 
-from __future__ import annotations
-
 import argparse
 import gzip
 import hashlib

@@ -1,7 +1,5 @@
 """Counts the results of several pytest sessions, and compares them with the KEP's test plan."""
 
-from __future__ import annotations
-
 import json
 import os
 import tomllib

@@ -5,8 +5,6 @@ first. Then the programs of the other stages are built, and those stages run sid
 last (tests/long_groups.toml), and build a program only when they need it.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import signal

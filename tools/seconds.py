@@ -1,7 +1,5 @@
 """Writes tests/seconds.json from the last run of `.ci/run`. The workers of later runs are filled by it."""
 
-from __future__ import annotations
-
 import json
 
 from tools import results

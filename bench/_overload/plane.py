@@ -1,7 +1,5 @@
 """A control plane that logs its writes, and whose etcd can answer late."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

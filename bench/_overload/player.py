@@ -1,7 +1,5 @@
 """Plays one side of a scenario on a control plane of its own."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

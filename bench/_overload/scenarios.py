@@ -1,7 +1,5 @@
 """The scenarios of `bench overload`, and the seeded jobs that all sides get."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from random import Random

@@ -5,8 +5,6 @@ asks for the part of a GPU that it has in the trace. A GPU gives at most all its
 none. Crowding does not make a pod run longer. Pods are bare, except in the rows of movable pods.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path

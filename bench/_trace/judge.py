@@ -4,8 +4,6 @@ A placed pod must fit: CPU, memory, number of pods, GPU model and capacity, and 
 A refused pod must fit on no node. It does not come back.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, NamedTuple, Protocol
 

@@ -1,7 +1,5 @@
 """The experiment `labels`: a pod label says whether a pod is best-effort, and the claims have no setting."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from statistics import fmean

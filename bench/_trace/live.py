@@ -3,8 +3,6 @@
 A pod is created when the one before has its answer, so pods are decided in the order of the trace.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ The policy sees each pod from its arrival. No pod may wait while it fits, and no
 The new pod of a move starts first, so it must fit beside the old one. A move takes no time.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Sequence
 from typing import Protocol

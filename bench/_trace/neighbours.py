@@ -1,7 +1,5 @@
 """Counts the pods that have a best-effort pod on their GPU, with no code of the product."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple

@@ -4,8 +4,6 @@ Each GPU is a shared device, and the setting of a pod is its one key. The produc
 claims. So a pod without GPUs that it has to place claims a token, which has no capacity and no key.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from typing import Any, Final

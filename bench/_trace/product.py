@@ -1,7 +1,5 @@
 """Lets the product place a workload: its engine in this process, or the command `simulate`."""
 
-from __future__ import annotations
-
 import argparse
 import cProfile
 import json

@@ -5,8 +5,6 @@ Fragmentation Gradient Descent", USENIX ATC 2023. Scores are whole numbers, as i
 goes to the first node. Settings only filter GPUs.
 """
 
-from __future__ import annotations
-
 import heapq
 import math
 from bisect import bisect_right

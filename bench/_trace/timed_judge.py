@@ -7,8 +7,6 @@ A policy that is blind to settings can put a pod on a GPU that is in use with an
 its share, and waits until the GPU's working pods have ended.
 """
 
-from __future__ import annotations
-
 import heapq
 import math
 from collections import defaultdict

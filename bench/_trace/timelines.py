@@ -3,8 +3,6 @@
 The traces of image generation and of services have real settings but no nodes, so the nodes are assumed.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Compares policies on traces with times: loads, waits, and the GPUs that they need."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from statistics import fmean

@@ -1,7 +1,5 @@
 """The policies that warm placement is compared with. They place pods with one GPU."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections import Counter, defaultdict

@@ -3,8 +3,6 @@
 The order of the random draws is part of the method: with another order, a seed gives other figures.
 """
 
-from __future__ import annotations
-
 import csv
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

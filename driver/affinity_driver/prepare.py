@@ -23,8 +23,6 @@ A share that cannot be removed keeps its claim prepared, and its pod terminating
 on the device for the next tenant.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress

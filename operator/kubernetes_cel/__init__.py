@@ -31,8 +31,6 @@ Estimates for an input of 10 KiB:
 * `.filter()`, `.map()`: about 150,000.
 """
 
-from __future__ import annotations
-
 from kubernetes_cel.environment import MAX_LENGTH, OBJECT_SIZE, Environment
 from kubernetes_cel.errors import (
     CelError,

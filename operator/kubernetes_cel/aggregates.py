@@ -1,7 +1,5 @@
 """Evaluates list, map and message literals."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

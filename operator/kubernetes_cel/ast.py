@@ -4,8 +4,6 @@ Every node has an id that is unique in its tree. Positions in the text, types an
 tables by id. The checker changes qualified names in place, so a tree belongs to one compilation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

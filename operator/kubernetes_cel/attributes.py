@@ -5,8 +5,6 @@ qualifier that is used. A branch of a ternary, and an index that is itself an at
 1. `Attribute.resolver()` is the code without that 1, `Attribute.code()` the code with it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any

@@ -6,8 +6,6 @@ functions of two arguments evaluate both, others stop at the first error, and ar
 last argument.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from typing import Any

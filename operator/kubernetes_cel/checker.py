@@ -5,8 +5,6 @@ overload has the cost of that overload, others have the default cost. All errors
 positions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -5,8 +5,6 @@ ranges, the precision of a float, and the types of JSON in `Struct`, `ListValue`
 number is a double (or a string, if a double is not precise enough).
 """
 
-from __future__ import annotations
-
 import base64
 import math
 import struct

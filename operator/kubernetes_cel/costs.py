@@ -6,8 +6,6 @@ whether an expression is accepted (upstream: `k8s.io/apiserver` `pkg/cel/library
 `checker/cost.go` and `interpreter/runtimecost.go`).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

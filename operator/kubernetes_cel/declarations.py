@@ -23,8 +23,6 @@ values of the declared run-time types (element types are looked at in the first 
 does), unless `guarded` is False; they must be pure, and never keep or change an argument.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any

@@ -5,8 +5,6 @@ of the driver. `device.attributes["domain"]` and `device.capacity["domain"]` are
 domains, so a missing name is always a missing key of the inner map.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 

@@ -4,8 +4,6 @@ If only one overload is possible, its implementation runs after a check of the r
 overloads of the function are tried in order.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -5,8 +5,6 @@
 except for its cache of programs, and can be shared between threads.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Literal

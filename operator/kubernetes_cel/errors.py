@@ -5,8 +5,6 @@ rendering with a caret). An `EvaluationError` can be absorbed by `&&` and `||` i
 `CostLimitExceeded` is no `EvaluationError`, so that no expression can absorb it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

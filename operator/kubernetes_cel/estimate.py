@@ -11,8 +11,6 @@ A higher estimate could push an accepted pool over its budget. A lower one could
 older operator refuses after a rollback. So the size of the result of `orValue()` stays unknown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Creates nodes for macros, with new ids at the position of the macro call."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -6,8 +6,6 @@ optional syntax (`.?f`, `[?i]`, `[?e]`, `{?k: v}`), escaped field names, trailin
 where cel-python has one for each process, and needs no higher recursion limit.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Literals as they are written: escapes of strings and bytes, and numbers in Go's notations."""
 
-from __future__ import annotations
-
 _SIMPLE = {
     "a": "\a",
     "b": "\b",

@@ -1,7 +1,5 @@
 """Evaluates functions with rules of their own: `&&`, `||`, `or` of optionals, and `in` for constants."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -6,8 +6,6 @@ their trees for each element (see `macros`). All other macros are evaluated from
 An accumulator can be an error. As in cel-go, the loop and its costs continue.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 The trees are exactly those of upstream, because the cost of a macro is the cost of its tree.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from kubernetes_cel.ast import Expr, Ident, Select

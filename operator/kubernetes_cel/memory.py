@@ -13,8 +13,6 @@ Rule 3: The last added subject always stays, even if it is larger than the limit
 read.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections import OrderedDict

@@ -6,8 +6,6 @@ under a protobuf name: wrappers are primitives that may be null, `Struct` is a m
 CEL language definition, "Protocol Buffer Data Conversion", and cel-go 0.29.2.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from kubernetes_cel import types

@@ -1,7 +1,5 @@
 """Arithmetic and ordering on run-time values, with upstream's overflow rules."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Any

@@ -9,8 +9,6 @@ Only the parser comes from cel-python, whose evaluators give wrong answers and n
 no costs, and allows only 32 levels. Tests compare ours with cel-go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Mapping
 from typing import Any, Final
 

@@ -5,8 +5,6 @@ recursion limit, which should not be changed for the whole process. So such func
 `yield` the work on a child and get its result, and `drive` runs them with a stack of its own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from typing import Any
 

@@ -5,8 +5,6 @@ patterns get a small limit, which does not slow down ordinary ones, and programs
 patterns.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import Any
 

@@ -5,8 +5,6 @@ evaluated, and `in` over constants becomes a set. An error in any of these is a 
 become loops with the cost of their trees.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """A compiled expression, with its estimated cost."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

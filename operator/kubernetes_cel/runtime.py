@@ -6,8 +6,6 @@ Every step adds its cost, as in upstream. The evaluation ends as soon as the lim
 Evaluations have memory limits, which cel-go lacks even for cheap expressions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -3,8 +3,6 @@
 Conversions, times and everything Kubernetes adds are in `libraries`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

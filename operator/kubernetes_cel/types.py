@@ -4,8 +4,6 @@ A type has a kind, a name and parameters. Types are equal if all three are. Name
 types and type parameters. The rules are those of the CEL language definition (gradual typing) and cel-go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 DYN, ANY, ERROR, TYPE_PARAM = "dyn", "any", "error", "type_param"

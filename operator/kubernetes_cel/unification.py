@@ -4,8 +4,6 @@ If an attempt fails, its bindings are undone, so overloads can be tried. The rul
 where they are surprising (null fits opaque and object types).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kubernetes_cel import types

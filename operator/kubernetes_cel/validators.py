@@ -1,7 +1,5 @@
 """Checks that follow the type checker: constants that always fail, and mixed literals."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from kubernetes_cel import types

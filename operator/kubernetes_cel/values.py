@@ -16,8 +16,6 @@ Types are told apart exactly (`type(v) is int`), because Python's bool is an int
 Values are never changed once an expression can see them.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -9,8 +9,6 @@ Both releases get list attributes and skipNodeOperations; in 1.37 they need thei
 deliberately differs from 1.37, only 1.38 gets the input.
 """
 
-from __future__ import annotations
-
 import copy
 import random
 from dataclasses import dataclass, field

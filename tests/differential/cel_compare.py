@@ -4,8 +4,6 @@ Equal means: the same kind of compile error, or the same static type and estimat
 (typed), or an error of the same kind, at the same cost. Texts of errors are not compared.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any

@@ -7,8 +7,6 @@ limit. *Mutations* take an extractor or a grammar's expression and spoil tokens.
 configurations such as those extractors read, with fields missing, of wrong types, or odd in value.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 import random

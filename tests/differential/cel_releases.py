@@ -5,8 +5,6 @@ With E2E_KUBERNETES=1.38 the libraries of 1.38 answer as well. Where they differ
 below has to explain it.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence

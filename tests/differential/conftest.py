@@ -1,7 +1,5 @@
 """The oracles that the comparisons of CEL ask."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import nullcontext
 

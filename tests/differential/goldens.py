@@ -6,8 +6,6 @@ differential tests fail when the committed file and the oracle disagree. New exp
 file's ``rows`` as ``{"set", "env", "expression"}`` and filled in by a run.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Mapping

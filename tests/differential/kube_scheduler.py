@@ -4,8 +4,6 @@ The scheduler is a process of its own that logs its scores. It starts after the 
 are complete. Without Reserve and PreBind it changes no claim or volume, so all probes meet the same world.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

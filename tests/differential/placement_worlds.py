@@ -1,7 +1,5 @@
 """Random clusters and probe pods for the comparison with kube-scheduler. Each seed is one world."""
 
-from __future__ import annotations
-
 import itertools
 from random import Random
 

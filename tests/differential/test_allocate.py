@@ -4,8 +4,6 @@ The version is that of the oracle. Same results, or none on both sides.
 The mix is printed and asserted, so that agreement means something.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import uuid

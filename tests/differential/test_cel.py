@@ -5,8 +5,6 @@ error, and the cost. The mix of the corpus is printed and asserted, so that a ge
 nonsense cannot pass for a test. `CEL_PAIRS` and `CEL_SEED` choose other corpora.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

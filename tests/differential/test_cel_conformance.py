@@ -7,8 +7,6 @@ does not do what the suite expects (the older string library of Kubernetes, most
 right.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from typing import Any

@@ -3,8 +3,6 @@
 Only what cel-go comes back from; tests/unit/cel/test_cel_bounds.py has the rest.
 """
 
-from __future__ import annotations
-
 import pytest
 from differential.cel_releases import Releases
 

@@ -1,7 +1,5 @@
 """Every overload of every function library against cel-go, with edge cases of each type as arguments."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import math

@@ -1,7 +1,5 @@
 """The committed goldens are what the cel-go of 1.37 says today. 1.38 is asked the same questions."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -4,8 +4,6 @@ Both get the objects as the API server stored them. Only the engine also gets a 
 fence, so each of the two takes the devices for its own.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 

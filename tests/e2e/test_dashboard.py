@@ -4,8 +4,6 @@ every label that a legend names.
 Prometheus finds its targets as with the ServiceMonitors that ship: through the Services with their label.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import urllib.parse

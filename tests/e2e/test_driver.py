@@ -4,8 +4,6 @@ Claims are allocated by hand here, so that only the driver is between the claim 
 starts the driver on node-a as the manifests would, and at its end nothing may be left of it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path

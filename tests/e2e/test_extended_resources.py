@@ -1,8 +1,6 @@
 """A Deployment that was written for a device plugin shares a NIC on real kubelets, before and after the
 adoption of its driver."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,8 +1,6 @@
 """An adopted driver on real kubelets: a pod with another subnet waits through an administrator's mistakes,
 and ``doctor`` and ``explain`` say what is true at each step."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

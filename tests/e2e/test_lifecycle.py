@@ -1,8 +1,6 @@
 """Upgrade under load, by the steps of docs/tasks/upgrade.md without Helm. Then uninstall in both orders.
 Running pods never notice."""
 
-from __future__ import annotations
-
 import functools
 import itertools
 from collections.abc import Iterator

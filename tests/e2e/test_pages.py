@@ -1,7 +1,5 @@
 """The pages for users on the two-node cluster: commands work, and print what the pages say."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

@@ -1,8 +1,6 @@
 """A release, pushed to a registry of its own: chart and manifests are installed from there by digest, and the
 command line from its files."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

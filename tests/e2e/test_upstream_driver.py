@@ -4,8 +4,6 @@ The driver is Kubernetes' own test driver, unchanged. It passes the configuratio
 as environment variables, and accepts every claim. Only the operator separates pods with different settings.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """`sharing-affinity verify` with real kubelets: the NIC and Go drivers, and copies that refuse nothing."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

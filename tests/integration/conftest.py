@@ -1,7 +1,5 @@
 """What tests of the operator on the session's control plane have in common; a module may have its own."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The engine's items of the KEP's test plan, one test or a few for each."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -4,8 +4,6 @@
 pytest processes.
 """
 
-from __future__ import annotations
-
 import ast
 import functools
 import tomllib

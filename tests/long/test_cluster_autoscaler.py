@@ -1,7 +1,5 @@
 """An adopted driver beside a stand-in for Cluster Autoscaler. A node has 4 devices of 4 slots."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 import pytest

@@ -4,8 +4,6 @@ A small node has 8 CPUs and 2 devices of 4 slots; a large one has twice as many 
 in `Fleet.run` is an app with a subnet of its own. `finish` returns nodes ever created, and evictions.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

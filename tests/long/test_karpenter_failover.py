@@ -1,7 +1,5 @@
 """The operator is killed while Karpenter adds nodes. Its successor knows only what the cluster stores."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 import pytest

@@ -1,7 +1,5 @@
 """The real Karpenter with two NodePools, each with a node group. The first can get no machine."""
 
-from __future__ import annotations
-
 from harness.control_plane.operator import command, install, running
 from harness.scaling.fleet import allow_placeholders
 from harness.scaling.karpenter import KarpenterFleet, karpenter

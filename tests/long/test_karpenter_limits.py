@@ -1,7 +1,5 @@
 """The real Karpenter with a LimitRange in the namespace of the placeholders. It concerns all groups."""
 
-from __future__ import annotations
-
 from harness.control_plane.operator import install, running
 from harness.scaling.fleet import allow_placeholders, limit_range
 from harness.scaling.karpenter import KarpenterFleet, karpenter

@@ -1,7 +1,5 @@
 """Karpenter and the operator without a node group: no node comes for a lock, and none with a lock goes."""
 
-from __future__ import annotations
-
 import pytest
 from harness.control_plane.operator import install, running
 from harness.scaling.karpenter import KarpenterFleet, karpenter

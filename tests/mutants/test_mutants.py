@@ -1,7 +1,5 @@
 """Every listed mistake is noticed: the tests named for it fail once it is made."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

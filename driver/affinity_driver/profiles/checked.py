@@ -5,8 +5,6 @@ marks the device that the call was about. A warning names method and line. It la
 which may quote a tenant's settings: only the log and the claim's own error have that.
 """
 
-from __future__ import annotations
-
 import inspect
 import json
 import re

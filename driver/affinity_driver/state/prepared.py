@@ -4,8 +4,6 @@ The affinity lock of a device is not stored: it follows from the keys of the sha
 share with admin access holds nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum

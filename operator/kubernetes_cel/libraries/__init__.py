@@ -5,8 +5,6 @@ merged.
 brings a library has a constant `LIBRARY`, a `declarations.Library`.
 """
 
-from __future__ import annotations
-
 from kubernetes_cel.declarations import Library
 from kubernetes_cel.libraries import (
     conversions,

@@ -4,8 +4,6 @@ What a text must look like is what Go's parsers take, which is more than CEL's o
 (`+5`, `0x1p-2`, `Inf`) and less in others (no `0x10` for int, no spaces).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from typing import Any

@@ -3,8 +3,6 @@
 `validate` gives an optional list of complaints, none when the text is fine.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass

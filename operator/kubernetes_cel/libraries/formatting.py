@@ -5,8 +5,6 @@ commas, `%e` writes `1.500000×10⁰³` and takes its precision as a width (an u
 depend on). Texts are walked as UTF-8 bytes, since upstream does so and its messages show it.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 from decimal import ROUND_HALF_EVEN, Context, Decimal

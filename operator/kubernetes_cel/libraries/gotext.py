@@ -3,8 +3,6 @@
 Shortest digits come from Python's `repr`, which finds the same ones as Go; only their layout differs.
 """
 
-from __future__ import annotations
-
 import math
 import re
 

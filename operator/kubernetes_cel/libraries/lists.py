@@ -4,8 +4,6 @@ Sorting is by value and, where elements of one list are compared, all of one typ
 extension's functions grow with the square of the list for whatever compares all elements with each other.
 """
 
-from __future__ import annotations
-
 import functools
 import itertools
 import math

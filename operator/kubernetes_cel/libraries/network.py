@@ -4,8 +4,6 @@ No leading zeros in octets, no zones, no IPv4-mapped IPv6 addresses. A network k
 written with: `cidr("10.1.2.3/8")` is not `cidr("10.0.0.0/8")` until `masked()`.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Interface, IPv6Address, IPv6Interface, ip_interface

@@ -5,8 +5,6 @@ and some answers depend on which (`isInteger`, `asInteger`, `asApproximateFloat`
 kept here as well.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Any, ClassVar

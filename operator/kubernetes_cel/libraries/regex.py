@@ -1,7 +1,5 @@
 """`find` and `findAll`: RE2 patterns searched in strings."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

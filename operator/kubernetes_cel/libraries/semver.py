@@ -1,7 +1,5 @@
 """`semver("1.2.3-beta.1+build")`: semantic versions by precedence (build metadata does not count)."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Any, ClassVar

@@ -1,7 +1,5 @@
 """Set operations on lists: containment, equivalence, intersection. Elements are compared as by ==."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 Indexes count code points, as everywhere in CEL. `format` is in `formatting`.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from kubernetes_cel import costs, types

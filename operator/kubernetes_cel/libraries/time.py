@@ -4,8 +4,6 @@ An offset can lead a moment of year 1 or 9999 out of `datetime`'s range, so the 
 which repeats it. Zone names are looked up in the system's time zone database.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from datetime import UTC, date, datetime, timedelta

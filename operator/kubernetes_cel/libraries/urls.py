@@ -4,8 +4,6 @@ A URL must pass Go's strict `ParseRequestURI`; its parts are those of the lenien
 a fragment. Texts are walked as UTF-8 bytes.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Any, ClassVar

@@ -5,8 +5,6 @@ result, such as ``string()``, then has no bound. A condition with ``hasValue()``
 keeps the size. The advice is that rewrite, made on the text.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Final

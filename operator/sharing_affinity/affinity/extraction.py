@@ -32,8 +32,6 @@ the claim, so the message names that remedy first. `lint` only warns of such an 
 valid.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass

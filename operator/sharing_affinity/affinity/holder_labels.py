@@ -8,8 +8,6 @@ So these locks depend on pods too, and follow a new label. Storing the value wou
 claim.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 

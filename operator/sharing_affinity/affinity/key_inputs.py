@@ -4,8 +4,6 @@ Equal claims do not have equal keys if their pods have different labels. So all 
 :func:`key_inputs`, and compares pods with :func:`key_likeness`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Sequence
 from typing import NamedTuple
 

@@ -20,8 +20,6 @@ because administrators expect no exception. A variable for extractors would not 
 native field lack it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum

@@ -12,8 +12,6 @@ slices the pool is incomplete. With more slices, or with different numbers, it i
 If a driver publishes no extractors, a SharingAffinityDriver declares them for all its pools. Its bounds,
 ``shareWithin``, ``keepsSetting`` and ``allocationPolicy`` also apply to pools with their own extractors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple

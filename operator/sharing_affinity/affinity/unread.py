@@ -4,8 +4,6 @@ The cause is its ``apiGroup``, its ``kind`` or its field. Either side may have t
 both spellings. It names no value of a setting.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 

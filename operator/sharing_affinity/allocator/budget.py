@@ -5,8 +5,6 @@ Each node has steps of its own, which no other search can use up. Longer searche
 Search limits count steps, not time, so answers do not depend on the machine.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from sharing_affinity.affinity.locks import Ledger

@@ -4,8 +4,6 @@ An attribute is a set of values; a scalar is a set of one. matchAttribute needs 
 distinctAttribute needs that no two devices have a value in common.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -12,8 +12,6 @@ If an idle device did not meet a preferred key in full, a preferred tier would p
 evictions, moves and nodes search as with `Pack`, so the policy adds no victim and no node to them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Finds a constraint that the devices of a node can never meet, even if all of them are free."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from itertools import chain
 

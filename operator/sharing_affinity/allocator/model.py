@@ -4,8 +4,6 @@ Values that each decision creates are named tuples or plain dataclasses, which a
 as frozen ones. Nothing changes them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from types import MappingProxyType

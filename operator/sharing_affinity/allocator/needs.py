@@ -9,8 +9,6 @@ Rule 5: distinctAttribute needs as many values as devices.
 Equal requests and equal constraints are counted once, so eight aligned pairs cost as much as one.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from itertools import product

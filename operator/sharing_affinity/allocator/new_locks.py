@@ -3,8 +3,6 @@
 Without it, a search with too little headroom would try the clean devices in all orders before it fails.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Sequence
 from math import ceil

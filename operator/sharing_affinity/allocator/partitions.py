@@ -1,7 +1,5 @@
 """Accounts for the shared counters of a pool, by which the partitions of one device overlap."""
 
-from __future__ import annotations
-
 from sharing_affinity.affinity.locks import Ledger
 from sharing_affinity.affinity.pools import Pool
 

@@ -14,8 +14,6 @@ The points of several keys and devices are added. `has_spare_devices` of the eng
 are spare.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Final
 

@@ -4,8 +4,6 @@ When a turn has had its steps, the search raises `Paused`. The next turn makes t
 search whose input is unchanged then returns its earlier result at once, or goes on where it was.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import Ledger

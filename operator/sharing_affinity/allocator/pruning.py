@@ -4,8 +4,6 @@ Pruning changes no result, and hides no error. So the count ends before the firs
 error: if the requests before it cannot be met, the search would not have reached it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 
 from sharing_affinity.affinity.extraction import ClaimError, Extracted, SliceError

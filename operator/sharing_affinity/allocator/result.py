@@ -9,8 +9,6 @@ The labels of the pod come last (:mod:`sharing_affinity.api.dra.pod_labels`). A 
 that looks like them is left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 

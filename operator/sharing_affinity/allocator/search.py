@@ -19,8 +19,6 @@ A search that backtracks leaves the branches that cannot succeed (:mod:`pruning`
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/dynamic-resource-allocation/structured/internal/incubating/allocator_incubating.go
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from enum import Enum, auto
 from functools import partial

@@ -4,8 +4,6 @@ Most devices of a cluster look alike to a selector. So results, errors included,
 device content.
 """
 
-from __future__ import annotations
-
 from typing import Final
 from weakref import WeakValueDictionary
 

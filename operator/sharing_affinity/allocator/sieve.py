@@ -5,8 +5,6 @@ new stock, so the offers of a stock stay valid. Nodes with equal offers are coun
 left to the search.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple

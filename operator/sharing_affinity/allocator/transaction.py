@@ -4,8 +4,6 @@ A search changes its state only through a transaction. Each change saves the pre
 :meth:`Transaction.undo` restores all values since a mark, newest first.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 _MISSING: Final = object()

@@ -5,8 +5,6 @@
 3. Devices that last had the setting of another request of the pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from sharing_affinity.affinity.extraction import Extracted

@@ -15,8 +15,6 @@ SharingAffinityDriver has it: the slices of drivers keep the shape of the KEP, a
 them.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

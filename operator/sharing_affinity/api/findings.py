@@ -10,8 +10,6 @@ More people may read Events and conditions than claims. So texts name keys, devi
 value of a claim. `Finding.values` has these for people who may read the claim.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Feature gates in the format of Kubernetes components: ``A=true,B=false``."""
 
-from __future__ import annotations
-
 from typing import Final
 
 GATES: Final = {"DRASharingAffinity": "sharing_affinity", "DRASharingAffinityScoring": "scoring"}

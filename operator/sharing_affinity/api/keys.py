@@ -1,7 +1,5 @@
 """Affinity keys as a value that can be compared and hashed."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping, Sequence
 from typing import Final
 

@@ -35,8 +35,6 @@ These work wherever the API server stores the field:
 * `status.extraNodeAllocatableResources` counts on the pod's node. Limits for `swap` and `pids` do not.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import suppress

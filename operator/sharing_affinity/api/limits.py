@@ -4,8 +4,6 @@ The limits keep one decision short. They are checked before any selector is comp
 claim that has its devices.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from enum import Enum
 from operator import gt

@@ -1,7 +1,5 @@
 """Writes objects as YAML that kubectl reads back unchanged."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

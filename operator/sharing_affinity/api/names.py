@@ -3,8 +3,6 @@
 They cannot be configured, because stored objects depend on them.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 GROUP: Final = "sharingaffinity.dev"

@@ -4,8 +4,6 @@ People alert on reasons, so they never change. Each has a paragraph in docs/trou
 this).
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

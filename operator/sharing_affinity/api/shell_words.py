@@ -4,8 +4,6 @@ Kubernetes validates most names, but not all: the kind and name of an owner refe
 not validated at all. Quoting is not enough, because messages are wrapped, cut and escaped afterwards.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Final

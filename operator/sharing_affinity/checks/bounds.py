@@ -1,7 +1,5 @@
 """Checks the lock limits and accepted values of SharingAffinityDrivers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The list of all checks. Users rely on the codes, and the manual's table is made from it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Final, NamedTuple

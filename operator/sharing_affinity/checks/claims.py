@@ -1,7 +1,5 @@
 """Finds names that the API server accepts, but that keep a pod from its devices or from their setting."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 

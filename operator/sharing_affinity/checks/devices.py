@@ -1,7 +1,5 @@
 """Finds devices that are mixed, or that new pods cannot get."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final

@@ -4,8 +4,6 @@ The operator deletes no slices of a removed driver. Such a driver looks like one
 may carry held extractors. The remedy has the command instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import chain
 from typing import Final

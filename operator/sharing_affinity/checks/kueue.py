@@ -4,8 +4,6 @@ Each of these set-ups works until jobs compete for a device or a pod is replaced
 each is only a warning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence, Set
 from typing import Final
 

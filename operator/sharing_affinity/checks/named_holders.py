@@ -3,8 +3,6 @@
 `engine/state/stuck.py` says when a holder is stuck.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Finds the workloads and claims that are above a size limit of the operator."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final

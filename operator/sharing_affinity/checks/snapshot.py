@@ -1,7 +1,5 @@
 """The objects that checks see: those of files, of a cluster, of both, or of the operator's memory."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence

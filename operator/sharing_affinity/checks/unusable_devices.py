@@ -3,8 +3,6 @@
 ``locks``, ``explain``, ``capacity`` and ``doctor`` share this. The schemas have the fields as ``unusable``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 

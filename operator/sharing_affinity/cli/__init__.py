@@ -13,8 +13,6 @@ Each command also needs a place in ``_flags/_help.py``.
 Exit codes: 0 good, 1 findings or not placed, 2 bad input, 3 no access to the cluster.
 """
 
-from __future__ import annotations
-
 import argparse
 import atexit
 import errno

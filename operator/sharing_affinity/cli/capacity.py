@@ -1,7 +1,5 @@
 """``sharing-affinity capacity``: what each driver has left, who waits for it, and what would help."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """``sharing-affinity cleanup``: remove what an uninstalled operator left behind."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Mapping, Sequence

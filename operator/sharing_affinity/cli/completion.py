@@ -1,7 +1,5 @@
 """``sharing-affinity completion``: shell completion, as in ``kubectl completion``."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

@@ -1,7 +1,5 @@
 """``sharing-affinity cordon``: keep new claims off a device, and leave its pods running."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

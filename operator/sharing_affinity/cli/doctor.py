@@ -3,8 +3,6 @@
 ``affinity-driver doctor`` checks the driver's own node.
 """
 
-from __future__ import annotations
-
 import argparse
 
 _EPILOG = """\

@@ -1,7 +1,5 @@
 """``sharing-affinity drain``: cordon a device, and evict the pods that use it."""
 
-from __future__ import annotations
-
 import argparse
 import signal
 

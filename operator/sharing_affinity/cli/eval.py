@@ -4,8 +4,6 @@ Evaluates an expression, the extractors in a file, or JSON lines from standard i
 with a high estimated cost are evaluated as well; `lint` and the webhook refuse them.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

@@ -4,8 +4,6 @@ Against a cluster it asks with the caller's own rights. If these are too few for
 operator's answer.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Iterable, Sequence

@@ -6,8 +6,6 @@ them, the number of slices and the taints of a pool are not checked. SharingAffi
 against their schema. Pods, workloads, claims, templates and DeviceClasses are checked as by the API server.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Iterable, Sequence

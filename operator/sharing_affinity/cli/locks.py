@@ -4,8 +4,6 @@ The command reads the API server with the caller's own rights and derives the lo
 be installed. The output says what the caller may not see.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import sys

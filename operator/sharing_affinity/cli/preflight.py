@@ -4,8 +4,6 @@ upgraded, and what a SharingAffinityDriver or a changed DeviceClass would do to 
 The operator makes some of these checks again when it starts; ``doctor`` is for a driver that does not work.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """``sharing-affinity rebalance``: move pods for waiting pods, off mixed devices, and onto idle ones."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import math

@@ -1,7 +1,5 @@
 """``sharing-affinity run``: the operator."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

@@ -1,7 +1,5 @@
 """``sharing-affinity simulate``: show what the operator would do with the objects of a file."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Sequence

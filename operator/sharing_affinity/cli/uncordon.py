@@ -1,7 +1,5 @@
 """``sharing-affinity uncordon``: let claims have a cordoned device again."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from typing import TYPE_CHECKING

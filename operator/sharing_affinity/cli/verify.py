@@ -1,7 +1,5 @@
 """``sharing-affinity verify``: try a driver on a cluster, with pods that share, wait, and take over."""
 
-from __future__ import annotations
-
 import argparse
 
 _EPILOG = """\

@@ -1,7 +1,5 @@
 """``sharing-affinity webhook``: admission of SharingAffinitySlices."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 

@@ -3,8 +3,6 @@
 ``capacity`` and ``explain node`` share this advice. `docs/schemas/capacity.schema.json` has the fields.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The answer of ``sharing-affinity capacity`` as data. `docs/schemas/capacity.schema.json` has the fields."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Container, Iterable, Iterator, Sequence
 

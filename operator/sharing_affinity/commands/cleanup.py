@@ -7,8 +7,6 @@ converted would wait for a template. Flux leaves some admission policies. `find`
 `Remover` removes them. Objects of drivers stay, and so does everything that fences an adopted driver.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import math

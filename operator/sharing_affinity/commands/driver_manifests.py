@@ -1,7 +1,5 @@
 """Parses SharingAffinityDrivers from files, for the commands that predict their effect on a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from sharing_affinity.api import AffinityDriver, names, parse_affinity_driver

@@ -1,7 +1,5 @@
 """Selects the devices that ``locks`` shows, and gives them as data (`docs/schemas/locks.schema.json`)."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The part of ``capacity`` that says who uses the devices: the flags ``--group-by`` and ``--namespace``."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 

@@ -26,8 +26,6 @@ Where to add something, with paths below `operator/sharing_affinity`:
 * A kind of object: `api/`, `engine/state/cluster_state.py` and `kube/kinds.py`.
 """
 
-from __future__ import annotations
-
 from sharing_affinity.engine.core import Engine as Engine
 from sharing_affinity.engine.types import EXTRACTING as EXTRACTING
 from sharing_affinity.engine.types import Applied as Applied

@@ -3,8 +3,6 @@
 Also finds bound pods whose claim is allocated for another node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Any, Final

@@ -7,8 +7,6 @@ placements, and reports how each write ended: confirm, forget, reject or doubt.
 functions of :mod:`reports`, and its ``handle`` to planners.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace

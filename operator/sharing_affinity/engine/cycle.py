@@ -6,8 +6,6 @@ constraints, so a thousand pending replicas cost one attempt. The members of a g
 all or none of them get devices.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import replace
 from itertools import chain

@@ -27,8 +27,6 @@ reserved already, so there would be no conflict. Therefore an allocation is free
 A new leader continues where the previous one stopped, but begins the waits again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from hashlib import blake2b
 from math import inf

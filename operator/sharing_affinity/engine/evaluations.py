@@ -4,8 +4,6 @@ No decision evaluates an extractor or a selector. It queues the work, and raises
 `Reason.EXTRACTION_PENDING`. A pod in the queue is then woken by a hint. All other callers use `until_ready`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Sequence
 from math import inf
 from typing import cast

@@ -5,8 +5,6 @@ those that are on. A feature calls back through its `Handle`. It has no filter o
 pods off devices only by reservations, so that scheduling, preemption and `explain` all see the same thing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 
 from sharing_affinity.affinity.locks import DeviceId

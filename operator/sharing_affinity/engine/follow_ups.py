@@ -32,8 +32,6 @@ guard is needed until the last victim is gone, and that event also starts the bi
 operator sends a GET and a PUT ahead of its request limit. A patch needs further rights, and still races.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 from dataclasses import replace
 from typing import Final

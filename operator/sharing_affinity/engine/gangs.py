@@ -9,8 +9,6 @@ The single step keeps two gangs from holding half of the devices each. Their cla
 `reservedFor`, because each attempt of kube-scheduler would remove the entry of a pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field, replace
 

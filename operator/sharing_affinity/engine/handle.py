@@ -4,8 +4,6 @@ A feature reads the cluster here, and assigns to nothing. It has an effect only 
 reservations, and by the requests at the end of `Handle`. So the core can be read without the features.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Protocol

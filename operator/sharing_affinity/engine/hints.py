@@ -25,8 +25,6 @@ again because an unrelated pod has ended.
 A refusal that ends after some time (a back-off, a recent taint) has a retry time instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from typing import Final
 

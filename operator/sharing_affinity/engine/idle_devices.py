@@ -4,8 +4,6 @@ The placement of each sharing pod is simulated again. If a pod would get an idle
 badly distributed, and the driver's devices get no reason. So the answer comes from the code that decides.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace

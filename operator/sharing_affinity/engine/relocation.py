@@ -7,8 +7,6 @@ A larger replacement might fit elsewhere, but not back in its old place if the m
 dry run would show all that admission changes, but needs the right to create any pod.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import replace

@@ -3,8 +3,6 @@
 Times are seconds since the epoch. Kubernetes objects are decoded v1 JSON.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field

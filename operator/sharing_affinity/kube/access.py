@@ -1,7 +1,5 @@
 """Asks the API server what the caller may do."""
 
-from __future__ import annotations
-
 from sharing_affinity.kube.client import Client
 
 

@@ -9,8 +9,6 @@ A throttled request (429) is repeated after its ``Retry-After``, so that a calle
 or round again. A request with a deadline of its own is sent once, because its caller has to keep to a Lease.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import ssl

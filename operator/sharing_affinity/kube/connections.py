@@ -4,8 +4,6 @@ aiohttp's errors contain the URL of the proxy with its password, and kopf logs t
 them by errors that are safe to print.
 """
 
-from __future__ import annotations
-
 import os
 import ssl
 import sys

@@ -10,8 +10,6 @@ With plain JSON, files and watches have one parser. Claims are decoded whole: th
 parameters decide the keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final, NamedTuple, TypedDict
 

@@ -9,8 +9,6 @@ Callers have to handle two errors differently:
 `RestoredError` is for callers that remember earlier answers.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Awaitable
 from typing import Final

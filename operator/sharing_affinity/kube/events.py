@@ -1,7 +1,5 @@
 """The request that creates a Kubernetes Event."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Final
 

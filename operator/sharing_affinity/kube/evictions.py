@@ -1,7 +1,5 @@
 """The request of the Eviction API."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from sharing_affinity.kube.kinds import PODS

@@ -1,7 +1,5 @@
 """Recognises a change of an object that is only the leader's heartbeat, so that it causes no work."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any, Final

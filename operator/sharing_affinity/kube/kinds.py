@@ -1,7 +1,5 @@
 """The kinds of objects that the operator reads, with their paths and selectors."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

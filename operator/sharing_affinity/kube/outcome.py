@@ -1,7 +1,5 @@
 """How a write to a claim can end."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 

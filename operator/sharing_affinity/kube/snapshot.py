@@ -1,7 +1,5 @@
 """Reads objects once, without a watch."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterable
 from dataclasses import replace

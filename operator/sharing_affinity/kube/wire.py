@@ -8,8 +8,6 @@ itself converts the object to JSON. The protobuf form of Kubernetes has the orig
 Only the numbers of a few fields are needed. All other fields are copied as bytes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """Reads single controllers and ResourceClaimTemplates, for the operator and for commands."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from typing import Any, Final

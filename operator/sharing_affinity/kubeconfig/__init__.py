@@ -20,8 +20,6 @@ is slow to import, so only a login imports it.
 * A missing context, an undefined user, and fields that contradict each other are errors.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Final

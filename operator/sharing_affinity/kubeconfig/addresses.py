@@ -1,7 +1,5 @@
 """The URLs of the server and of its proxy, by the rules of Go."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Mapping
 from typing import Final

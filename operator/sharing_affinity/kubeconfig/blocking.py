@@ -3,8 +3,6 @@
 Answers stay raw, because the typed models drop the fields that they do not know.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote, urlsplit

@@ -1,7 +1,5 @@
 """The result of a login, in a form that any HTTP library can use."""
 
-from __future__ import annotations
-
 import re
 import ssl
 import tempfile

@@ -7,8 +7,6 @@ The kubeconfig loader does not get these fields:
 * ``auth-provider``. It would renew an OIDC token without verifying the certificate of the issuer.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """Keeps the credentials of a process current, for asyncio and for threads."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time

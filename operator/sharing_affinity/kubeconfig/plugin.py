@@ -5,8 +5,6 @@ the plugin fails.
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/client-go/plugin/pkg/client/auth/exec/exec.go
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import math

@@ -4,8 +4,6 @@ The official loader checks neither. It would take ``insecure-skip-tls-verify: "f
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/client-go/tools/clientcmd/validation.go
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ Replays and plans make large states and drop them. Without cycles, Python frees 
 stay until a full garbage collection, which is rare.
 """
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable
 from types import MethodType

@@ -5,8 +5,6 @@ updates the count, so the next replica finds it ready. The pods that have an aff
 because their terms apply to any new pod.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Collection, Iterator, Mapping
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Sorts nodes into groups, such as zones, and keeps the groups up to date."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Any, Final, NamedTuple, Protocol

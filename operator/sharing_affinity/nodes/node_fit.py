@@ -1,7 +1,5 @@
 """Whether a pod fits on a node, devices aside: the one chain of filters, for real and for planned nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from functools import cached_property
 from typing import Final

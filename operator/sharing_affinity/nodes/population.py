@@ -1,7 +1,5 @@
 """The nodes and their pods, as the filters of a pod see them. A plan works on a fork with further nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final

@@ -4,8 +4,6 @@ Each function gives each node 0 to 100. Most compare the nodes with each other, 
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/scheduler/apis/config/v1/default_plugins.go
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from math import log
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Which pods a constraint is about, and an index that finds the constraints about a pod."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from typing import Final, NamedTuple
 

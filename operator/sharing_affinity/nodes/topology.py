@@ -7,8 +7,6 @@ Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/scheduler/fram
 and https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/scheduler/framework/plugins/podtopologyspread/filtering.go
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import islice, takewhile

@@ -1,8 +1,6 @@
 """The pods on each node, and the resources that they use. A pod counts if it is bound or nominated, if a
 claim was allocated for it there, or if holders are evicted for it there."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping

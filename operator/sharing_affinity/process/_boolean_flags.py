@@ -3,8 +3,6 @@
 argparse has flags that need a value and flags that refuse one. Standard library only.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from itertools import zip_longest

@@ -4,8 +4,6 @@ The operator reads the system time once at its start, and adds the elapsed time.
 time for which the machine was suspended.
 """
 
-from __future__ import annotations
-
 import datetime
 import sys
 import time

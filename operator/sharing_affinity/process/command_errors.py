@@ -1,7 +1,5 @@
 """How a command ends: exit codes, and the error for a mistake of the caller. Standard library only."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 GOOD, FINDINGS, BAD_INPUT, NO_ACCESS = 0, 1, 2, 3

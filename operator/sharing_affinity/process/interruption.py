@@ -1,7 +1,5 @@
 """Lets a command clean up when it is interrupted, terminated, or loses its terminal."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import Coroutine

@@ -1,7 +1,5 @@
 """Structured logs: JSON lines for machines, aligned text for a terminal."""
 
-from __future__ import annotations
-
 import logging
 import sys
 from typing import Any, TextIO

@@ -3,8 +3,6 @@
 Caches are limited in bytes. A compiled expression needs 2 KiB to 17 MiB, so counting entries does not help.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

@@ -5,8 +5,6 @@ views use what claims leave over, and have a small limit of their own in additio
 an allocation, and views are up to date soon after a burst.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Iterator

@@ -7,8 +7,6 @@ Any pod can reach this port, because many clusters do not enforce NetworkPolicie
 tenants have a route of their own, which needs a token.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Callable
 from functools import partial

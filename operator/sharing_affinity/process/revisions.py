@@ -7,8 +7,6 @@ A task polls only while it has work left or a deadline runs. The policy's parame
 groups that exist, are also checked once a minute.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Collection, Hashable

@@ -4,8 +4,6 @@ Work is charged after it is done, and a rest follows in proportion. The clock sh
 that gets little CPU also rests longer.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

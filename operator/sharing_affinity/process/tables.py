@@ -8,8 +8,6 @@ No library is used, because a command may take at most 1.5 times the CPU of this
 it would replace only the padding.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import textwrap

@@ -4,8 +4,6 @@ Each program runs its commands inside `escaped_output`, so a plain ``print`` can
 That filter cannot know which line breaks are intended. Use `safe` for a text that has to be one line.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import sys

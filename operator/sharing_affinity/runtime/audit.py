@@ -7,8 +7,6 @@ counted, claims are listed again, and the engine derives all holders from that l
 The audit also restores views that somebody deleted.
 """
 
-from __future__ import annotations
-
 import asyncio
 import marshal
 import zlib

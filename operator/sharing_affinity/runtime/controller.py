@@ -21,8 +21,6 @@ While `BURST` or more writes are in progress, turns and searches for unused allo
 pod waits up to `BURST_GATHER` longer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 import uuid

@@ -12,8 +12,6 @@ A pod also fails once if its allocation has to be written again, or if its statu
 before its allocation does.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Container, Iterable, Mapping
 from typing import Any, Final

@@ -4,8 +4,6 @@ Deletion costs are opt-in, by an annotation. They cost a write for each pod, and
 the replicas spread.
 """
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from typing import Any, Final

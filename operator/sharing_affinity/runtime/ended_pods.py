@@ -3,8 +3,6 @@
 This needs no right to `get` pods, because it lists them by name.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from typing import Final

@@ -9,8 +9,6 @@ All of this follows from the pods, so a new leader needs nothing from the last o
 else has made is used as it is.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import defaultdict

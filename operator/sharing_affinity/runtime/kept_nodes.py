@@ -3,8 +3,6 @@
 `engine/features/node_groups/kept_nodes.py` chooses the pods.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

@@ -4,8 +4,6 @@ The leader asks the engine when it begins to lead, and when claims or pools have
 reports devices that were mixed before it led.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

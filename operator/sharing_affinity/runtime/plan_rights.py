@@ -4,8 +4,6 @@ Otherwise a missing permission would show only when an important pod waits. A mi
 else, and can be granted or revoked while the operator runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final, NamedTuple
 

@@ -11,8 +11,6 @@ to spare time. So are all verdicts while more than 200 pods wait for their turn.
 The engine raises the error of a plan, so that commands and tests see it. The operator counts it, and goes on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial

@@ -8,8 +8,6 @@ Quotas and policies apply to dry runs too. If they refuse the claim, an invalid 
 server validates before it asks them, and names only the invalid fields that it has not dropped.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import re

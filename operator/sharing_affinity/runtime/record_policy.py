@@ -4,8 +4,6 @@ The policy admits the operator's ServiceAccount alone, whatever RBAC allows. Any
 Lease from a working operator, and then allocate nothing.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from sharing_affinity.api import names

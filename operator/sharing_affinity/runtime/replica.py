@@ -9,8 +9,6 @@ After a restore of etcd, the operator restarts, because its outdated memory woul
 The watches detect the restore. The UID of `kube-system` would not show it, because a restore keeps that.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import datetime

@@ -5,8 +5,6 @@ writes, the nomination and the bind. A turn of the control loop costs more than 
 they wait a moment and share a turn. No other change overtakes them, and no decision is made without them.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Iterable, Mapping
 from typing import Any, Final

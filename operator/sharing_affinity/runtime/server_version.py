@@ -7,8 +7,6 @@ capacity counts alike on every version, and every scheduler can read the results
 The version of kube-scheduler is not used, because managed clusters do not show it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

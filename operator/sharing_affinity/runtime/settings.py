@@ -1,8 +1,6 @@
 """The settings of a running operator, with their defaults. The flags of ``sharing-affinity run`` are the
 same."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -3,8 +3,6 @@
 Reads have a rate limit of their own, half of `--kube-api-qps`.
 """
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from typing import Final

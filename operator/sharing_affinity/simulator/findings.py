@@ -1,7 +1,5 @@
 """Runs the catalog of checks on the objects of files, and gives each finding its file and line."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Final

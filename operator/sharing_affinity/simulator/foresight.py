@@ -1,7 +1,5 @@
 """Lets a command's engine do what the leader does with plans: check the stored ones, and make new ones."""
 
-from __future__ import annotations
-
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.state.what_if import any_share
 from sharing_affinity.engine.types import makes_plans

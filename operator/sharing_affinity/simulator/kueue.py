@@ -1,7 +1,5 @@
 """Tells a node selector that Kueue's topology-aware scheduling has set from one that a pod's owner wrote."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -3,8 +3,6 @@
 A mistake in a file is an error. An invalid object of a cluster is left out, as in the operator.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 from functools import partial

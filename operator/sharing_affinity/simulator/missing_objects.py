@@ -1,7 +1,5 @@
 """Says which kinds of objects the files lack. Beside a workload, a simulation needs the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from sharing_affinity.api import names

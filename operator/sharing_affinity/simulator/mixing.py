@@ -1,7 +1,5 @@
 """Describes mixed devices (`engine/reports/mixing.py`), for people who may read their pods."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any
 

@@ -4,8 +4,6 @@ The result depends only on the input. Names, share IDs and times are derived fro
 names. Time stands still, and only a rollout or repacking releases devices.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import deque
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Finds the pods that make ``simulate --fail-on-pending`` fail, and those of which it knows nothing."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from sharing_affinity.api.findings import Cause

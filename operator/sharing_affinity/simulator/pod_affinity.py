@@ -4,8 +4,6 @@ In a cluster, a refused pod is tried again when another pod is bound. A simulati
 so it asks again itself. Pods without claims get a node only if a refused pod must run beside them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The preemption of locks for commands: the times of stored plans, and plans as data."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any, Final
 

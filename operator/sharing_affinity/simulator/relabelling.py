@@ -5,8 +5,6 @@ show this for every workload, because there a claim is deallocated at once with 
 the next pod can come first, even with the strategy Recreate.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from sharing_affinity.api import Pod, parse_claim

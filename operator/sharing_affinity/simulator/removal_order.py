@@ -13,8 +13,6 @@ costs less.
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/controller_utils.go
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence

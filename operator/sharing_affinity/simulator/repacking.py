@@ -4,8 +4,6 @@ A pod that has its devices is ready at once. A moved pod ends at once, and its r
 Time stands still, so all moves count for one hour.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace

@@ -5,8 +5,6 @@ ends at once.
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/deployment/rolling.go
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from sharing_affinity.api import Pod, parse_pod

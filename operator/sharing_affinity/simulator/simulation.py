@@ -1,7 +1,5 @@
 """The state of a simulation, and its result as data."""
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field

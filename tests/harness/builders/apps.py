@@ -1,7 +1,5 @@
 """Manifests of workloads as people write them: without namespace, UID and defaults."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 
 

@@ -1,7 +1,5 @@
 """Slices and claims of the mock driver, in simple variants."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -4,8 +4,6 @@ The vocabulary is that of the cases: driver ``net.example.com``, pool and node `
 and ``eth2`` with 16 slots and a default of 1, and an extractor of the key ``subnet`` guarded on kind.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Sequence
 from typing import Any

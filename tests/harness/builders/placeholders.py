@@ -1,7 +1,5 @@
 """Node groups and their placeholders, made without an operator."""
 
-from __future__ import annotations
-
 from e2e import local
 from e2e.cluster import wait_for
 from e2e.errors import ApiError

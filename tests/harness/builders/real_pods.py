@@ -4,8 +4,6 @@ They have what admission, controllers and the kubelet add: managedFields, probes
 account with its random name, and the statuses of the containers.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from harness.builders import objects

@@ -1,7 +1,5 @@
 """Rendered manifests as mappings that can be compared."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from e2e.manifests import load_all

@@ -1,7 +1,5 @@
 """Builders of storage objects that an API server accepts. Sizes are in GiB."""
 
-from __future__ import annotations
-
 HOST, ZONE = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
 CSI = "csi.example.com"
 STATIC = "kubernetes.io/no-provisioner"

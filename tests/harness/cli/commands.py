@@ -1,7 +1,5 @@
 """``sharing-affinity`` in the test's process, on objects in files."""
 
-from __future__ import annotations
-
 import functools
 import json
 import os

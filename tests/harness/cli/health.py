@@ -1,7 +1,5 @@
 """What ``doctor`` and ``explain`` say about a cluster."""
 
-from __future__ import annotations
-
 import json
 
 import jsonschema

@@ -1,7 +1,5 @@
 """Plays a node autoscaler for a `Cluster`."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import NamedTuple
 

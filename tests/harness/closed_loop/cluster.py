@@ -1,7 +1,5 @@
 """Plays the API server, kube-scheduler, the controllers and the kubelets for one engine."""
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from copy import copy

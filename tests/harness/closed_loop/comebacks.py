@@ -13,8 +13,6 @@ predecessor was. It leaves out the claims that had no right to be in the way. Th
 CPU is not reserved, so every pod counts with its CPU.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """A history in which important pods meet full nodes, and things happen while their victims end."""
 
-from __future__ import annotations
-
 from random import Random
 
 from harness.closed_loop import predictions, workloads

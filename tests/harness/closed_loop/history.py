@@ -1,7 +1,5 @@
 """One seeded run: workloads come and go, things vanish, leaders change, and predictions are checked."""
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 from random import Random
 

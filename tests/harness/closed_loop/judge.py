@@ -1,7 +1,5 @@
 """Says whether pods fit, by brute force. It shares no code with the engine."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field, replace
 from itertools import combinations

@@ -1,7 +1,5 @@
 """The histories of `restarts` with keys from pod labels. Pods are relabelled while they wait or run."""
 
-from __future__ import annotations
-
 from harness.closed_loop import predictions
 from harness.closed_loop.cluster import TICK
 from harness.closed_loop.predictions import require

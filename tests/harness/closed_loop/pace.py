@@ -4,8 +4,6 @@ Decisions come first. While a pod is due, planning, reviews of plans and verdict
 slice, and then rest in proportion to their share.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from sharing_affinity.engine.types import Review

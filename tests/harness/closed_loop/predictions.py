@@ -1,7 +1,5 @@
 """The promises of plans and commands. Each function raises `Broken` if its promise does not hold."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import combinations
 

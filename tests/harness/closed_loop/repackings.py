@@ -1,7 +1,5 @@
 """A history in which spread replicas strand capacity, and the promises of repacking."""
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 

@@ -1,7 +1,5 @@
 """A cluster in which workloads and the operator restart. A `Comeback` follows each restart of a workload."""
 
-from __future__ import annotations
-
 from harness.closed_loop import workloads
 from harness.closed_loop.comebacks import Comeback, Share, all_replicas_fit
 from harness.closed_loop.troubles import Troubled

@@ -1,7 +1,5 @@
 """A history with random features, in which workloads restart while the pods of other teams wait."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """What gets in the way of a node group: drains, dead machines, admission, local storage and hopeless pods."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from harness.builders import objects as o

@@ -1,7 +1,5 @@
 """A cluster that checks each move of repacking. Its engine reads workloads on demand."""
 
-from __future__ import annotations
-
 from harness.closed_loop.cluster import Cluster
 from harness.closed_loop.predictions import require
 from harness.closed_loop.troubles import Troubled

@@ -1,7 +1,5 @@
 """The machines and pods of a history: as values for the judge, and as objects for the engine."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from harness.builders import objects as o

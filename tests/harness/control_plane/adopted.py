@@ -1,7 +1,5 @@
 """A site whose driver has a SharingAffinityDriver: its conditions and its rule."""
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Runs work beside a test, for example to create and delete pods. If the work fails, the test fails."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine

@@ -1,7 +1,5 @@
 """Backups of a local cluster's etcd, taken and restored with the commands of docs/tasks/backup.md."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The conversion of extended resources on a real control plane, and pods that ask for such resources."""
 
-from __future__ import annotations
-
 import json
 import random
 import ssl

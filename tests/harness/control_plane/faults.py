@@ -6,8 +6,6 @@ seeded generator, so a run can be replayed. It runs in a thread with an event lo
 added from any thread.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

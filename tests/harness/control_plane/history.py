@@ -4,8 +4,6 @@ A `History` watches the claims of a namespace directly on the API server, beside
 replays it: at no point may a device hold two key maps, or more than its capacity.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket

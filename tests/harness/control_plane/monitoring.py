@@ -1,7 +1,5 @@
 """The queries of dashboard and alerts, and the metrics that a process exposes."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,8 +1,6 @@
 """The operator as a real process against a real control plane, and objects as drivers and users write
 them."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

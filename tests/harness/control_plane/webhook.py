@@ -4,8 +4,6 @@ The manifests are applied as they ship, but for two things a control plane witho
 Service points to this host instead of to pods, and the configuration names the port the process got.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

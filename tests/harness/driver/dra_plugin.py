@@ -1,7 +1,5 @@
 """The services for the kubelet on real Unix sockets, with a scripted plugin behind them."""
 
-from __future__ import annotations
-
 import threading
 from collections import defaultdict
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """A driver's state machine on folders of a test, with the NIC profile; no API server, no sockets."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path

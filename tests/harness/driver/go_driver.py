@@ -1,7 +1,5 @@
 """Builds examples/go-driver with the compiler flags of the cluster, and runs it from its manifests."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The kubelet's end of a driver's sockets: a gRPC client that calls as the kubelet does."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Claims for shared NICs, allocated by hand, and a NIC driver run in the test's process."""
 
-from __future__ import annotations
-
 import tempfile
 import threading
 import time

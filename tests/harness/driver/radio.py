@@ -1,7 +1,5 @@
 """A radio that is tuned to one frequency at a time, as a new user would describe it. Claims have a number."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from harness.builders import objects as o

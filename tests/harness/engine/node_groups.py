@@ -1,7 +1,5 @@
 """An engine with a node group. The world stores the placeholders, and plays the machines."""
 
-from __future__ import annotations
-
 import itertools
 
 from harness.builders import objects as o

@@ -1,7 +1,5 @@
 """An engine that preempts locks. The world plays API server, kube-scheduler and controllers for it."""
 
-from __future__ import annotations
-
 from harness.builders import objects as o
 from harness.engine.worlds import World
 from sharing_affinity.api.parsing.reader import format_time

@@ -1,7 +1,5 @@
 """An engine with a small cluster, and the steps of a test."""
 
-from __future__ import annotations
-
 import itertools
 import uuid
 from collections.abc import Callable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Certificates for tests of logins, among them the imperfect ones that real clusters have."""
 
-from __future__ import annotations
-
 import datetime
 from pathlib import Path
 from typing import Any

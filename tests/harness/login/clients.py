@@ -1,7 +1,5 @@
 """Each way in which this project sends a request, and kubeconfigs to send it with."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 from pathlib import Path

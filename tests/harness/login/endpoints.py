@@ -1,7 +1,5 @@
 """An endpoint and proxies on loopback that record who arrives, and by which way. They serve no API."""
 
-from __future__ import annotations
-
 import contextlib
 import select
 import socket

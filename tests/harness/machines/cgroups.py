@@ -1,7 +1,5 @@
 """A memory limit for one process, as a container has it: control groups v2, or v1."""
 
-from __future__ import annotations
-
 import os
 import uuid
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """File systems of Debian machines, made from its packages once and kept in the cache."""
 
-from __future__ import annotations
-
 import hashlib
 import subprocess
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 It is some fifteen times slower than this machine: enough to start a cluster, not to play on one.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The Python of the images, for machines with Debian, whose own Python is too old."""
 
-from __future__ import annotations
-
 from e2e import paths, versions
 from e2e.images import bytecode, python
 from e2e.oci import Layer

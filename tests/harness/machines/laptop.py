@@ -5,8 +5,6 @@ What its user does costs this machine a folder and a control group. Its network 
 laptop gets the images of `harness.stand_in_images`.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

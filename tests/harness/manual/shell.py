@@ -1,7 +1,5 @@
 """Shell commands of the manual, run as a reader would."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 

@@ -9,8 +9,6 @@ counted, and what follows the last expected line is left out.
 line before a `console` block names devices or nodes that can swap their roles in it by chance.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Pods of the demo's kind on the two-node cluster."""
 
-from __future__ import annotations
-
 import functools
 from typing import Any
 

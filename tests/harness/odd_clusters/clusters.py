@@ -1,7 +1,5 @@
 """Draws a cluster with running and pending pods, and lets an engine place the pending ones."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from random import Random
 

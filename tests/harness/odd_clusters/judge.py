@@ -1,7 +1,5 @@
 """Checks the promises of docs/tasks/idle-gpus.md. Each function yields the broken ones."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 from math import ceil

@@ -6,8 +6,6 @@ run the tests. With `CI=true`, any other skip, any xfail and any empty collectio
 Markers follow from the folder of a test and from its fixtures.
 """
 
-from __future__ import annotations
-
 import fnmatch
 import importlib
 import os

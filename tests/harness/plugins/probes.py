@@ -3,8 +3,6 @@
 A probe tries the tool that does the work, instead of looking at user id or platform.
 """
 
-from __future__ import annotations
-
 import shutil
 import socket
 import sys

@@ -4,8 +4,6 @@ A test would build them itself. But the build would count against its timeout, a
 Long tests do build their own. Only the workflow `long` builds them all first, to fill its cache.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -5,8 +5,6 @@ clusters down at the end. So a test meets the same leftovers in every run. Each 
 `--stages` also takes the names of long groups (tests/long_groups.toml), which are parts of a stage.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A story is played once in a model of a cluster, and its events are recorded. Eac
 operator again, under new names.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json

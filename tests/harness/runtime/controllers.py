@@ -1,7 +1,5 @@
 """Controllers around an engine, without an API server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The control loop with all tasks that work beside it, for tests in virtual time. Nothing is stored."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import itertools

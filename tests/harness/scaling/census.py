@@ -1,7 +1,5 @@
 """The nodes and pods of one node pool, now and ever. Watches feed it, so no short-lived node is missed."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

@@ -14,8 +14,6 @@ It has no timers: the test says when a node has been unneeded for long enough. E
 CPU is never short.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from math import ceil
 from typing import Any

@@ -1,7 +1,5 @@
 """One test's node pool, with a driver, a node group and apps of its own."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

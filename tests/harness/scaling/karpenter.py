@@ -1,7 +1,5 @@
 """The real Karpenter with its kwok provider, and fleets whose nodes it adds and removes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Plays the machines behind Node objects: the kubelet, the driver, and the taints of the node controller."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor

@@ -3,8 +3,6 @@
 They mostly wait: Karpenter needs about 30 s to remove an empty node, and no flag shortens that.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """A stand-in as `docker import` takes it. Every Docker can do that, whichever image store it uses."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -4,8 +4,6 @@ One more `tool` line in the pinned module of Kubernetes would change the cache k
 programs. So a copy of the module gets that line. Versions and flags stay, and Go's cache serves both builds.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import tempfile

@@ -4,8 +4,6 @@ It has four parts: Debian's packages, the files that kind's Go module has for it
 the local clusters run too, and `node_files`. Then `finish_node.sh` runs inside the result.
 """
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 import subprocess

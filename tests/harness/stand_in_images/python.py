@@ -1,7 +1,5 @@
 """Stand-ins for the base images of the Dockerfiles: Debian, with a Python in /usr/local."""
 
-from __future__ import annotations
-
 from e2e.images import python
 from harness.machines import debian, image_python
 from harness.stand_in_images.image import SLIM, Image

@@ -1,7 +1,5 @@
 """The images inside the node: control plane, kube-proxy and pause, with programs built from source."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

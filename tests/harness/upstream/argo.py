@@ -4,8 +4,6 @@ Its servers for health and metrics can only listen on all addresses. An invalid 
 which the controller only logs. It downloads plugins only if its ConfigMap names some, and there is none.
 """
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 
 from e2e import build, versions

@@ -1,7 +1,5 @@
 """CEL values of this project as the oracle writes them: ``{type: text}``, so that types compare as well."""
 
-from __future__ import annotations
-
 import base64
 import math
 import re

@@ -4,8 +4,6 @@ Kueue's defaults listen on all addresses. Here its only listener is the webhook,
 the cluster's own network namespace.
 """
 
-from __future__ import annotations
-
 import base64
 
 import yaml

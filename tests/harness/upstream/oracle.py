@@ -6,8 +6,6 @@ by a writer thread, because waiting for each answer would cost more than the ans
 deadline: a hanging oracle fails a test, it does not hang it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import queue

@@ -5,8 +5,6 @@ Those that gave way to a more important pod are only counted.
 Pods and claims come from two watches, in any order. One etcd stores both, so their resourceVersions compare.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass
 from math import inf

@@ -4,8 +4,6 @@ Only the operator uses the Eviction API in the week. It stores a plan in the wai
 the one watch of pods brings each plan no later than its victims.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The objects of one kind and all their changes, as long as the program runs."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import aclosing

@@ -3,8 +3,6 @@
 As a real kubelet does, they start a pod only when its claims are allocated for this node and reserved for it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Coroutine

@@ -1,7 +1,5 @@
 """The Kubernetes objects of the week: nodes with their devices, device classes, and what apps consist of."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from harness.control_plane.operator import FENCE, SUBNET

@@ -4,8 +4,6 @@ The apps need at most about half of the devices at any time, so that every pod f
 Only three scarce devices are contested: a service fills them, and jobs with other subnets need them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from random import Random

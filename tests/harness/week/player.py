@@ -1,7 +1,5 @@
 """Carries out a plan, as users, administrators and broken machines would."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Adopting a driver breaks nothing by surprise: what `preflight -f` lists is what then waits."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """One SharingAffinityDriver makes a driver take part in sharing affinity that knows nothing of it."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The recipe for claims that accept any of several values, on a control plane."""
 
-from __future__ import annotations
-
 import json
 
 from harness.builders import recipes

@@ -1,8 +1,6 @@
 """Extractors that fail on claims, on a real control plane: a canary node with a broken one, beside a good
 node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

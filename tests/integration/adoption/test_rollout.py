@@ -3,8 +3,6 @@
 Driver, operator, scheduler and API server are real; the operator allocates, so every claim has its record.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import tempfile

@@ -5,8 +5,6 @@ is implemented if its value changes the view, and fails closed if the view names
 have to be listed as harmless. Every object also gets a field that no version has yet.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -4,8 +4,6 @@ The objects are as a driver would write them; each case changes one thing. A ref
 since that is all its author sees.
 """
 
-from __future__ import annotations
-
 import copy
 import uuid
 from collections.abc import Callable, Iterator

@@ -4,8 +4,6 @@ Each case is played twice: kube-scheduler allocates from a pool without the fenc
 equal pool with it. Both have to give the result that the case states.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

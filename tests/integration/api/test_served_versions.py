@@ -1,7 +1,5 @@
 """PodGroups are read in the version that the API server has."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """Node groups for an administrator: `doctor`, an upgrade, and the ways to remove their pods."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,8 +1,6 @@
 """The schema of SharingAffinityNodeGroup. `lint` agrees with the API server, and a pod is the control for
 selectors and tolerations."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 from harness.builders.placeholders import GROUPS, node_group, refusal

@@ -4,8 +4,6 @@ a node for each pending ask pod. `tests/long/test_karpenter.py` has a real one.
 A node has 8 CPUs and 2 devices of 4 slots. Each letter in `Fleet.run` is an app with a subnet of its own.
 """
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 import pytest

@@ -1,7 +1,5 @@
 """The namespace of the placeholders takes the operator's pause pods, and nothing else."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders.placeholders import GROUPS, PODS, allow, node_group, pods_of, refusal
 from harness.control_plane.operator import ACCOUNT, MERGE, SYSTEM

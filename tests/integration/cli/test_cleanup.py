@@ -1,7 +1,5 @@
 """``sharing-affinity cleanup`` after an operator that was killed, on a real control plane."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,8 +1,6 @@
 """Commands against a real cluster, with the rights of different callers. None gives a verdict that depends on
 objects which it could not see."""
 
-from __future__ import annotations
-
 import json
 import queue
 import subprocess

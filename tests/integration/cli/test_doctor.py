@@ -1,7 +1,5 @@
 """`sharing-affinity doctor` against clusters that lack something a driver needs."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json

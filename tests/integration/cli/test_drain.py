@@ -1,7 +1,5 @@
 """``drain`` and ``uncordon`` on a real control plane, with an operator, ReplicaSets and budgets."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

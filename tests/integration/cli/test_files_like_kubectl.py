@@ -1,7 +1,5 @@
 """Random files give the same objects in our reader as in kubectl, in the same order."""
 
-from __future__ import annotations
-
 import json
 from random import Random
 

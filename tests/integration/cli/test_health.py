@@ -1,7 +1,5 @@
 """``doctor`` and ``explain`` say what is true about the installation, with an operator and without one."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

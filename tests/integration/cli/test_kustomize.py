@@ -1,7 +1,5 @@
 """``-k`` renders a kustomization with the real kubectl."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

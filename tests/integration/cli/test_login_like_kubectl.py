@@ -1,7 +1,5 @@
 """With the same kubeconfig, our clients arrive as kubectl does: as the same user, and by the same way."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

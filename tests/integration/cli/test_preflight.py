@@ -1,7 +1,5 @@
 """`sharing-affinity preflight` on a real API server: what it finds and what it knows of the manifests."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json

@@ -1,7 +1,5 @@
 """After a driver is removed, commands name what is left, and the command that they print removes it."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``locks`` and ``explain`` on a real control plane, while the pod of a Deployment is terminating."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import apps
 from harness.control_plane.operator import MERGE, answer, command, eventually

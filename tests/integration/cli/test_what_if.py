@@ -1,7 +1,5 @@
 """``simulate --cluster`` predicts what `kubectl apply`, the real controllers and the operator then do."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

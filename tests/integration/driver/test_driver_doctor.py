@@ -1,7 +1,5 @@
 """``affinity-driver doctor`` against set-ups that were broken on purpose, each in one way."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json

@@ -1,7 +1,5 @@
 """Prepare and unprepare over the driver's sockets, with claims in a real API server, allocated by hand."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """What a driver cannot put right by itself becomes an Event on its Node and a number in its metrics."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The command as people run it: flags, exit codes, signals, metrics, a slow device through its sockets."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """The driver's publishing against a real API server, with the rights and under the policies that ship."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import suppress

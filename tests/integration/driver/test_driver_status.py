@@ -1,7 +1,5 @@
 """``status.devices`` of claims, with the rights that ship: written, kept beside other writers, taken away."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

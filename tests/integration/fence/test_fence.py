@@ -3,8 +3,6 @@
 In each test a pod waits for the only device. kube-scheduler would use any gap to put the pod on it.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -4,8 +4,6 @@ The users here may do everything in their namespace that RBAC can give, so whate
 policy.
 """
 
-from __future__ import annotations
-
 import copy
 import itertools
 import os

@@ -1,7 +1,5 @@
 """The operator tells the admission policies which DeviceClasses match fenced devices."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

@@ -5,8 +5,6 @@ Each scenario compares with what stock Kubernetes does for devices without affin
 without waiting for a timer, and nobody takes its devices away.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from typing import Any

@@ -5,8 +5,6 @@ Each seed is a plan (`harness.week.plan`), so a seed that fails can be played ag
 played with preemption off, and without the operator, on devices that kube-scheduler allocates itself.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

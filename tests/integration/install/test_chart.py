@@ -1,8 +1,6 @@
 """The Helm chart is the kustomize output: rendered by the real helm and compared, then installed, upgraded,
 uninstalled."""
 
-from __future__ import annotations
-
 import base64
 import os
 import re

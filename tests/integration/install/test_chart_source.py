@@ -1,7 +1,5 @@
 """The Helm chart is up to date with the manifests it is made from. What helm makes of it: test_chart.py."""
 
-from __future__ import annotations
-
 from e2e import build, versions
 from tools import chart
 

@@ -1,7 +1,5 @@
 """The install with kubectl, on a control plane that has the admission rules of GKE and OpenShift."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

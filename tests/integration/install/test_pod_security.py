@@ -1,7 +1,5 @@
 """Pods of operator and webhook under the strictest Pod Security, judged by the API server's own admission."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

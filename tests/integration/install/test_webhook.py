@@ -1,7 +1,5 @@
 """Admission on a real API server: up, down, with an expired certificate, renewed, two at once."""
 
-from __future__ import annotations
-
 import base64
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The alerts by Prometheus' own tool: they parse, they fire when they should, and stay silent otherwise."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The API server accepts the operator's Events, whatever their objects and notes are."""
 
-from __future__ import annotations
-
 import datetime
 import time
 import uuid

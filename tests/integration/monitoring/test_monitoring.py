@@ -1,7 +1,5 @@
 """Dashboard and rules ask for what operator, webhook and driver really expose, after a little life."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An operator and a person whose ClusterRole lacks the kinds that only improve the choice of a node."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """What people see of a closed device in a real cluster, and of an operator that may not evict."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Closing and evicting on a real control plane, with real controllers and budgets."""
 
-from __future__ import annotations
-
 import time
 from contextlib import contextmanager
 

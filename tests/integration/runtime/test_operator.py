@@ -4,8 +4,6 @@ policies.
 Nodes are made by hand, so pods are bound and never run. Everything up to the kubelet is the real thing.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from typing import Any

@@ -6,8 +6,6 @@ At every point no device holds two key maps or more than its capacity; at rest m
 can be placed is placed, and nothing of ours is left over.
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 import time

@@ -1,8 +1,6 @@
 """Restart, takeover, gates and blindness: the operator process is killed, cut off and started anew on
 purpose."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

@@ -3,8 +3,6 @@
 No engine here: orders to the writer are made by hand, so that every outcome can be forced.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json

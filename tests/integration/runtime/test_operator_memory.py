@@ -3,8 +3,6 @@
 The process runs in a control group of its own, as in a container.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator

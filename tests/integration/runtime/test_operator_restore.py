@@ -4,8 +4,6 @@ Each test has a control plane of its own, since other tests could not go on afte
 https://github.com/kubernetes/kubernetes/issues/107457 describes how clients miss everything.
 """
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

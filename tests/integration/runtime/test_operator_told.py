@@ -1,8 +1,6 @@
 """What the operator tells people: conditions of pods, Events on pods and claims, and the log that goes with
 them."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The operator on the oldest Kubernetes it supports, and on one that lacks what it needs."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Allocations that are reserved for a pod, when that pod or somebody else does not do as expected."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager

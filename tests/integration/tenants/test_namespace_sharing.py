@@ -1,7 +1,5 @@
 """`shareWithin: Namespace` is set and removed under pods of two namespaces that share a device."""
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A user with the role ``edit`` in one namespace corrects mistakes without an administrator."""
 
-from __future__ import annotations
-
 import copy
 import json
 import re

@@ -1,7 +1,5 @@
 """The checkpoint reads back what was written, and reports invalid bytes with its own error."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

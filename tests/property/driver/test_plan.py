@@ -1,7 +1,5 @@
 """Whatever a pool finds in the API server, one pass makes it right, and the next one writes nothing."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -5,8 +5,6 @@ After every step: claims prepared on one device have equal keys; a claim has a C
 prepared (an unfinished one may have one); repeated calls have equal answers; a device without users is blank.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

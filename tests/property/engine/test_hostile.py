@@ -1,7 +1,5 @@
 """Any JSON at any place of any object: understood, or refused for that object alone; never an exception."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -8,8 +8,6 @@ and the engine's memory and indexes equal those rebuilt from the objects. A pod 
 exhaustive search finds no place either.
 """
 
-from __future__ import annotations
-
 import itertools
 import uuid
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Preemption of locks in random small clusters, against rules that know nothing of the planner."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import combinations
 from random import Random

@@ -1,7 +1,5 @@
 """Pruning, the sieve and the proof of an impossible constraint agree with a search that tries everything."""
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 

@@ -1,7 +1,5 @@
 """Random workloads with an autoscaler that adds a node for each ask pod, and removes unprotected ones."""
 
-from __future__ import annotations
-
 from collections import Counter
 from math import ceil
 from random import Random

@@ -1,7 +1,5 @@
 """The two optional rules of a SharingAffinityDriver, for pending claims and for holders."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 from harness.engine.worlds import World

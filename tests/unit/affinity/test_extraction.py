@@ -1,7 +1,5 @@
 """Which configs are in scope, and their keys, both live and after a restart."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The ledger: everything about a device follows from its holders."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

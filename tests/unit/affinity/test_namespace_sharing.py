@@ -1,7 +1,5 @@
 """`shareWithin: Namespace`: the namespace of a claim is part of the lock."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Any

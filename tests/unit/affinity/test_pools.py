@@ -1,7 +1,5 @@
 """The rules of pools: joining, completeness, validity, the fence."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 from typing import Any

@@ -1,7 +1,5 @@
 """Extractors: their shape, and which configs they read."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

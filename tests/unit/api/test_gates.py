@@ -1,7 +1,5 @@
 """Feature gates are read alike by every command."""
 
-from __future__ import annotations
-
 import pytest
 
 from sharing_affinity.api.gates import parse_gates

@@ -1,7 +1,5 @@
 """The events of the benchmark `instructions`, played without callgrind."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

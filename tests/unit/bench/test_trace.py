@@ -1,7 +1,5 @@
 """The benchmark `trace`, on small generated lists. No test depends on how well the product packs."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

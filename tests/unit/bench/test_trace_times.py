@@ -1,7 +1,5 @@
 """The experiments of `bench trace` in which pods come and go, on tiny traces."""
 
-from __future__ import annotations
-
 import math
 from pathlib import Path
 from xml.etree import ElementTree

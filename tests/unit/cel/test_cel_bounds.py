@@ -3,8 +3,6 @@
 cel-go would not come back from most of these. The others are in tests/differential/test_cel_hostile.py.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

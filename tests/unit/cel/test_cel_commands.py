@@ -1,7 +1,5 @@
 """`sharing-affinity eval` and `lint`: contracts of the command line."""
 
-from __future__ import annotations
-
 import copy
 import io
 import json

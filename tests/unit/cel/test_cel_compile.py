@@ -1,7 +1,5 @@
 """How errors of compiling are shown. What is an error is compared with cel-go (test_cel_goldens.py)."""
 
-from __future__ import annotations
-
 import pytest
 
 from kubernetes_cel import CheckError, CompileError, Environment, LengthError

@@ -1,7 +1,5 @@
 """The page on CEL is true: its commands work, idioms fit the budget, refused expressions exceed it."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

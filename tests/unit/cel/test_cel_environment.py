@@ -1,7 +1,5 @@
 """Environments: the cache, threads, cost limits, and that nothing of the process is changed."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import threading

@@ -1,7 +1,5 @@
 """cel-go's answers, committed: every row of values, kinds of errors, estimates and costs. Needs no Go."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Literals of protobuf's well-known types, where cel-go's answers (test_cel_goldens.py) do not help."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

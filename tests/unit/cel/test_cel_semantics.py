@@ -1,7 +1,5 @@
 """What extractor authors rely on: missing fields, and results that are no strings."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Library functions on input chosen to hurt: each ends in little memory, in a value or an error."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

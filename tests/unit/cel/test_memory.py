@@ -1,7 +1,5 @@
 """Memos within a budget of bytes: what is forgotten, and that weights are honest."""
 
-from __future__ import annotations
-
 import gc
 import tracemalloc
 from contextlib import suppress

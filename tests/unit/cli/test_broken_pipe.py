@@ -1,7 +1,5 @@
 """Commands whose reader has ended (``| head``) print no error, and exit with the code of their findings."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Text from files and cluster objects cannot control the terminal, and JSON and YAML keep it exactly."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import subprocess

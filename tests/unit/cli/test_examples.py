@@ -4,8 +4,6 @@ examples work.
 On a page, a line of three dots stands for any lines, and three dots within a line for any text.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

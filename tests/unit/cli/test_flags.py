@@ -1,7 +1,5 @@
 """Flags take the forms of Kubernetes' programs. Values that can make no sense end with exit code 2."""
 
-from __future__ import annotations
-
 import pytest
 
 from affinity_driver import cli as driver_cli

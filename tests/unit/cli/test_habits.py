@@ -1,7 +1,5 @@
 """The command line behaves as users of kubectl expect, and explains their mistakes."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

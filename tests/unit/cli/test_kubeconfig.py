@@ -1,7 +1,5 @@
 """Commands that ask a cluster, given kubeconfigs that are unusual or broken: never a traceback."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

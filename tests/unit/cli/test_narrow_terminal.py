@@ -1,7 +1,5 @@
 """Tables fit a terminal of 80 columns, and lose nothing."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

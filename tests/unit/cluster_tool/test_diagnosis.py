@@ -1,7 +1,5 @@
 """What a failed run says about pods that do not run."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from e2e import diagnosis

@@ -1,7 +1,5 @@
 """`explain`, `locks` and `simulate` show closed devices and victims, and name the setting that would help."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

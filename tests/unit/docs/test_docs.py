@@ -1,8 +1,6 @@
 """Documentation that follows the code: every reason and alert has an entry, no entry is stale,
 reference pages are up to date, and the site builds without a complaint."""
 
-from __future__ import annotations
-
 import ast
 import re
 import subprocess

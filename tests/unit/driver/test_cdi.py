@@ -1,7 +1,5 @@
 """CDI specs and their files."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Errors of the command: exit codes, and no leftovers."""
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

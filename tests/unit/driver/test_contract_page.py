@@ -1,7 +1,5 @@
 """The pages for driver authors: their objects are valid, and files exist."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

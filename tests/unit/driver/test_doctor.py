@@ -1,7 +1,5 @@
 """The doctor reports what it cannot read, and continues with the other checks."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

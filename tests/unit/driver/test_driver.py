@@ -1,7 +1,5 @@
 """The driver without sockets: the result of a prepare."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Events about a Node or a claim."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

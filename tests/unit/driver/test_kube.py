@@ -1,7 +1,5 @@
 """Access to the API server: every problem gets a precise error."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 import threading

@@ -1,7 +1,5 @@
 """``affinity-driver status`` for people."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Prepare and unprepare: sharing, idempotence, roll-back, restarts, lost files."""
 
-from __future__ import annotations
-
 import errno
 import os
 import threading

@@ -1,7 +1,5 @@
 """Metrics and probes over HTTP, for clients of every kind."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

@@ -1,7 +1,5 @@
 """Unused allocations of the operator are freed, and others are kept."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest import mock
 

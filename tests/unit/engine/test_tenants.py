@@ -1,7 +1,5 @@
 """Unusual claims of one tenant delay only that tenant, and the engine's memory stays limited."""
 
-from __future__ import annotations
-
 import gc
 import tracemalloc
 from typing import Any

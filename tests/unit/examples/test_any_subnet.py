@@ -1,7 +1,5 @@
 """The recipe for claims that accept any of several values does what its page says."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from harness.builders import recipes

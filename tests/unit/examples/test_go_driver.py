@@ -1,7 +1,5 @@
 """The Go driver is the one of docs/reference/driver-contract.md. tests/e2e/test_verify.py runs it."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

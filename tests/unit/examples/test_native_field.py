@@ -1,7 +1,5 @@
 """Commands on a pool in the form of the KEP: extractors in a ResourceSlice, and devices without the taint."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The skip policy itself, on small suites run by a pytest of their own."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The reader of pages finds what differs, and only that."""
 
-from __future__ import annotations
-
 import pytest
 from harness.manual.transcripts import Command, Driver, File, difference, steps
 

@@ -1,7 +1,5 @@
 """The plan of the week and its checks (`harness.week`), without a cluster."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

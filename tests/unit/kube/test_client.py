@@ -1,7 +1,5 @@
 """Whether a request that got no answer certainly never reached a server: writers rest on it."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, cast
 

@@ -3,8 +3,6 @@
 The reference decodes everything, and parses without any cache. All input is seeded.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Callable, Iterator

@@ -3,8 +3,6 @@
 The property compares with the simplest thing that could be right: a server whose history is a list of writes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Metadata in protobuf form is changed, and every other byte stays."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Logins over time and in trouble. `test_login_like_kubectl.py` has the forms of a kubeconfig."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import gc

@@ -1,7 +1,5 @@
 """Clocks that do not follow the system time."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """With the flags of the manifests, every server answers on IPv4 and IPv6."""
 
-from __future__ import annotations
-
 import argparse
 import errno
 import socket

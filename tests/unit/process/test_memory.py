@@ -1,7 +1,5 @@
 """The process's memory limit, as containers and hosts show it."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from unittest.mock import Mock

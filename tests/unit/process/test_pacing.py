@@ -1,7 +1,5 @@
 """Budgets of requests, and the pauses between attempts."""
 
-from __future__ import annotations
-
 import itertools
 import random
 

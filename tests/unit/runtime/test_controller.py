@@ -1,7 +1,5 @@
 """Every task ends when it is cancelled, also if data arrives at the same moment."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable

@@ -4,8 +4,6 @@ the cost limit, new selectors on a large cluster, a taint rule for all its pools
 The tests count the function calls in one turn of the loop, so that a slow machine does not fail them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import sys

@@ -1,7 +1,5 @@
 """The checks of the API server at the start of the operator."""
 
-from __future__ import annotations
-
 import pytest
 
 from sharing_affinity.runtime import preflight

@@ -1,7 +1,5 @@
 """When the kubelet has to restart the operator."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from random import Random
 

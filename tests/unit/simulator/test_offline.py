@@ -1,7 +1,5 @@
 """simulate and explain with files: the output formats, the examples, and the messages for invalid input."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """``simulate`` on files with volumes, which lack what the API server and the controllers add."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -5,8 +5,6 @@ standard library's `operator`, and with it nearly every import, wherever the rep
 `sys.path`.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import operator

@@ -1,7 +1,5 @@
 """The runner behind `make test`: its counts, its failures, and that it stops what it started."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The labels that Kubernetes adds to those of a pod template. A sharing affinity key may read any of them."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from sharing_affinity.api.parsing.reader import Reader

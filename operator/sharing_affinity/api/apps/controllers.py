@@ -1,7 +1,5 @@
 """The view of the objects that make pods: Deployments, ReplicaSets, StatefulSets and the like."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterable, Mapping

@@ -8,8 +8,6 @@ A failed index is a loss even within ``maxFailedIndexes``, because the Job then 
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/job/job_controller.go
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from typing import Final, NamedTuple

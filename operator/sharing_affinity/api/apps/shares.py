@@ -1,7 +1,5 @@
 """Fields such as ``maxUnavailable``, which hold a number or a percentage."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

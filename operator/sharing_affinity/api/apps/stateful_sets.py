@@ -12,8 +12,6 @@ Since 1.38, the limit concerns only the pods from the partition on, and ``Recrea
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/statefulset/stateful_set_control.go
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from itertools import islice

@@ -1,7 +1,5 @@
 """What a pod says about its place among nodes and other pods: affinity terms and spread constraints."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple

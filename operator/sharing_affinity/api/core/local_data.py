@@ -3,8 +3,6 @@
 The owner of a pod can give up such data, with the annotations of Cluster Autoscaler.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from enum import Flag, auto

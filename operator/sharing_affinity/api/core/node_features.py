@@ -4,8 +4,6 @@ The rules are those of 1.38. They hold for older versions, whose pods lack the n
 Follows https://github.com/kubernetes/kubernetes/tree/v1.37.2/pkg/scheduler/framework/plugins/nodedeclaredfeatures
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from sharing_affinity.api.parsing.reader import Reader, once

@@ -1,7 +1,5 @@
 """Views of nodes, their taints, and the tolerations of pods."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

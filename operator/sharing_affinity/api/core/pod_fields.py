@@ -6,8 +6,6 @@ To read a further field from this watch, in `parse_pod` or from the raw JSON, ad
 A value in which unknown fields matter must stay whole, as `spec.resourceClaims` does.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from sharing_affinity.api import names

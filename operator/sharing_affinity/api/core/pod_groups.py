@@ -1,7 +1,5 @@
 """The view of a PodGroup. Its fields are the same in all API versions."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from sharing_affinity.api.core.pods import PodClaim

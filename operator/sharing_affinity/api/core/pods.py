@@ -9,8 +9,6 @@ A bound pod whose extended resource was not converted has kube-scheduler's claim
 holder like any other.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, replace

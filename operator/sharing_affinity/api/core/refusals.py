@@ -3,8 +3,6 @@
 The message is no API. If its words change, the operator waits longer, or wakes a pod without need.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 from zlib import crc32

@@ -1,7 +1,5 @@
 """What is read of a pod only to judge it as a replica: against its template, and for its availability."""
 
-from __future__ import annotations
-
 import re
 from typing import Final, NamedTuple
 

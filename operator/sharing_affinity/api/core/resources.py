@@ -8,8 +8,6 @@ for the whole pod include its overhead, which kube-scheduler counts twice before
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/component-helpers/resource/helpers.go
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Mapping
 from types import MappingProxyType

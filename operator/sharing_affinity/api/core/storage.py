@@ -1,7 +1,5 @@
 """Views of volumes, their claims, and the objects of storage.k8s.io."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

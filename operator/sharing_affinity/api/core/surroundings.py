@@ -1,7 +1,5 @@
 """Views of the objects that group pods: Namespaces, Services, PodDisruptionBudgets and PriorityClasses."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ A driver can change the spelling while claims hold the device. So what is consum
 every version of Kubernetes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import lru_cache
 

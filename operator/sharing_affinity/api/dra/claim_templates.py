@@ -3,8 +3,6 @@
 A template's strategy is fixed at creation, because the operator reads it on claims, and watches no templates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Views of ResourceClaims and their allocations."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Opaque parameters stay raw JSON, because they have to be written unchanged.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from dataclasses import dataclass, replace

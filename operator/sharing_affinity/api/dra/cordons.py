@@ -4,8 +4,6 @@ Its key is not that of the fence, so the operator respects it like any other tai
 NoExecute, because Kubernetes would then delete pods without regard to their PodDisruptionBudgets.
 """
 
-from __future__ import annotations
-
 from hashlib import sha256
 from typing import Any, Final, NamedTuple
 

@@ -4,8 +4,6 @@ The operator only foresees these allocations, to choose a node. It keeps the lim
 a device in use. All that an unknown field may change is assumed to fit, so such a field never blocks a pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Final

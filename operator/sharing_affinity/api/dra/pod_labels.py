@@ -17,8 +17,6 @@ A config that a claim or DeviceClass has for the driver `sharingaffinity.dev` is
 configs together, the allocation has no room for the labels, and the pod waits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import lru_cache
 from types import MappingProxyType

@@ -1,7 +1,5 @@
 """Views of ResourceSlices and their devices. The attributes and capacities that CEL uses stay raw JSON."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Views of device taints, tolerations and DeviceTaintRules, and the rule that fences a driver."""
 
-from __future__ import annotations
-
 import sys
 from dataclasses import dataclass, replace
 from typing import Any, Final

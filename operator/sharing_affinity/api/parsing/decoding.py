@@ -5,8 +5,6 @@ thousand levels, and bytes or escapes that are not Unicode. One such claim must 
 from being read.
 """
 
-from __future__ import annotations
-
 import codecs
 import json
 import re

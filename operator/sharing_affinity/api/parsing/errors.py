@@ -1,7 +1,5 @@
 """The error for an invalid object."""
 
-from __future__ import annotations
-
 
 class BadObject(ValueError):  # noqa: N818 - the object is at fault, not the program
     """An object is invalid.

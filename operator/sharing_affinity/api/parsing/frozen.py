@@ -7,8 +7,6 @@ between classes of equal layout. Callers only ever see a frozen instance.
 Views are immutable because replicas and threads share them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import field, fields, make_dataclass
 from operator import attrgetter

@@ -5,8 +5,6 @@ byte, it refuses the patch. Integers keep their digits, although Go rounds those
 get the value that the claim has.
 """
 
-from __future__ import annotations
-
 import re
 from decimal import Decimal
 from typing import Final

@@ -1,7 +1,5 @@
 """The metadata that all views have."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Reads objects that may be invalid, for callers that leave the error messages to others."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 

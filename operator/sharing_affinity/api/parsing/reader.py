@@ -7,8 +7,6 @@ The operator does not use an object with unknown fields, because they can change
 `tests/integration/api/test_api_fields.py` lists the harmless ones.
 """
 
-from __future__ import annotations
-
 import marshal
 from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Tells a misspelt name from one that is merely different, such as a field of a newer Kubernetes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from difflib import get_close_matches
 from typing import Final

@@ -4,8 +4,6 @@ The engine has to tell "no StorageClass exists" from "no StorageClass can be see
 like any object, so its state still follows from the objects alone. No API server stores a marker.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api.parsing.meta import ObjectMeta, read_meta

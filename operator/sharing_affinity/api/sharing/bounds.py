@@ -10,8 +10,6 @@ its holders. The message lists accepted values, because a tenant cannot read the
 `explain` and `simulate` show the refused value; Events do not.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ Users with one namespace may not read extractors, so messages have to name the f
 syntax of the expression. That is enough for advice and hints, and no lock depends on it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from difflib import get_close_matches

@@ -1,7 +1,5 @@
 """Views of SharingAffinitySlices and SharingAffinityDrivers."""
 
-from __future__ import annotations
-
 import sys
 from dataclasses import dataclass
 from typing import Final

@@ -5,8 +5,6 @@ an admission policy gives the pod a claim from a template instead. The name of t
 asks for, so the operator can create it from the name alone.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping

@@ -5,8 +5,6 @@ write of a ResourceSlice for each load, and a `firstAvailable` in each claim. It
 setting from being replaced.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The view of a SharingAffinityNodeGroup: nodes with devices that an autoscaler adds and removes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum

@@ -19,8 +19,6 @@ A keep pod cannot replace a block pod. The idle node would stay, and could take 
 autoscaler's own limit.
 """
 
-from __future__ import annotations
-
 from dataclasses import asdict, dataclass
 from hashlib import sha256
 from typing import Any, Final, NamedTuple

@@ -15,8 +15,6 @@ A policy that lacks its parameter admits everything, because otherwise it could 
 server watches DeviceClasses anyway, unless `DRAExtendedResource` is off on 1.36.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 

@@ -6,8 +6,6 @@ driver version has the same extractors. One with ``hold`` does not end by itself
 while drivers are replaced.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 The annotation has no effect until the pod ends, and none after its deadline.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple

@@ -7,8 +7,6 @@ and otherwise `nominatedNodeName: waking.sharingaffinity.invalid`. The real node
 kube-scheduler would not write it again, so the operator could release a claim during the bind.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

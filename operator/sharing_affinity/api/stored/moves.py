@@ -8,8 +8,6 @@ and `kubectl drain` accepts it.
 Each patch names the resourceVersion. So of two writers, only one releases, restores or evicts a pod.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping

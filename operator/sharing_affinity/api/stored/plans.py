@@ -21,8 +21,6 @@ A plan names each device whose holders have to go, also if its pod does not get 
 outdated after the first replacement.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any, Final, NamedTuple
 

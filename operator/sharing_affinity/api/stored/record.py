@@ -17,8 +17,6 @@ An admission policy lets a replaced claim keep its record and finalizer. Refusin
 Argo CD's `Replace=true`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ A second annotation says which one the operator has set, and what its value was 
 and it does not count as a word of the pod's owner.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple

@@ -12,8 +12,6 @@ An entry without kind and name only says that such pods have shared the device. 
 them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, Final, NamedTuple

@@ -4,8 +4,6 @@ Nothing registers an autoscaler, and a cloud may run it out of sight. So this co
 NodePools and node label, Cluster Autoscaler's status ConfigMap, and the Deployments of both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final

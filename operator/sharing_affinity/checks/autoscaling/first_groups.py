@@ -1,7 +1,5 @@
 """Drafts the SharingAffinityNodeGroups for nodes that have none."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """Checks the status, the names, the tolerations and the overlaps of SharingAffinityNodeGroups."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import combinations
 from typing import Any, Final

@@ -3,8 +3,6 @@
 No autoscaler sees locks. Without a node group, none adds a node for a pod that waits for one.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace

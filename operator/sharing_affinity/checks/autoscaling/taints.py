@@ -1,7 +1,5 @@
 """Tells the taints that new nodes of a group will have from those that show the state of one node."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sharing_affinity.api.core.nodes import REMOVAL_MARKS, NodeTaint

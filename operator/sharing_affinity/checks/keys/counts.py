@@ -1,7 +1,5 @@
 """Counts the claims that give each key its value, and those that take its default."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Finds the fields of configs that no key keeps apart."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import reduce

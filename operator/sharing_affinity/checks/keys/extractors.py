@@ -1,7 +1,5 @@
 """Finds extractors that cannot work: they fail on claims, read what no claim has, or are overridden."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from typing import Any, Final, NamedTuple

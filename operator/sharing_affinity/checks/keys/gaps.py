@@ -18,8 +18,6 @@ A removed or changed key is a gap while it would keep claims apart that can now 
 The texts name fields and kinds, but no value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from difflib import SequenceMatcher

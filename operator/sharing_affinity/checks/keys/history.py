@@ -4,8 +4,6 @@ Claims on one device may differ in fields that no key reads, such as the name of
 key tells such a field from a setting whose key was lost. No lock depends on the history.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace

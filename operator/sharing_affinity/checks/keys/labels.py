@@ -1,7 +1,5 @@
 """Finds pods that were meant to have the label of a key, and lack it. The texts name no value."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """Collects the inputs of a driver's keys from claims, claim templates, DeviceClasses and pods."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property

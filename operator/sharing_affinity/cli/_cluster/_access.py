@@ -1,7 +1,5 @@
 """Reads a cluster with the caller's own rights, and reports what the caller may not see."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import re

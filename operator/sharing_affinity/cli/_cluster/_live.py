@@ -1,7 +1,5 @@
 """Loads a cluster into an engine that has the settings of the cluster's operator."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from dataclasses import replace

@@ -3,8 +3,6 @@
 They are listed again and not watched, because the ClusterRole sharing-affinity-view may only list pods.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Sequence

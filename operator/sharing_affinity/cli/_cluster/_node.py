@@ -1,7 +1,5 @@
 """``sharing-affinity explain node``: what ``kubectl drain`` would do to the pods of a node."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 

@@ -1,7 +1,5 @@
 """Warns that no operator allocates, for the commands that do not ask an engine with the leader's settings."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import contextlib

@@ -1,7 +1,5 @@
 """``simulate --cluster``: loads a cluster with the files applied. It sends only GET requests."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 from collections.abc import Sequence

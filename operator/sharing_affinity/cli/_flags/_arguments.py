@@ -1,7 +1,5 @@
 """Arguments of several commands. Standard library only."""
 
-from __future__ import annotations
-
 import argparse
 import math
 import re

@@ -1,7 +1,5 @@
 """The arguments that ``cordon``, ``drain`` and ``uncordon`` share. Standard library only."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections.abc import Sequence

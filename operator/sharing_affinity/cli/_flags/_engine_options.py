@@ -1,7 +1,5 @@
 """Turns the flags of a command into the options of the engine. Standard library only at the top."""
 
-from __future__ import annotations
-
 import argparse
 from typing import Any
 

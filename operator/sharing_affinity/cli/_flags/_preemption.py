@@ -1,7 +1,5 @@
 """The flags for the preemption of locks and repacking. Standard library only at the top."""
 
-from __future__ import annotations
-
 import argparse
 from typing import Any
 

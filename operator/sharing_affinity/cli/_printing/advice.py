@@ -1,7 +1,5 @@
 """Prints what would make room for waiting pods, for ``capacity`` and ``explain node``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Prints the answer of ``capacity`` as tables with bars."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Prints the findings of ``doctor``, ``preflight`` and ``verify``."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from typing import Final, NoReturn

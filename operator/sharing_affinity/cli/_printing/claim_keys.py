@@ -1,7 +1,5 @@
 """Prints why a request has no affinity keys."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Prints why a pod is pending, with equal reasons folded."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Sequence

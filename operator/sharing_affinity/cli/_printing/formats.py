@@ -1,7 +1,5 @@
 """Prints JSON and YAML for programs."""
 
-from __future__ import annotations
-
 import json
 import sys
 from itertools import islice

@@ -1,7 +1,5 @@
 """Words the lines below a table of ``locks``: why devices take no pods, and which holders need attention."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 

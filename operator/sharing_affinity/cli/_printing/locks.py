@@ -1,7 +1,5 @@
 """Prints the answer of ``locks``: for each driver a table of devices, notes, and a line with the sums."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import groupby

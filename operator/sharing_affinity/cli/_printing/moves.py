@@ -1,7 +1,5 @@
 """Prints the moves of ``rebalance``, and the pods that stay (`docs/schemas/rebalance.schema.json`)."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Any, Final

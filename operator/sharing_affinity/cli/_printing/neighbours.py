@@ -1,7 +1,5 @@
 """Describes for ``explain`` how full the devices of running pods are, and who else uses them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, Final

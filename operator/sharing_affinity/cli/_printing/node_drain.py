@@ -1,7 +1,5 @@
 """Prints the answer of ``explain node``."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Prints what the preemption of locks and repacking do for waiting pods."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Prints the pods of a simulation. A message that several pods have is printed once."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

@@ -5,8 +5,6 @@ is better. In the rows below it, less is better. "new locks" counts the clean de
 and "waste" estimates how many devices become harder to use.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from sharing_affinity.engine.types import Ranking

@@ -1,7 +1,5 @@
 """Prints the table of ``capacity --group-by``: one line for each group."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

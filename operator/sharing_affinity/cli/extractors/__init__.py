@@ -1,7 +1,5 @@
 """``sharing-affinity extractors``: add, change and remove the extractors of pools in use."""
 
-from __future__ import annotations
-
 import argparse
 
 _EPILOG = """\

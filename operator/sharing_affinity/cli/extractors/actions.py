@@ -1,7 +1,5 @@
 """The actions of ``sharing-affinity extractors``."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

@@ -1,7 +1,5 @@
 """``sharing-affinity extractors expand``: print manifests with an expression in place of each field."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 from typing import Any

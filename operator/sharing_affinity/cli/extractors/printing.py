@@ -1,7 +1,5 @@
 """Prints planned changes of extractors as text or JSON. The output has names and keys of claims."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The change that the arguments of ``extractors plan`` and ``apply`` ask for."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable
 from dataclasses import dataclass, replace

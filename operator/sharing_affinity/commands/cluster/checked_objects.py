@@ -3,8 +3,6 @@
 Some kinds need more rights than most callers have. The checks go on without them, and a finding names them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace

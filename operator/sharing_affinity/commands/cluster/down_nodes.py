@@ -4,8 +4,6 @@ Such callers learn it from the SharingAffinityPools. That needs a running operat
 of one node.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sharing_affinity.api.core.nodes import UNREACHABLE

@@ -1,7 +1,5 @@
 """Reads the pods that hold devices, for the commands that load only pools and claims."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Final
 

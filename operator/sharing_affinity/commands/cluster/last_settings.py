@@ -3,8 +3,6 @@
 They are hints, so a command also answers without them. They are read only if some pool has ``keepsSetting``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Finds out for commands whether an operator is the leader in a cluster, and which settings it has."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

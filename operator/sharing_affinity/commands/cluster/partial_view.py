@@ -4,8 +4,6 @@ Without all claims a locked device looks clean, and without nodes every pod seem
 make such a verdict right, so it is not given.
 """
 
-from __future__ import annotations
-
 from collections.abc import Set
 from typing import Final
 

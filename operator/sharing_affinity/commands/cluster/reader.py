@@ -3,8 +3,6 @@
 The checks of a command share one `ClusterReader`, so they see the same objects, and must not change them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Iterable

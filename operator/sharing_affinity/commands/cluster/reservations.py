@@ -5,8 +5,6 @@ replacement of a pod that repacking moves. The replacement has both its target a
 its old device. In a cluster, ``locks`` does not show the target.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any

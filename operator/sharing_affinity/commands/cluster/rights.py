@@ -1,7 +1,5 @@
 """Turns a 403 from the API server into a finding, so that the other checks continue."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 
 from sharing_affinity.checks.findings import UNKNOWN, CheckResult

@@ -4,8 +4,6 @@ Such pods keep their devices locked, and do not end by themselves. `engine/state
 rule for one pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 
 from sharing_affinity.affinity.locks import DeviceId

@@ -1,7 +1,5 @@
 """Reads the controllers and claim templates that a command needs to decide which pods can be moved."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Creates a pod as a dry run, to see whether admission changes or refuses the pod."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from sharing_affinity.kube.client import Client

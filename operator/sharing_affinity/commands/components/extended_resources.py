@@ -3,8 +3,6 @@
 A converted pod no longer names the resource. So whatever looks for the name in pods stops seeing it.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from itertools import chain, zip_longest

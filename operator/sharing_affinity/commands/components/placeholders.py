@@ -1,7 +1,5 @@
 """Checks that all parts of manifests/components/autoscaling are installed."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from sharing_affinity.api import names

@@ -1,7 +1,5 @@
 """Runs the checks of ``sharing-affinity doctor`` in order, and checks Kubernetes itself."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sys

@@ -4,8 +4,6 @@ A guard may rightly stay for a long time, and only the operator knows when to re
 on the operator's Events.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The checks of ``sharing-affinity doctor`` for the product itself: leader, version, webhook."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Runs the catalog of checks on the objects of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator
 
 from sharing_affinity.api import names, reasons

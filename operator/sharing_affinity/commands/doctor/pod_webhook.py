@@ -1,7 +1,5 @@
 """The check of ``sharing-affinity doctor`` for the pod webhook, whose failures the API server ignores."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Final
 

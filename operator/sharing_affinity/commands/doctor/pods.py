@@ -3,8 +3,6 @@
 While a rollout of the operator is stuck, its old pods keep working, so all other checks pass.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 

@@ -5,8 +5,6 @@ that in silence. So each policy gets a request that it has to stop, as a dry run
 checked of those that judge the operator's own account, warn, or need a stored claim.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final, NamedTuple

@@ -1,7 +1,5 @@
 """Finds a device by its name, and creates and deletes the DeviceTaintRule that cordons the device."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final

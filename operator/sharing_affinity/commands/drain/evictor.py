@@ -1,7 +1,5 @@
 """Evicts the pods of a drain, and retries when a PodDisruptionBudget refuses. Never deletes a pod."""
 
-from __future__ import annotations
-
 import math
 import sys
 import time

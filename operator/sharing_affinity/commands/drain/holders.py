@@ -1,7 +1,5 @@
 """Reads the claims that hold a device, and the pods that keep these claims allocated."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress

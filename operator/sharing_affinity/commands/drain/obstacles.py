@@ -9,8 +9,6 @@ cordon. Such a pod needs ``--force``, and its replacement is not evicted, so tha
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/kubectl/pkg/drain/filters.go
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

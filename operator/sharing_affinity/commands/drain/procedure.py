@@ -6,8 +6,6 @@ shows no holder. A claim that arrives even later has an allocator that ignores t
 evicted, because the replacement could arrive in the same way.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

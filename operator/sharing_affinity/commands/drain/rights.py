@@ -1,7 +1,5 @@
 """Asks for the caller's rights before a command changes anything."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from typing import Final

@@ -1,7 +1,5 @@
 """Finds the binding conditions (KEP-5007) that keep kube-scheduler from binding an allocated pod."""
 
-from __future__ import annotations
-
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.simulator.simulation import JSON, Simulation

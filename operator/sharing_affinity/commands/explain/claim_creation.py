@@ -4,8 +4,6 @@ It says so only in Events. It stops at a pod's first failure, and then names non
 status.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace

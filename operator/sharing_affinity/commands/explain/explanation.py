@@ -1,7 +1,5 @@
 """Builds the answer of ``sharing-affinity explain`` for one pod, as JSON: its devices, or why it waits."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial

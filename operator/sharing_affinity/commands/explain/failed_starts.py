@@ -3,8 +3,6 @@
 A driver may report its error in the claim's status. Otherwise only an Event of the kubelet has it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -4,8 +4,6 @@ A whole answer looks at every node, and searches for victims. So each pod gets a
 first pod of a group gets a whole one.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Explains why a claim has no affinity keys, for example because of a misspelt field."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping

@@ -12,8 +12,6 @@ The pods that remain are blocked. They need room too, so they are evicted before
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/kubectl/pkg/drain/filters.go
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from enum import StrEnum
 from math import inf

@@ -1,7 +1,5 @@
 """Names the claims on a device whose holders have different keys, for users who may read those claims."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sharing_affinity.api.findings import Cause, Finding

@@ -7,8 +7,6 @@ the claims of all namespaces. A caller who lacks some claims gets the neighbours
 figure, because a sum of some claims would look like free room.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 

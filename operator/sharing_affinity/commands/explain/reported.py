@@ -8,8 +8,6 @@ namespaces, so a role that can compute them shows all settings. `sharing-affinit
 so it does not get nodes either.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

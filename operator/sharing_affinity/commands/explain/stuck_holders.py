@@ -5,8 +5,6 @@ Only callers who may read the pods get these answers.
 ``explain`` of the holder itself exits with 0, because the pod is placed.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -4,8 +4,6 @@ A refusal has one reason for each device. So a broken device that is also full o
 pod only had to wait for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ Pods belong to a workload by their owners, not by its selector. So the pods answ
 cannot be read.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

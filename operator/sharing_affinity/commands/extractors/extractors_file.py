@@ -11,8 +11,6 @@ and ``preferred``, and ``configPrecedence`` can stand beside the list. Every mis
 line.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

@@ -5,8 +5,6 @@ were allocated with. Otherwise the device becomes Unreconstructable: running pod
 gets it until they are gone. The rules for holders and locks are the operator's own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 

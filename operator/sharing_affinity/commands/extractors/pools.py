@@ -4,8 +4,6 @@ A driver that publishes its own extractors is asked to publish the new ones. The
 SharingAffinityDriver are replaced for all its pools at once.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

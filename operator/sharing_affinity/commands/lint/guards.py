@@ -4,8 +4,6 @@ Such an extractor is valid, so this is not a finding. But one user's typo then c
 driver.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

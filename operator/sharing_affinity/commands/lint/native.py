@@ -6,8 +6,6 @@ variable ``parameters``. A claim cannot override a key of its DeviceClass. It ha
 NeverSetLock.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

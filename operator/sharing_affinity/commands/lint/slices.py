@@ -1,7 +1,5 @@
 """The checks of `sharing-affinity lint`: schema, extractors, cost, and pools."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

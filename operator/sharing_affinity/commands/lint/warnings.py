@@ -1,7 +1,5 @@
 """Finds the warnings of ``lint``: likely mistakes in objects that may be valid."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from sharing_affinity.checks.findings import WARNING, CheckResult

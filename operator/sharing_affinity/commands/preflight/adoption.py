@@ -1,7 +1,5 @@
 """Checks a cluster as if the objects of ``sharing-affinity preflight -f`` were applied."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Compares a cluster before and after a change: which workloads would wait, and which keys get lost."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any, Final

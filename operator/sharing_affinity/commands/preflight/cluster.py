@@ -1,7 +1,5 @@
 """The checks of ``sharing-affinity preflight``."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import AsyncIterator, Collection, Sequence
 from typing import Final

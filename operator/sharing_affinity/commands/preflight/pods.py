@@ -4,8 +4,6 @@ An install succeeds even if none of its pods can be created: admission judges po
 creates them. So one pod of each workload is created here as a dry run.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import AsyncIterator, Collection, Iterator, Sequence
 from typing import Final

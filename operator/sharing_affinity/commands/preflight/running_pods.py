@@ -1,7 +1,5 @@
 """The checks of ``sharing-affinity preflight`` for running pods, and for the locks of their devices."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from sharing_affinity.api import AffinityDriver, Pod

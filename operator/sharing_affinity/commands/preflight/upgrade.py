@@ -1,7 +1,5 @@
 """The checks of ``sharing-affinity preflight`` for a cluster in which the operator already runs."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from typing import Final

@@ -1,7 +1,5 @@
 """The workloads of an install, read from its rendered manifests, for ``sharing-affinity preflight``."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence

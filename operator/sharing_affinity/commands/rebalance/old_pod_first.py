@@ -3,8 +3,6 @@
 There is no undo. The functions raise `FailedError`.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from math import ceil
 

@@ -1,7 +1,5 @@
 """Creates the planner of ``rebalance`` for a cluster or a dump, and reads the workloads that it needs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from math import inf
 from typing import Any, Final

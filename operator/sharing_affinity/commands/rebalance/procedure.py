@@ -11,8 +11,6 @@
 7. However the run ends, it undoes the moves that are still open.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable

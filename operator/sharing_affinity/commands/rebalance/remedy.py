@@ -4,8 +4,6 @@ It asks the planner of ``rebalance``: first without flags, and then with ``--del
 serves waiting pods first. So ``--max-moves`` keeps it from also spreading other pods.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 from math import inf
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Finds the devices on which ``sharing-affinity verify`` can run, best first, or the reason for none."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from enum import IntEnum, auto

@@ -1,7 +1,5 @@
 """Derives the state of a test pod of ``sharing-affinity verify`` from the pod, its claim and its Events."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

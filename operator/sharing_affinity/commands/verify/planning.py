@@ -5,8 +5,6 @@ devices apart, each claim takes as many of them as it can. The engine simulates 
 that would fail with a working driver is refused.
 """
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Builds the selector and the capacity requests that put the claims of ``verify`` on one device."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Reads the requests in the files of ``sharing-affinity verify``, and finds pairs that must not share."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence

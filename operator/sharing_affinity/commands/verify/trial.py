@@ -4,8 +4,6 @@ A step is wrong only with proof: the pod had the device of a test pod that still
 or is refused for any other reason says nothing about the driver, and ends the test with ``unknown``.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import signal

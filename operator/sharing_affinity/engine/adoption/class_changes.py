@@ -10,8 +10,6 @@ replacements may need others. There are two rounds:
 Both rounds also run with the unchanged classes. A failure that occurs there too is no effect of the change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 Like Events, the texts name keys and objects, but never a value of a claim.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple

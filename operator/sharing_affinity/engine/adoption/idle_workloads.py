@@ -1,7 +1,5 @@
 """Finds the workloads that have no pod now but may create one, such as a Deployment with 0 replicas."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any
 

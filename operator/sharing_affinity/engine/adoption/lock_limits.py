@@ -1,7 +1,5 @@
 """Simulates a restart of all pods in the namespaces that use more devices than their lock limit."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Final
 

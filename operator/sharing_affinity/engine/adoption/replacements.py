@@ -4,8 +4,6 @@ There are two questions: can each pod be replaced while all others stay, and do 
 mixed? Resources of nodes and rules between pods count, because a replacement may need another node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import Final, NamedTuple

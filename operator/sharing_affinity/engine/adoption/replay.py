@@ -12,8 +12,6 @@ A workload without pods takes part in the first round, with its pod template.
 Only obstacles that come with the fence are reported. A pod that kube-scheduler cannot place either is not.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final

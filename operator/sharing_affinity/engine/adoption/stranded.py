@@ -11,8 +11,6 @@ A claim may need the devices of two drivers. Neither can be adopted alone, so th
 fences are also checked together.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Simulates a cluster in which drivers are already fenced, to try copies of pods without any real change."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import cached_property, partial

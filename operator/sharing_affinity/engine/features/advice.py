@@ -3,8 +3,6 @@
 Only commands use this module. Their users may read the pods, so the texts name objects of other namespaces.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable
 

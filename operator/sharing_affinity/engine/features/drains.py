@@ -18,8 +18,6 @@ advice for people. It takes the pending pods in order, and drains only for a pod
 3. The devices with the least `_Harm` are tried first.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress

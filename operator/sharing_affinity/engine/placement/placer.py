@@ -17,8 +17,6 @@ claim that only joins locks can then only join one on that node.
 A decision changes no state but the queues of evaluations, and its own progress.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

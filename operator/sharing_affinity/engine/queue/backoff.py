@@ -1,7 +1,5 @@
 """Back-offs after failures. Each is twice as long as the one before, up to a multiple of the first."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Hashable
 
 from sharing_affinity.api.sharing.node_groups import Pause

@@ -8,8 +8,6 @@ so ordinary pods keep their order.
 Work is counted, so that no order depends on the machine. The unit is that of CEL's cost, about 0.4 µs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

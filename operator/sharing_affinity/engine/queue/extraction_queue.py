@@ -8,8 +8,6 @@ configs for a slow extractor delay neither other pools nor small configs. Holder
 because every pod needs their locks.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from typing import NamedTuple

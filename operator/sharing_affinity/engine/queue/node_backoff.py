@@ -10,8 +10,6 @@
 deallocated for a pod of higher priority.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from sharing_affinity.api import Pod

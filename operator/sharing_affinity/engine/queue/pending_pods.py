@@ -32,8 +32,6 @@ Rules:
 So the work for an event depends on the number of groups that it may help, not on the number of pending pods.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sized

@@ -3,8 +3,6 @@
 The size of the queue is limited. If it is full, lanes with more than their share accept no new items.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@
 that no share of the driver's devices consumes keeps no pod waiting, so reports count it as free.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field

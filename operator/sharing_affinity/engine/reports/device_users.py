@@ -4,8 +4,6 @@ Only commands need this. So it is no part of the lock table, which the operator 
 each change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple

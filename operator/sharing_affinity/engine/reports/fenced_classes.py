@@ -8,8 +8,6 @@ is compared only with changed pools. A selector that rules out a driver is evalu
 that driver.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 

@@ -9,8 +9,6 @@ owners, which are deleted when the driver is given back:
   SharingAffinitySlices.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from heapq import nsmallest
 from typing import Any, Final, NamedTuple

@@ -1,7 +1,5 @@
 """A snapshot of the objects that an engine knows. They are immutable, so another thread may read them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

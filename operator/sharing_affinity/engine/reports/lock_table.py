@@ -1,7 +1,5 @@
 """Builds the lock table, and the status of SharingAffinitySlices and SharingAffinityDrivers."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import Final

@@ -5,8 +5,6 @@ The record of a lost write holds a device as well, but may be left over from a p
 The namespace and pod labels do not count here: pods may have shared a device before these became keys.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 

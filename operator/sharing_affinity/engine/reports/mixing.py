@@ -10,8 +10,6 @@ device takes no new pod as soon as the key is required.
 Mixing is often inherited or allowed. :mod:`mixed_keys` raises the alarm for the part that is a fault.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Lists the reserved devices, each with its owner and the reason, for display."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ A device counts for each group that uses it. Capacity counts once, so the groups
 capacity. If pods with different labels share a claim, its capacity counts for the first pod by name.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ A refused pod has a reason for each node. The node on which the pod came closest
 that one node would take after other pods have ended waits for a shortage, whatever the other nodes say.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from enum import StrEnum
 from typing import Final, NamedTuple

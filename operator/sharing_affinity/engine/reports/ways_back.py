@@ -1,7 +1,5 @@
 """Lists the workloads that may return to each device of a pool, for its SharingAffinityPool to store."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from sharing_affinity.affinity.pools import Pool

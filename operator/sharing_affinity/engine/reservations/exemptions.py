@@ -15,8 +15,6 @@ also holds if the claim is handed to another pod.
 Exemptions follow from the objects and the time. They are derived at events, and only for drivers with limits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from math import inf
 from typing import Final, NamedTuple

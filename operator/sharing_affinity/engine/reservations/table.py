@@ -14,8 +14,6 @@ A reservation never lifts a lock limit. Instead, no pod of the namespace may use
 the owner needs. If a workload could lock any device that is reserved for it, a tenant could collect devices.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from math import inf
 from typing import NamedTuple, Protocol

@@ -11,8 +11,6 @@
    device counts until its pods are replaced, and as long as it is reserved.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Decides whether extractors can be used: they compile, and stay within the budget of a pool."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Allocations that the watch does not show yet, and writes whose outcome is unknown."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ An assumed allocation is in the same ledger as observed ones, until the watch sh
 allocation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import islice

@@ -7,8 +7,6 @@ uses only those parts of the trackers that `ClusterState` names.
 Each event returns what it changed, with the hints for refused pods (:mod:`hints`).
 """
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable, Iterable
 from dataclasses import replace

@@ -15,8 +15,6 @@ No share was reserved for a pod that has left unnoticed. If the replacements cho
 only place of another. So each goes to the front of the queue, and tries its predecessor's device first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple

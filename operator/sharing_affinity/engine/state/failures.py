@@ -7,8 +7,6 @@ The watch drops a pod that ends, and does not say how it has ended. So the leade
 A new process remembers nothing, which costs a workload two further attempts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 

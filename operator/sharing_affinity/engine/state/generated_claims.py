@@ -7,8 +7,6 @@ owner and annotation, as kube-controller-manager does after a restart, and so it
 The status always wins. If it names another claim, :mod:`deallocations` frees the early allocation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ is checked again when the pod, its claims, a node or a ResourceSlice changes, an
 The index is built at its first use, so it costs nothing unless a driver has `keepsSetting`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final

@@ -4,8 +4,6 @@ A pod ends by itself if it is a Job's or the like, or has begun to end. The roll
 too, unless that only waits for devices itself. In doubt, waiting may help.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import Final

@@ -3,8 +3,6 @@
 The answers follow from the objects and the time alone, so a restart of the operator changes none.
 """
 
-from __future__ import annotations
-
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
 

@@ -1,7 +1,5 @@
 """The nodes of the cluster, by name and by label."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

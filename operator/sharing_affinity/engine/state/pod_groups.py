@@ -1,7 +1,5 @@
 """Tracks the PodGroups of the cluster, and which of their pods are schedulable or placed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 

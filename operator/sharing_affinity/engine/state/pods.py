@@ -1,7 +1,5 @@
 """The pods of the cluster: which of them wait, which claims they use, and on which node they count."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import fields, replace
 from operator import attrgetter

@@ -15,8 +15,6 @@ priority can only return to its node. If it changes its node without a refusal, 
 (`needs_guard`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from itertools import chain

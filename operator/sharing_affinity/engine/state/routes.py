@@ -1,7 +1,5 @@
 """Connects the watch events of each kind of object to the code that handles them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, NamedTuple
 

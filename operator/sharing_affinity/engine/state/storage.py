@@ -1,7 +1,5 @@
 """Applies the events of storage objects. An event gives a hint only if it can help a refused pod."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Mapping
 from dataclasses import replace
 from typing import Any, Final

@@ -21,8 +21,6 @@ the stuck holder to leave ends at its next check, and backs off if it has evicte
 keeps no share for a stuck pod, and ``Recreate`` is no remedy for that workload.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Tracks the objects that relate pods to each other: namespaces, Services, budgets and PriorityClasses."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from sharing_affinity.api import Pod

@@ -1,7 +1,5 @@
 """Finds the devices on which no pod starts. :mod:`never_started` has the rule for one pod."""
 
-from __future__ import annotations
-
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.never_started import never_started

@@ -1,8 +1,6 @@
 """Recognises late and repeated events, by the last resourceVersion of each object and the UIDs of deleted
 ones."""
 
-from __future__ import annotations
-
 from collections import OrderedDict, defaultdict
 from typing import Final
 

@@ -4,8 +4,6 @@ The changes are made in the real state, so a simulation sees the same as a decis
 copied. The changes requeue no pod. No event may be observed before they are undone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Summarizes the device requests of pending pods. Equal pods share one object, so counting them is quick."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
 from weakref import WeakValueDictionary

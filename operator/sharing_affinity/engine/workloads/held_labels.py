@@ -3,8 +3,6 @@
 They differ if the pod was relabelled, or shares the claim of another pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ A cluster has many Jobs, and few have such a controller. So `Owners` does not fo
 only when a closed or kept device makes its controller matter. A Job that cannot be read has none.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from math import inf
 from typing import Final, NamedTuple

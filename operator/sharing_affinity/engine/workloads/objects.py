@@ -5,8 +5,6 @@ lacks to `wanted`. The caller reads them, calls `note`, and repeats the query. O
 like all others.
 """
 
-from __future__ import annotations
-
 import heapq
 import weakref
 from collections import Counter

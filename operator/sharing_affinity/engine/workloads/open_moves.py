@@ -7,8 +7,6 @@ An evicted pod soon goes, so its move is remembered. Every replica follows the p
 too. A new process does not, and places the replacement like any other pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final

@@ -7,8 +7,6 @@ A chain is followed once, and is kept while its first controller has pods. An ob
 the chain. After a passing failure, a later event of such a pod starts another read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from math import inf

@@ -3,8 +3,6 @@
 Replicas are counted from the pods, by the rules of their controller. Its status may be older than they are.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import replace
 from enum import StrEnum

@@ -3,8 +3,6 @@
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/controller_utils.go
 """
 
-from __future__ import annotations
-
 from sharing_affinity.api import Pod
 
 

@@ -7,8 +7,6 @@ operator's admission policy for extended resources is simulated.
 A claim that a webhook has made for the pod is made again. Its entry is `generated`, but has no template.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from typing import Final

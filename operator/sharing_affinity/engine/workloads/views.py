@@ -1,7 +1,5 @@
 """Stores the parsed controllers and ResourceClaimTemplates."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, MutableMapping
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The storage objects of a cluster, as the volume checks look them up."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from copy import copy
 

@@ -5,8 +5,6 @@ and https://github.com/kubernetes/kubernetes/tree/v1.37.2/pkg/scheduler/framewor
 and https://github.com/kubernetes/kubernetes/tree/v1.37.2/pkg/scheduler/framework/plugins/nodevolumelimits
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Set
 from typing import Final

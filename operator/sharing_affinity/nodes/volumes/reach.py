@@ -1,7 +1,5 @@
 """Finds the volumes or storage capacities that a node can reach, without a look at those of other nodes."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ promised to the claim, so that the next pod does not count on it. Promises follo
 are brought up to date before a decision.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from itertools import islice

@@ -1,7 +1,5 @@
 """The pods that use each PersistentVolumeClaim, among those that count on a node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from sharing_affinity.api import Pod

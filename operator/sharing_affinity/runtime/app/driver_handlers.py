@@ -12,8 +12,6 @@ would strand workloads, or if that is not known: kube-scheduler goes on serving 
 possible only before the first fence. So no tenant can lift a fence, or prevent its repair.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from enum import Enum, auto

@@ -8,8 +8,6 @@ The runtime starts in kopf's startup activity and stops in its cleanup. If a tas
 process ends, because a restart is simpler than an operator that works in part.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import datetime

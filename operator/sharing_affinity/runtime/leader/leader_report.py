@@ -6,8 +6,6 @@ reasons why it does not allocate. So commands need no access to the operator's p
 This costs no request, and a renewal proves that the report is current.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Mapping, Sequence

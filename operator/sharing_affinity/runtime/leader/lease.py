@@ -20,8 +20,6 @@ All replicas read the Lease all the time, and the leader changes it all the time
 first object to show that etcd was restored from a backup: its resourceVersion is lower than before.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import datetime

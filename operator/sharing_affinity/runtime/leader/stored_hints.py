@@ -13,8 +13,6 @@ for them only briefly. Hints that arrive later still count for later decisions.
 * A change of ``retention`` alone causes no write, so the stored number can be outdated.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial

@@ -9,8 +9,6 @@ If this process was the leader before, its earlier writes are cancelled, because
 allocated since.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from typing import Protocol

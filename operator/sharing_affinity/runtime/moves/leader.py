@@ -7,8 +7,6 @@ The operator has no right to evict, which no policy could limit to certain pods.
 instead, and the engine checks the PodDisruptionBudget.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection
 from contextlib import suppress

@@ -4,8 +4,6 @@ All that a step needs is read from the cluster, so two processes can work on one
 `FailedError`, after which the caller has to `undo`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from math import ceil, inf
 from typing import Final

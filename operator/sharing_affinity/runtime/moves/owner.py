@@ -1,7 +1,5 @@
 """The API requests of a move, for the pods of one controller. No request bypasses a PodDisruptionBudget."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import uuid

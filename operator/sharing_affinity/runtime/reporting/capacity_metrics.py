@@ -4,8 +4,6 @@ Sums follow the pools that have changed, so an update does not visit the whole c
 go when it has neither pools nor waiting pods.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, NamedTuple

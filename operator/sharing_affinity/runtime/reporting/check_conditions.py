@@ -3,8 +3,6 @@
 Only users who may read claims may see their values. So ChecksPassed has just codes and names.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any, Final, NamedTuple
 

@@ -12,8 +12,6 @@ they are. A patch removes one: an empty apply would also remove the phase, if no
 status.
 """
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 from collections.abc import Callable, Mapping

@@ -8,8 +8,6 @@ default. Nodes that are scaled to 0, or one broken node, must not block every He
 claim on which an extractor fails: the Helm release that corrects the claim waits for `Ready` too.
 """
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 from collections.abc import Awaitable, Callable, Mapping

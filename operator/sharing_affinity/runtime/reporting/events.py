@@ -6,8 +6,6 @@ and counted. An Event that a throttled API server refuses waits again. Reasons a
 alert on them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import datetime

@@ -7,8 +7,6 @@ because they exist for each node. Their column UPDATED shows the time in `manage
 write.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from typing import Any, Final

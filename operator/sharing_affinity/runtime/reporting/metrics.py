@@ -9,8 +9,6 @@ Every pod can read `Metrics.registry`, so none of its labels has a value that a 
 * ``evictions_total`` counts a dry run only if it is refused or fails.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from enum import StrEnum

@@ -3,8 +3,6 @@
 The label is ``claim_namespace``, because Prometheus gives each target a label ``namespace`` of its own.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Final

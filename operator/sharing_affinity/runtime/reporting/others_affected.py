@@ -9,8 +9,6 @@ its duration allows. It waits for the lists, and is left out if nothing that it 
 fence waits for it, it runs in spare time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping

@@ -5,8 +5,6 @@ does not lead writes nothing. It keeps its notices for half a minute, in case th
 reporting them.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Mapping

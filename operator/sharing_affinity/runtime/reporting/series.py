@@ -1,7 +1,5 @@
 """Gauges whose label values come and go, and a bound on the number of such values."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Final
 

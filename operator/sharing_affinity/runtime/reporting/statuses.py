@@ -1,7 +1,5 @@
 """Builds the status of SharingAffinityPools and SharingAffinitySlices. All functions are pure."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final

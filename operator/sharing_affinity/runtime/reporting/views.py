@@ -7,8 +7,6 @@ first: each view is written at most once a second, and only its last state.
 `Views` writes by server-side apply, so a view that was edited or deleted is restored.
 """
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import hashlib

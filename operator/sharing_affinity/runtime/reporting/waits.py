@@ -1,7 +1,5 @@
 """Counts the waiting pods by cause, and measures how long pods wait."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager

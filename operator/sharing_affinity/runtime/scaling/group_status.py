@@ -1,7 +1,5 @@
 """The status of a SharingAffinityNodeGroup, and the texts of its Events."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -4,8 +4,6 @@ Ask pods, which make an autoscaler add a node, are listed again before more are 
 cannot exceed `maxNodes`. Their names are numbered, so a repeated request creates no second pod.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ Planning pauses while no pod waits. With node groups, one further plan applies t
 nodes, which are the models for new nodes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Generator

@@ -5,8 +5,6 @@ group. The task ends when the group is gone. The garbage collector then deletes 
 deadline runs, it waits for a change.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from dataclasses import dataclass

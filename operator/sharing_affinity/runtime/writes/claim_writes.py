@@ -7,8 +7,6 @@ from the decision until then, so no write delays another.
 A write without an answer is left to :mod:`lost_writes`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Collection, Coroutine, Iterable, Mapping

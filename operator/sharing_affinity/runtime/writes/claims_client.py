@@ -13,8 +13,6 @@ The lease is checked by the local clock before each write (`writer`). That is no
   leader has counted the devices of the claim's record as held, or has changed the claim.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol

@@ -4,8 +4,6 @@ Every write to a pod is valid for one resourceVersion. So a nomination by kube-s
 or removed, and deallocations can rely on it. A failed step is not repeated here: the engine asks again.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

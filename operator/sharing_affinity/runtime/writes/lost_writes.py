@@ -10,8 +10,6 @@ claims are allocated meanwhile.
 Records that nothing depends on are removed in the same way.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections import Counter

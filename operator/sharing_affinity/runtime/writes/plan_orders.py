@@ -4,8 +4,6 @@ A failed request is not repeated here: the engine asks again. A pod is only ever
 the API server enforces its PodDisruptionBudget.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import structlog

@@ -4,8 +4,6 @@ Only the leader writes, and only if the stored object differs. It reads the obje
 the object itself, and once a minute. So it repairs one that was edited or deleted.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import Any, Final, NamedTuple

@@ -6,8 +6,6 @@ requests start in the order of their arrival. If both sorts wait, they take turn
 Safety does not depend on this order: a placement waits for the writes that it relies on.
 """
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import itertools

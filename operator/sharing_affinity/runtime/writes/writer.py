@@ -19,8 +19,6 @@ Claims are raw JSON here, so that unknown fields and the nulls of opaque paramet
 A stored allocation and the status of drivers are sent back only in protobuf form (:mod:`wire`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Awaitable, Callable, Mapping

@@ -4,8 +4,6 @@ They are evaluated as the API server does it when an object is created. So what 
 differ from what the policies do.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from importlib import resources

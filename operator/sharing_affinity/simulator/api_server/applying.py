@@ -9,8 +9,6 @@ other new objects.
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/kubectl/pkg/cmd/apply/patcher.go
 """
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from typing import Any, Final

@@ -4,8 +4,6 @@ The controller reads the scale of each pod's workload. Here, a workload's scale 
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/disruption/disruption.go
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 

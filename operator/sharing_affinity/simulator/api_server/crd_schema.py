@@ -4,8 +4,6 @@ The schema is that of the installed CRDs. Its CEL rules run in `kubernetes_cel`.
 transition rules (with `oldSelf`), because they need two versions of an object.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import cache, cached_property
 from importlib import resources

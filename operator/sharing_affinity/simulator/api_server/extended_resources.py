@@ -14,8 +14,6 @@ on the API server running a policy again after its own change; `doctor` tries it
 the pod, because a kubelet that remembers a device plugin refuses such a pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import accumulate, count
 from typing import Final

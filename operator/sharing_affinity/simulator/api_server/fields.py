@@ -4,8 +4,6 @@
 with ``[]`` in front for a list and ``{}`` for a map.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterator, Mapping

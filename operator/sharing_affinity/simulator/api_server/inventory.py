@@ -1,8 +1,6 @@
 """The objects that an API server would have after the input is applied: one for each name, with namespace and
 UID."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace

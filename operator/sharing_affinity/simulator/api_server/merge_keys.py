@@ -1,7 +1,5 @@
 """Identifies the entries of lists, as the API server does when it merges a manifest."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from sharing_affinity.simulator.files.documents import JSON

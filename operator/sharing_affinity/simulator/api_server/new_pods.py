@@ -3,8 +3,6 @@
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/apis/core/v1/defaults.go
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from sharing_affinity.api.parsing.reader import Reader

@@ -4,8 +4,6 @@ Only fields that decide about devices have rules: claims, extended resources, la
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/apis/core/validation/validation.go
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from sharing_affinity.api.parsing import quantity

@@ -4,8 +4,6 @@ Quotes alone are right for a label, because a pod has to quote its value too. Th
 is compared with a config: there, ``0x7fff`` without quotes is 32767, and ``off`` is false.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

@@ -8,8 +8,6 @@ Helm 3 patches, so it also owns the API server's defaults. Those come back, and 
 template would look like a rollout. So there, only fields without a default go.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress

@@ -6,8 +6,6 @@ opposite. A warning says which, if that matters.
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/plugin/pkg/admission/extendedresourcetoleration/admission.go
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import cached_property

@@ -3,8 +3,6 @@
 The types of the fields are checked before, so no rule has to.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple

@@ -6,8 +6,6 @@ unknown class gets only a warning.
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/plugin/pkg/admission/runtimeclass/admission.go
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

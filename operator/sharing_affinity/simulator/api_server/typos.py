@@ -1,7 +1,5 @@
 """Finds misspelt fields in ResourceSlices and DeviceTaintRules. Other kinds have a schema for that."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any

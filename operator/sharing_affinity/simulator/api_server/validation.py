@@ -11,8 +11,6 @@ others, so only `--fail-on-pending` fails. The known fields come from the packag
 table, because importing its models takes a second.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from typing import Final, NamedTuple
 

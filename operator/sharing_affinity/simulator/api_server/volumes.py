@@ -3,8 +3,6 @@
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/volume/ephemeral/controller.go
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from sharing_affinity.api import parse_volume_claim

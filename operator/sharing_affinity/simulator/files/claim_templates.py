@@ -1,7 +1,5 @@
 """Checks claims and their templates, and makes the claim of a template as its controller does."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Reads objects from files, as kubectl would. Lists are unwrapped. Errors name file and line."""
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """The error for invalid input."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from sharing_affinity.process.command_errors import CommandError

@@ -3,8 +3,6 @@
 A kind is read, or has no bearing on placement, or gets a warning. So a misspelt kind is noticed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from difflib import SequenceMatcher

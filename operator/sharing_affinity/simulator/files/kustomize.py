@@ -3,8 +3,6 @@
 The user's kubectl also applies the kustomization later. So both see the same objects.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

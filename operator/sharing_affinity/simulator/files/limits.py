@@ -1,7 +1,5 @@
 """How much input a command takes. The limits bound time and memory, and hold for all files together."""
 
-from __future__ import annotations
-
 from typing import Final
 
 BYTES: Final = 256 << 20

@@ -4,8 +4,6 @@ Reading notes only where each object begins. For a message, that one object is p
 nothing without a problem, and many problems cost no more than a second reading.
 """
 
-from __future__ import annotations
-
 import re
 from array import array
 from bisect import bisect_left

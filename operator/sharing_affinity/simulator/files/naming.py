@@ -1,7 +1,5 @@
 """Names and UIDs that the API server would choose at random, here derived from the input."""
 
-from __future__ import annotations
-
 import hashlib
 import uuid
 from collections.abc import Callable

@@ -4,8 +4,6 @@ Without the taint, such a pool is for a kube-scheduler with the native feature. 
 rules. So commands judge the pool of a file as if a rule tainted it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Warnings about objects. A dump has one mistake many times, so equal warnings share a line."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

@@ -6,8 +6,6 @@ each other without ``---``, as kubectl and jq print them.
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/apimachinery/pkg/util/yaml/decoder.go
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The affinity keys of claims in files, with the extractors in files."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 

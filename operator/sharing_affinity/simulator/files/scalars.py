@@ -5,8 +5,6 @@ MAC address is text. JSON does not tell 2.0 from 2, so a whole number always arr
 Errors are ValueErrors.
 """
 
-from __future__ import annotations
-
 import base64
 import math
 import re

@@ -4,8 +4,6 @@ All files are read before any is parsed. So too much input is refused at once.
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/cli-runtime/pkg/resource/visitor.go
 """
 
-from __future__ import annotations
-
 import glob
 import io
 import json

@@ -8,8 +8,6 @@ faster, but need twice the memory, and give scalars other meanings than kubectl.
 An alias is the same Python object as its anchor. So nobody may change a value in place.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple

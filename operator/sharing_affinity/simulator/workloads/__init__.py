@@ -5,8 +5,6 @@ Only missing pods are made. If a manifest changes a workload of a dump or a clus
 A new StatefulSet gets all pods at once, because the question is whether all fit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

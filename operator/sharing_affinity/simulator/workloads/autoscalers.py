@@ -5,8 +5,6 @@ the metrics decide. They are unknown here, so the number stays.
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/podautoscaler/horizontal.go
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -3,8 +3,6 @@
 Follows https://github.com/kubernetes/kubernetes/tree/v1.37.2/pkg/controller
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace

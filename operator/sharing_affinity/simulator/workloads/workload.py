@@ -1,7 +1,5 @@
 """What all workloads have in common: a template, the pods that exist, and how a pod is made."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Other claims are read whatever JSON one claim contains: the API server stores more than Python can read."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from typing import Any

@@ -1,7 +1,5 @@
 """Quantities, selectors and records as values."""
 
-from __future__ import annotations
-
 import json
 from fractions import Fraction
 

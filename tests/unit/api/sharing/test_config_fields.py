@@ -1,7 +1,5 @@
 """The fields that messages name for the ways in which people write extractors."""
 
-from __future__ import annotations
-
 import pytest
 
 from sharing_affinity.api import Extractor

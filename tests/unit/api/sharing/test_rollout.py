@@ -1,7 +1,5 @@
 """The annotation that rolls out extractors on a pool."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

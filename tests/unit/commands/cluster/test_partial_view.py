@@ -1,7 +1,5 @@
 """``explain`` computes an answer only if no unseen object could change it."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 from harness.engine.preempting import Preempting

@@ -1,7 +1,5 @@
 """Checks of `sharing-affinity doctor` that need no cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from sharing_affinity import __version__

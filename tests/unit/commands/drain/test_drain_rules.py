@@ -1,7 +1,5 @@
 """Which claims a drain waits for, and how it reads its arguments."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 from harness.builders.running import TIER, dump, find, pending

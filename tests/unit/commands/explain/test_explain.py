@@ -1,7 +1,5 @@
 """`explain` has an answer for every pending pod: the problem, the object, and who can act."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``locks`` and ``explain`` first name the holder with other keys, however many holders there are."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 

@@ -1,7 +1,5 @@
 """Extractors that an administrator writes into a file."""
 
-from __future__ import annotations
-
 from argparse import Namespace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The predicted effect of changed extractors equals the effect in the operator."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from harness.builders import objects

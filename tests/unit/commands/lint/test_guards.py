@@ -1,7 +1,5 @@
 """``lint`` suggests a guard without failing, and accepts its own suggestion."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 from harness.builders import objects as o

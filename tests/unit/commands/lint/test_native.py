@@ -1,7 +1,5 @@
 """`lint --target native`: what works with the operator, and not with the native feature."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`preflight -f`: the workloads that would wait if a SharingAffinityDriver existed."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

@@ -1,7 +1,5 @@
 """`sharing-affinity verify` before it creates anything."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json

@@ -1,7 +1,5 @@
 """The entries in status.devices."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

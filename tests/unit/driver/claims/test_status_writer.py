@@ -1,7 +1,5 @@
 """How changed claims become writes of their status."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Claims that the kubelet will never unprepare, and claims that only look like that."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

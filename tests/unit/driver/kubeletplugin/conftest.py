@@ -1,7 +1,5 @@
 """The services for the kubelet, and a registered client."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """DRAResourceHealth over a real socket: both versions, reports at once, on change and again."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Registration as the kubelet does it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from harness.driver.dra_plugin import Served

@@ -1,7 +1,5 @@
 """NodePrepareResources and NodeUnprepareResources as the kubelet calls them."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

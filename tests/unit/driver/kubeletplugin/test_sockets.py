@@ -1,7 +1,5 @@
 """Names of sockets, and the notes of running processes."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import socket

@@ -1,7 +1,5 @@
 """The FPGA profile."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

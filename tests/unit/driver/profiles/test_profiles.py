@@ -1,7 +1,5 @@
 """Finding a profile, and what holds for each of them."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Comparing slices with what the API server has stored."""
 
-from __future__ import annotations
-
 from affinity_driver.publish.compare import differences, gates_of, same
 
 

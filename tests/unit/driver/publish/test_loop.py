@@ -1,7 +1,5 @@
 """The loop that keeps objects up to date survives every error."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """The writes that a pool needs."""
 
-from __future__ import annotations
-
 import copy
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Single passes of publishing against answers made up for them; the whole is tested on a real API server."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The slices of a pool."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

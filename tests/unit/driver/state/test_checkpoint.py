@@ -1,7 +1,5 @@
 """The checkpoint's format and its file."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

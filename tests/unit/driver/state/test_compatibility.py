@@ -1,7 +1,5 @@
 """The rules for sharing a device."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """What Kubernetes 1.38 adds, and where it allocates differently from 1.37."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 from harness.engine.worlds import World, nics

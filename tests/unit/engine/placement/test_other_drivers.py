@@ -1,7 +1,5 @@
 """An unknown field in what kube-scheduler allocates never blocks a pod. What can be read still counts."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 from harness.engine.worlds import devices, nics

@@ -1,7 +1,5 @@
 """Every device that a lock or a missing key takes out of a decision is counted, visited or not."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 from harness.engine.worlds import World, nics

@@ -1,7 +1,5 @@
 """Pods with many devices: the search prunes, the index rules out nodes, and the answer stays right."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 from harness.engine.node_groups import Scaling, node_group

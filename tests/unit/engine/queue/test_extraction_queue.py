@@ -1,7 +1,5 @@
 """The extraction contract, its stage before decisions, and its limits."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections.abc import Iterable

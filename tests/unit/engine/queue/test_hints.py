@@ -1,7 +1,5 @@
 """A refused pod is tried again for events that can change the answer, and for no others."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The order of the scheduling queue: one test for each rule at the top of `pending_pods.py`."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 
 import pytest

@@ -1,7 +1,5 @@
 """The queue for look-ups: every lane gets its turn, and a full queue affects only lanes above their share."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

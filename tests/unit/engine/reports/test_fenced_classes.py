@@ -1,7 +1,5 @@
 """Which classes match fenced devices, and how little is evaluated to know it."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 

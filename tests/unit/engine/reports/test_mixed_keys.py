@@ -1,7 +1,5 @@
 """Holders with different keys: who is told, who is odd, and what is no proof."""
 
-from __future__ import annotations
-
 from harness.builders import objects as o
 from harness.engine.worlds import announced, nics
 

@@ -1,8 +1,6 @@
 """Drivers that publish nothing for sharing affinity: a SharingAffinityDriver declares it, a DeviceTaintRule
 fences them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Pods that have a node or are about to get one, and other pods that share their claims."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from harness.builders import objects as o

@@ -1,7 +1,5 @@
 """Capacity, shares, locks and assumptions, and the state after failures."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -3,8 +3,6 @@
 tests/differential/test_placement.py compares the rules for a single pod with kube-scheduler.
 """
 
-from __future__ import annotations
-
 import cProfile
 import pstats
 from random import Random

@@ -1,7 +1,5 @@
 """How the engine treats the selectors of DeviceTaintRules, and unknown fields deep in an object."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 from harness.engine.worlds import World, nics

@@ -1,7 +1,5 @@
 """The leader's report in its Lease."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

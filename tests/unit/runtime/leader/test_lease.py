@@ -1,7 +1,5 @@
 """The decisions of leader election, without a clock or a server."""
 
-from __future__ import annotations
-
 import datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The campaign for the Lease survives every error."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """A new leader allocates at once. What earlier leaders may still write is settled beside that."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 

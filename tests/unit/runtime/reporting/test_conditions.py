@@ -1,7 +1,5 @@
 """The pod condition shows the current state, not that of an earlier leader."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The conditions of a SharingAffinityDriver."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

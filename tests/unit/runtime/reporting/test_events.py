@@ -1,7 +1,5 @@
 """Events about current problems are written again if they were deleted or could not be written."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 from collections.abc import Callable

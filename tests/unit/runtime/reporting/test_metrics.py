@@ -1,7 +1,5 @@
 """Metrics as they are scraped."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from harness.engine.capacity import samples

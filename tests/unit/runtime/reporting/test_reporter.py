@@ -1,7 +1,5 @@
 """A standby follows the cluster, and does no more work than necessary."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any

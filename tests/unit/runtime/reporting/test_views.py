@@ -1,7 +1,5 @@
 """Only the leader writes views, and views of existing pools stay."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import datetime

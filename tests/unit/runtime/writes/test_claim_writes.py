@@ -1,7 +1,5 @@
 """What happens to pods and claims while an allocation is being written."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

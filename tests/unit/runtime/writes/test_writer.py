@@ -1,7 +1,5 @@
 """The outcome for errors of the API server, and the comparison of sent and stored allocations."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The merge of `kubectl apply`. tests/integration/cli/test_what_if.py plays it on a real API server."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,8 +1,6 @@
 """The admission policies as the command line evaluates them. test_policies.py has the real
 thing."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sharing_affinity.api.sharing import policy_parameter

@@ -1,7 +1,5 @@
 """RuntimeClasses. tests/integration/cli/test_what_if.py compares the results with those of the API server."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The reader of files. tests/integration/cli/test_files_like_kubectl.py compares it with kubectl."""
 
-from __future__ import annotations
-
 import io
 import json
 import subprocess

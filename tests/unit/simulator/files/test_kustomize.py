@@ -1,7 +1,5 @@
 """Kustomizations among the files of -f, and -k without kubectl."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 

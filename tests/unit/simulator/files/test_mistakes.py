@@ -1,7 +1,5 @@
 """No object of a file is left out in silence, and ordinary objects cause no warnings."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

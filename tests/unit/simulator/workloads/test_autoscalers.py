@@ -1,7 +1,5 @@
 """HorizontalPodAutoscalers. tests/integration/cli/test_what_if.py compares with the real controller."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 from harness.builders.apps import autoscaler, template, workload

@@ -1,7 +1,5 @@
 """The pods of workloads. test_what_if.py compares them with those of real controllers."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Finds the validating policies that mention a converted extended resource. Dry runs can miss them."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence

@@ -4,8 +4,6 @@ Webhooks and policies select by labels, owners and images. So a namespace is tri
 that use the resource. A rule may be the reason why it has none, so then it is tried with a small pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from copy import deepcopy
 from itertools import chain, zip_longest

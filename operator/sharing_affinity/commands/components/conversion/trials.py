@@ -5,8 +5,6 @@ converted pod, but in real use only reinvoked webhooks will. So a harmful change
 has such a webhook.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Mapping, Sequence

@@ -11,8 +11,6 @@ still be a loss once the old pod is gone. Here, the old pod does not count. A re
 6. gets the same alternative of each `firstAvailable`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Counts the evictions that PodDisruptionBudgets allow."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable
 from itertools import chain

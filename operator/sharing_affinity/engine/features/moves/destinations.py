@@ -6,8 +6,6 @@ replacement.
 All methods raise `NotReady`, and leave the state as it was.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable
 from contextlib import suppress
 from dataclasses import replace

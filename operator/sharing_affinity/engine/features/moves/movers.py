@@ -8,8 +8,6 @@ A pod may move if
 4. its workload is whole and steady, and has no open move.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 from functools import cached_property

@@ -4,8 +4,6 @@ Two pods overlap only where a rollout would overlap them. Otherwise the pod has 
 lacks a replica meanwhile. That is *downtime*.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Finds out whether a rollout goes on without a pending pod. Then no other pod is moved for that pod."""
 
-from __future__ import annotations
-
 from math import inf
 
 from sharing_affinity.api import Pod

@@ -1,7 +1,5 @@
 """Selects the planned moves that can run at the same time."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field

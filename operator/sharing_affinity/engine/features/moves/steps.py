@@ -10,8 +10,6 @@ The moves of one ReplicaSet end together, because each was judged as if the earl
 follows from the objects. So any process can take it, and two processes agree on it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from enum import Enum, auto
 from typing import NamedTuple

@@ -7,8 +7,6 @@ No rollout or scaling reaches a pod that is released from its ReplicaSet. So if 
 owner gets an Event.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 These constraints can be compared, and can be given to the placeholder pod that asks for the node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from itertools import islice, product
 from typing import Final

@@ -1,7 +1,5 @@
 """Connects node groups to the engine's hooks. The feature is on while a SharingAffinityNodeGroup exists."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from math import inf
 

@@ -1,7 +1,5 @@
 """A node group at one moment: its nodes and placeholders, as values that another thread may read."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from math import inf

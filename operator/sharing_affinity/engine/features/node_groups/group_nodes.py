@@ -1,7 +1,5 @@
 """The nodes of a node group, and what runs on them."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from sharing_affinity.affinity.pools import Pool

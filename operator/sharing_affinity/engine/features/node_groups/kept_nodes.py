@@ -7,8 +7,6 @@ autoscaler is known, because one can be installed later, or run out of sight.
 A node that is cordoned or being removed is not kept: the annotation would hold up Karpenter's drain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 

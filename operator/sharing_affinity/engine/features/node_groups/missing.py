@@ -4,8 +4,6 @@ Admission webhooks may change an ask pod. So a label has a hash of the pod's `Wi
 compared only if no hash matches.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Hashable, Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """Says whether a pod holds a device with sharing affinity on a group's node, so that the node must stay."""
 
-from __future__ import annotations
-
 from sharing_affinity.api import Pod
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.sharing.node_groups import NodeGroup

@@ -3,8 +3,6 @@
 A gang gets all its nodes, or none that only its members would use.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Container, Iterable, Sequence

@@ -11,8 +11,6 @@ pods, their *rivals*, do the worst:
 This holds only for pods with one device, whose place on one node does not depend on other nodes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial

@@ -3,8 +3,6 @@
 It uses a second engine state, which has only the devices of the sample nodes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 from contextlib import suppress
 from dataclasses import replace

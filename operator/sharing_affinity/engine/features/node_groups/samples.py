@@ -10,8 +10,6 @@ Samples are not stored. So after a restart of all replicas at zero nodes, one no
 others are asked for. A node template in the group would go out of date.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Hashable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """The result of planning: the nodes that waiting pods need."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -13,8 +13,6 @@ order, and some nodes stay that could go.
 Counts on https://github.com/kubernetes-sigs/cluster-autoscaler/tree/33c3f97, `simulator/cluster.go`.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from itertools import count

@@ -43,8 +43,6 @@ A *rest* is the back-off of a pod that did not use its new node. Rests are not s
 no bound. So a new leader gives each resting pod one more try, which can cost a node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple

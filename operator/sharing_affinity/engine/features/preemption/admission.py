@@ -19,8 +19,6 @@ Pods do not evict each other in turn: evictions go strictly down in priority, ag
 back-offs grow.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator

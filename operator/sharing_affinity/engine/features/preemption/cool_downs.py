@@ -6,8 +6,6 @@ reservation, the pods behind it in the queue would take all free devices meanwhi
 CPU and memory are not reserved.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 With `--lock-preemption=off`, the feature runs only if a new leader finds stored plans, to remove them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import replace
 from math import inf

@@ -16,8 +16,6 @@ write for each pod. Rejected: clearing a claim that names its pod, and keeping i
 time is long enough, and the important pod would wait for all of it.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from contextlib import suppress

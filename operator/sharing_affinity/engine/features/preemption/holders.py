@@ -1,7 +1,5 @@
 """Finds the claims on a device for preemption: which claims end anyway, and whose pods may be evicted."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 

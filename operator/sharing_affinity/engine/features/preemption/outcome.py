@@ -7,8 +7,6 @@ reason: they use CPU or shared counters that the preemptor needs. So devices and
 pods leave. If the node is still full, kube-scheduler preempts there once the preemptor has its devices.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from itertools import chain
 from typing import NamedTuple

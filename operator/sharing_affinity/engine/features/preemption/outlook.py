@@ -1,7 +1,5 @@
 """Describes the progress of a preemption plan, for pod messages and reports."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Container, Iterable
 
 from sharing_affinity.affinity.locks import DeviceId

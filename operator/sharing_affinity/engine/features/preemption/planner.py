@@ -12,8 +12,6 @@ several revisions closes no device on which a Deployment or the like runs, wheth
 another.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import chain, combinations, islice

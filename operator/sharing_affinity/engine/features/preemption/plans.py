@@ -27,8 +27,6 @@ A restarting workload outranks a preemptor of equal priority. A workload that ru
 only waits.
 """
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Collection, Hashable, Mapping
 from dataclasses import dataclass, field

@@ -9,8 +9,6 @@ A workload counts for `RUNNING_WORKLOAD_MEMORY` after its last holder. All Repli
 another project's controller count as one workload.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from sharing_affinity.api import Pod

@@ -33,8 +33,6 @@ leader continues where the last one stopped.
 * Victims are evicted only while the stored plan names them, and the preemptor would fit without them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
 from itertools import islice

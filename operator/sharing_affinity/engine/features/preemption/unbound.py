@@ -14,8 +14,6 @@ pod has lost its devices before. In both cases, `--lock-preemption=evict` delete
 a running pod.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Container, Iterable
 from itertools import chain

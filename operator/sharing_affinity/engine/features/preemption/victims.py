@@ -9,8 +9,6 @@ A search must not hold up scheduling. So it pauses after `STEP` nodes and device
 `Progress`. The cluster may change meanwhile, so the best node is checked again at the end.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import chain

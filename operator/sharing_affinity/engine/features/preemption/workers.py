@@ -8,8 +8,6 @@ A Job with more completions than parallel pods runs its pods one after another. 
 each other, and admitting them would keep the device until the whole Job has ended.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 

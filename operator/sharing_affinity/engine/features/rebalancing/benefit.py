@@ -10,8 +10,6 @@ pods.
 All methods raise `NotReady`, and leave the state as it was.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from sharing_affinity.engine.features.moves.destinations import Arrival

@@ -3,8 +3,6 @@
 It applies the rules of :mod:`moves` and the scope of the run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -4,8 +4,6 @@ Pods with other values on a mixed device count too, because they compete for tha
 device would look less crowded than it is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

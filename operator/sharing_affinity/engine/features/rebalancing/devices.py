@@ -1,7 +1,5 @@
 """Lists the pods on the devices that the operator allocates. Results include simulated changes (`WhatIf`)."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple

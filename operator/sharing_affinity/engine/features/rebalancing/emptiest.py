@@ -5,8 +5,6 @@ device index knows whether a pod could get any idle device, whatever its node. T
 pods with equal claims and key labels, until the next move.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 
 from sharing_affinity.api import Pod

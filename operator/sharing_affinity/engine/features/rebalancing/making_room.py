@@ -6,8 +6,6 @@ model have room. Then a pod of that tier that can use any model makes room.
 If the tier has no room at all, the pods of a tier move together, so that a device becomes clean.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import Final

@@ -15,8 +15,6 @@
 No pod moves twice, so the plan ends.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager

@@ -8,8 +8,6 @@
 All methods raise `NotReady`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, replace

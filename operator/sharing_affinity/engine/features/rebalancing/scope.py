@@ -1,7 +1,5 @@
 """What a run of ``rebalance`` may move, and what it has learned so far."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 

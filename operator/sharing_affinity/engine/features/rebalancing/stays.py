@@ -1,7 +1,5 @@
 """Says why pods stay on mixed or crowded devices, after the last move of a plan."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from functools import partial
 from typing import Final

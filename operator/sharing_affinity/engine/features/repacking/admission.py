@@ -5,8 +5,6 @@ No pod is moved or evicted for a pod that will get room anyway (:mod:`coming_roo
 The operator repacks for at most 8 waiting pods at a time, and continues after a failover.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Finds out whether an unschedulable pod will get room anyway. Then no pod is moved for it."""
 
-from __future__ import annotations
-
 from sharing_affinity.api import Pod
 from sharing_affinity.engine.features.moves.rollouts import rolls_on
 from sharing_affinity.engine.features.preemption.holders import Holder, holders_of

@@ -1,7 +1,5 @@
 """Connects repacking to the engine. With `--repack`, `Repacking` replaces and includes `Preemption`."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -9,8 +9,6 @@ If the plan fails, the replacement outranks all priorities on its old device, fo
 repacking would preempt it, although preemption may be off.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from math import inf

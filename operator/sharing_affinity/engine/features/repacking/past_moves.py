@@ -3,8 +3,6 @@
 The record follows from the watch, so a standby has it too. It is lost when the process ends.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from sharing_affinity.affinity.locks import DeviceId

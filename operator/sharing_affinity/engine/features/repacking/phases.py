@@ -11,8 +11,6 @@ The plan's devices are open to these pods:
 * `DONE`: the preemptor, and newer pods of higher priority.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from enum import Enum, auto
 

@@ -5,8 +5,6 @@ workload lacks a replica meanwhile, so no pod is evicted for a pod of lower prio
 :mod:`victims` compares the nodes.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

@@ -10,8 +10,6 @@
 Nothing is reserved if the preemptor is deleted during a move and the operator fails over too.
 """
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Collection, Hashable, Sequence
 from dataclasses import dataclass, field

@@ -13,8 +13,6 @@ The holders are judged for the plan, and again before each eviction. So the surv
 and the pods that were queued at its start share it.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import partial

@@ -3,8 +3,6 @@
 They are a higher maxUnavailable, more clean devices, higher lock limits, and lifted cordons.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 

@@ -18,8 +18,6 @@ The order is a guess, so a pending scale-up can overtake an older pod of equal p
 would cost a running workload its replicas.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container
 from math import inf
 from typing import Final

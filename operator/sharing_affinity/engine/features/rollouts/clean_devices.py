@@ -4,8 +4,6 @@ Pods with equal lock values share a device. *Rivals* are the pending pods of oth
 the added devices.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Sequence
 from dataclasses import dataclass, field, replace

@@ -3,8 +3,6 @@
 The simulated pods tolerate all cordons. The simulation keeps them off the cordons that remain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple

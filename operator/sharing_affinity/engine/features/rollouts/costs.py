@@ -6,8 +6,6 @@ below those of the ReplicaSet. So no cost has to be written twice, and the devic
 emptied first.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from itertools import chain

@@ -3,8 +3,6 @@
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/controller/deployment/rolling.go
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto

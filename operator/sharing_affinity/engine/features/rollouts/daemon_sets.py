@@ -1,7 +1,5 @@
 """Finds the remedies for the stalled rollout of a DaemonSet. Each node is checked separately."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Connects the rollout feature to the engine's hooks. The feature is always on."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from dataclasses import replace
 from math import inf

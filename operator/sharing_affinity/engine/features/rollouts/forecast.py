@@ -8,8 +8,6 @@ the pods that are pending now come first, and a workload gets back the shares th
 (:mod:`restarts`).
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager

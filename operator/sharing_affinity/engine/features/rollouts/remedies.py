@@ -14,8 +14,6 @@ DaemonSet. Added devices are modelled on a node of the old pods, or else on anot
 could use.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -21,8 +21,6 @@ pods are still ending (:mod:`backlog`).
 After a failover, `minReadySeconds` no longer counts.
 """
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace

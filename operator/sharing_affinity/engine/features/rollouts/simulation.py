@@ -4,8 +4,6 @@ A long simulation pauses, and undoes its changes during each pause. Afterwards i
 not depend on each other, it repeats only the changes of the nodes that it looks at.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence

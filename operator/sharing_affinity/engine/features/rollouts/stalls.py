@@ -8,8 +8,6 @@ A judgement is *owed* while the pods lack a verdict that they are soon to have, 
 outdated. The runtime gives owed judgements time of their own. All others run in spare time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable
 from contextlib import suppress
 from dataclasses import dataclass, field

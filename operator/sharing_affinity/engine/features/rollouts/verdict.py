@@ -12,8 +12,6 @@ The operator reports a stopped rollout, but does not force it. Evicting its old 
 down than its owner has allowed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The texts of remedies. The manual has a table of them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """The reservation of devices whose pods are being moved away for pending pods."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Sequence
 
 from sharing_affinity.affinity.locks import DeviceId

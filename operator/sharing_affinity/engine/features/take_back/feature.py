@@ -7,8 +7,6 @@ Moves harm nobody, so they come first. A pod causes no eviction and no new node 
 it, and none while pods move for it. It also waits a little for workloads that start or scale.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace

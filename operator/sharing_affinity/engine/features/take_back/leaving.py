@@ -1,7 +1,5 @@
 """Finds the pods that will soon leave their devices anyway. No further pod is moved for that room."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable
 from math import inf

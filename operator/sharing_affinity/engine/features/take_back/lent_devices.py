@@ -5,8 +5,6 @@ such as a rollout. The first pods of a Deployment wait a moment for it to be rea
 that is not read is taken to have the default strategy.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from math import inf
 

@@ -6,8 +6,6 @@
    moves within an hour, no pod is moved for that namespace.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from typing import Final, NamedTuple
 

@@ -8,8 +8,6 @@ move is planned as if the earlier ones had finished, so the plan shows which pod
 3. No pod moves twice, and none with downtime. The driver's `allocationPolicy` does not matter.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Sequence
 from contextlib import suppress

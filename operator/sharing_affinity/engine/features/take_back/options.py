@@ -13,8 +13,6 @@ that cannot move or are not in its way.
 All methods raise `NotReady`.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Container, Hashable, Iterable, Iterator, Sequence
 from itertools import chain, islice

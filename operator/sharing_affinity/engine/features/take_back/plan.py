@@ -1,7 +1,5 @@
 """The result of a plan, and what the planner has to remember while it makes one."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from dataclasses import dataclass, field
 from typing import Final

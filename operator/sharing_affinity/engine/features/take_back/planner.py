@@ -15,8 +15,6 @@ other pods move here, and :mod:`repacking` evicts the rest afterwards.
 All methods raise `NotReady`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from contextlib import suppress

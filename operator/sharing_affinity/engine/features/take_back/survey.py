@@ -1,7 +1,5 @@
 """Finds the devices whose pods may fit on other devices. It compares capacities, and reads no workload."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterator
 from dataclasses import dataclass, field
 from enum import IntEnum, auto

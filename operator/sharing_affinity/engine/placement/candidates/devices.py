@@ -4,8 +4,6 @@
 come. One pool that cannot be evaluated makes the node unsuitable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final

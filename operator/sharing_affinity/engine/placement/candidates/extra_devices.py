@@ -15,8 +15,6 @@ only when the devices of its value are full, and then packing needs one more too
 The limit only ranks devices, so it never makes a pod wait.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -14,8 +14,6 @@ Counting only the locks that a namespace has set would need stored state. Counti
 has alone would let two namespaces lock all.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Sized
 from dataclasses import replace

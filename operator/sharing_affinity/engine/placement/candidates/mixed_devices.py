@@ -10,8 +10,6 @@ Either way, no values meet that have not shared the device before. Keys from con
 because the device has only one setting.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ replacement at once. But its destination was chosen for the time after the evict
 run side by side.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

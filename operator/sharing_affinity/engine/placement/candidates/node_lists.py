@@ -1,7 +1,5 @@
 """Lazy views of the sorted node lists in the indexes. A decision reads a part of them, and copies none."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

@@ -8,8 +8,6 @@ pod with several devices, a sieve leaves out the nodes with too few usable devic
 Without scoring, the first node by name that fits wins. With scoring, :mod:`sample` draws from these lists.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from heapq import merge
 from itertools import chain

@@ -10,8 +10,6 @@ other required values would wait. Pools without required keys and `shareWithin` 
 reserve.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import chain

@@ -4,8 +4,6 @@ A pod without the label usually waits. If its workload runs without the label, o
 value `ABSENT` instead. Otherwise the new key would cost that workload a replica at its next restart.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from sharing_affinity.affinity.locks import DeviceId

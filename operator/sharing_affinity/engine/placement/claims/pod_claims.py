@@ -4,8 +4,6 @@ Each decision starts with :meth:`ClaimReader.open`. That method returns the clai
 pools, or the reason why there is nothing to decide.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """One attempt to find a node for a pod: checks nodes, searches their devices, and notes why they fail."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from functools import cached_property

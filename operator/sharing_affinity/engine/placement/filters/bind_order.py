@@ -5,8 +5,6 @@ refuses the second pod of a zone while the first pod of another zone is still in
 its victims.
 """
 
-from __future__ import annotations
-
 from math import inf
 
 from sharing_affinity.api import Node

@@ -1,7 +1,5 @@
 """Explains why a pod gets no device on a node: each device's reason, and the most frequent one."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 

@@ -4,8 +4,6 @@ Leaving nodes free helps only such a pod. The check has no rules of its own: it 
 device search of a scheduling cycle, on nodes without pods and devices without allocations.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from contextlib import suppress
 from math import inf

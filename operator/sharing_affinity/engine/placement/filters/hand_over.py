@@ -4,8 +4,6 @@ kube-scheduler gets the claim if its firstAvailable names ordinary devices first
 device for it. In both cases an ordinary device has to be free on a node that fits the pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import takewhile

@@ -12,8 +12,6 @@ If such a device ranked like a clean one, it would still get every pod as the fi
 closed for good, because the fault may be in the pods.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from functools import cache, partial
 from typing import Final

@@ -18,8 +18,6 @@ The default of --spread-devices is enough for three zones. Without a limit, the 
 every device. Joining a lock costs no device, so it is not limited.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import groupby

@@ -7,8 +7,6 @@ unused device until an event requeues it.
 `IdleDemand` is for `allocationPolicy: Spread`, which takes many more unused devices, also without keys.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Hashable, Mapping
 from contextlib import suppress

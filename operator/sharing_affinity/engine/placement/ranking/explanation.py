@@ -5,8 +5,6 @@ that a user would expect to win is shown as the runner-up: one that has the pod'
 only because other claims need its device model.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Finds the devices that have the most claims. A search alone takes the first that fit."""
 
-from __future__ import annotations
-
 from functools import partial
 from itertools import chain
 from typing import Final

@@ -12,8 +12,6 @@ siblings. Some devices count as more used than they are:
 During a rolling update, the workload's old pods hardly count, because they will soon be gone.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain

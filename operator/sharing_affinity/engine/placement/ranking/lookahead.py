@@ -12,8 +12,6 @@ A pod that can be moved later needs no trial, because it cannot keep another pod
 only saves most of those moves.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from functools import reduce

@@ -12,8 +12,6 @@ leaves room for pending pods (:mod:`lookahead`), and packs while one needs a cle
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/scheduler/schedule_one.go
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Finds the pods that a rolling update is about to replace."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from sharing_affinity.api import Pod

@@ -5,8 +5,6 @@ Packing avoids that, but never at the cost of the pod's own preferences. kube-sc
 of replicas may take an unused device only while the share --clean-reserve of the devices stays unused.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from typing import Final

@@ -9,8 +9,6 @@ afterwards (`keepsSetting`). A clean device is then *warm* for claims with that 
 :mod:`contest` fills the fields, and :mod:`explanation` names the first one in which two nodes differ.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 

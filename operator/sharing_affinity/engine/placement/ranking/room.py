@@ -13,8 +13,6 @@ That holds for a day after a larger pod has ended, and while the node has under 
 devices. Without these limits, a small cluster would keep reloading settings beside an idle node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from functools import partial
 from typing import Final

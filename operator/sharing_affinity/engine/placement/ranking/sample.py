@@ -15,8 +15,6 @@ the pod prefers no node, the nodes with the least used devices are enough.
 If no node of the sample has the devices, the other nodes follow in batches.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain, filterfalse, groupby, islice
 from operator import attrgetter

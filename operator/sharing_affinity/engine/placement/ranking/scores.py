@@ -6,8 +6,6 @@ overlap, and needs no watch or permission.
 The plugins are those of Kubernetes 1.37, also on 1.36.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from math import inf
 from typing import Final

@@ -12,8 +12,6 @@ This outranks all that a pod only prefers. It changes no alternative of firstAva
 device on which no pod starts.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection
 from functools import cache

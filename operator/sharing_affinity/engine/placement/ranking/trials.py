@@ -5,8 +5,6 @@ pod counts if it would fit on a node after the pods there that run to completion
 devices of that node.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress

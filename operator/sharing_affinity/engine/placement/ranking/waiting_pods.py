@@ -4,8 +4,6 @@ Otherwise each new pod of a Job would take the emptiest device, and no device wo
 A pod that needs several devices is left to :mod:`lookahead`, which keeps those of one node for it.
 """
 
-from __future__ import annotations
-
 from sharing_affinity.allocator import device_use
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking.contest import Winner

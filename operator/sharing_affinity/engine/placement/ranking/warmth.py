@@ -23,8 +23,6 @@ few nodes with much CPU, so these have the highest surcharge. Ranking whole node
 Pods are placed one by one, so a cold start can take the warm device of a pod that waits behind it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import islice

@@ -21,8 +21,6 @@ The devices of all served drivers count, so a pod with a NIC leaves CPU for the 
 several nodes reach fill no node, so a pod with only such requests is scored by LeastAllocated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping, Sequence
 from contextlib import suppress
 from math import inf, sqrt

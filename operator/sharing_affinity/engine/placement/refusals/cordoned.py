@@ -1,7 +1,5 @@
 """Finds a cordoned node or device that would serve a refused pod. No other remedy is as cheap."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -6,8 +6,6 @@ after the refusal, so placements and planners do not pay for it.
 Equal pods share corrections, and Events show them. So they name no claim and no value of a config.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace

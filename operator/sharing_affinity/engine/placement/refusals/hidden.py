@@ -1,7 +1,5 @@
 """Finds a device that a refused pod would get without its node selector and required node affinity."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from sharing_affinity.api import Pod

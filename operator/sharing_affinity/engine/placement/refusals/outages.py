@@ -13,8 +13,6 @@ A device is down only if all nodes that reach it are. It has no free capacity, a
 reserve of clean devices. It is not kept for a restarting workload, but its part of a lock limit is.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Builds the refusal for an unschedulable pod: the reason for each node, and the events that may help."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace

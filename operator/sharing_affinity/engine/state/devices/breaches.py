@@ -6,8 +6,6 @@ allocations are the proof, until their pods are gone or the rule is newer than t
 follows from the objects alone, so it is the same after a restart.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from sharing_affinity.api import Claim, names

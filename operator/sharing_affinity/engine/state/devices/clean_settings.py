@@ -1,7 +1,5 @@
 """Indexes the pools with clean devices that match a set of selectors, by the last settings of the devices."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from operator import itemgetter

@@ -12,8 +12,6 @@ A pod needs all of its signatures at once. So the index has a memory limit of it
 refused, and namespaces take turns (:mod:`debts`).
 """
 
-from __future__ import annotations
-
 import sys
 from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Mapping

@@ -6,8 +6,6 @@ same extractors have the same failures.
 A failure never makes a driver unready, because any tenant could cause one.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Final
 

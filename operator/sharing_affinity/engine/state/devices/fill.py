@@ -5,8 +5,6 @@ does not hide which GPU nodes are free. Callers report changes, and a changed no
 next decision. All sums are integers, so they do not depend on the order of events.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Collection, Mapping, Sequence
 from math import gcd, log2

@@ -16,8 +16,6 @@ If keys are not extracted yet, the lock of the device is unknown until they are.
 extracted as well, but the lock does not wait for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 

@@ -11,8 +11,6 @@ has been free for longest goes first. No clock is needed, so this works for seco
 Only the first 255 characters of a value are compared.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import IntEnum

@@ -4,8 +4,6 @@ A set is counted when a decision first asks for it. After that, only the pools t
 again. So drivers that never spread cost nothing.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Mapping, Set
 from itertools import zip_longest

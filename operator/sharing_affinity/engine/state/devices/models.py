@@ -4,8 +4,6 @@ A selector gives the same result for all nodes of a group, so it is evaluated on
 left out.
 """
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_left, insort
 from collections.abc import Hashable, Iterable, Mapping

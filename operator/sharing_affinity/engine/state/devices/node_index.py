@@ -4,8 +4,6 @@ Each pool contributes one :class:`Place`: its node, and the free capacity of its
 over all pools change only when a place is added or removed. So they are exact, whatever the order of events.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

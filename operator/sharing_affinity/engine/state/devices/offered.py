@@ -11,8 +11,6 @@ In doubt a device is offered: if a selector fails, or if no known class can sele
 Placement does not ask here. It counts only the devices that the request of the pod selects.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from sharing_affinity.affinity.pools import Pool, PoolId

@@ -4,8 +4,6 @@ The difference is the *extra* devices. Claims are packed only with claims of the
 lower bound, which is exact if the claims of each lock are equal. So no extra device is ever overlooked.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import NamedTuple
 

@@ -9,8 +9,6 @@ counts after `--fence-settle`, so that schedulers have seen it. The operator's o
 `--cool-down`, because kube-scheduler may still be binding pods to the devices.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Keeps holders and the device index in step with the pools, which :mod:`pool_cache` validates."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from itertools import islice

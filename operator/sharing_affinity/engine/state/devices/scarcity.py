@@ -13,8 +13,6 @@ A model counts as scarce only after a pod that selects it has a device. This aff
 not of the device on it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from itertools import product

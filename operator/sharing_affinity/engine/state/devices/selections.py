@@ -4,8 +4,6 @@ Only devices that belong to one node count. Callers report changes, and a change
 the next decision. All sums are integers, so they do not depend on the order of events.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from hashlib import blake2b

@@ -6,8 +6,6 @@ can count on it. It only explains why a pod waits.
 An empty pool of an adopted driver stays an affinity pool.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from sharing_affinity.affinity.locks import Ledger

@@ -4,8 +4,6 @@ The process is ready when the first list of slices is read and its certificate i
 server uses another replica, or accepts writes without the webhook.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import datetime

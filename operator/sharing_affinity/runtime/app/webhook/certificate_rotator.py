@@ -8,8 +8,6 @@ certificate.
 Secret and configuration are installed empty, so the webhook needs only the right to change these two.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import binascii

@@ -5,8 +5,6 @@ else can be signed. The bundle also has the previous authority, because some rep
 certificate.
 """
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 from collections.abc import Iterable, Sequence

@@ -8,8 +8,6 @@ A change outside of ``spec`` is never refused, so that finalizers and owners of 
 removed.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Without the watch, each new slice would need a list, and many nodes may start at
 a moment ago may be missing here. The operator's own check has no such gap.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 import structlog

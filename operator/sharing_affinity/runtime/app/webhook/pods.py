@@ -11,8 +11,6 @@ scheduling gate would set `PodScheduled=False`, outlast an outage, and need the 
 operator that binds pods would be a second scheduler.
 """
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import ssl

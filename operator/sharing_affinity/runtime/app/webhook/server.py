@@ -4,8 +4,6 @@ kopf's own server restarts its socket for a new certificate. This one keeps list
 after a few seconds, so that the API server soon uses the new certificate, or another replica.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 import tempfile

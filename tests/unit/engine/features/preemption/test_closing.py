@@ -1,7 +1,5 @@
 """Closing a device: the preemptor gets it after its present pods, and no workload loses a replica."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 from harness.engine.preempting import Preempting, budget

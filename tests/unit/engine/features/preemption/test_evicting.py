@@ -1,7 +1,5 @@
 """Evicting: who is evicted, who never is, and what happens if it fails or the leader changes."""
 
-from __future__ import annotations
-
 import pytest
 from harness.builders import objects as o
 from harness.engine.preempting import Preempting, budget

@@ -1,7 +1,5 @@
 """The node of a pod: constraints, resources, other claims, back-off, priorities, order of pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

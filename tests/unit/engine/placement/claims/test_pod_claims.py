@@ -1,8 +1,6 @@
 """Unsupported features of the device search: objects that use them are refused with the path of the field,
 and do not affect others."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

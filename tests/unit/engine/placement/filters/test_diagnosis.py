@@ -1,7 +1,5 @@
 """The message about a pending pod counts each node once."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Claims that ordinary devices match as well: no alarm while kube-scheduler can serve them."""
 
-from __future__ import annotations
-
 from harness.builders import objects as o
 from harness.engine.worlds import World, nics
 

@@ -1,7 +1,5 @@
 """A refusal says what to change in the claim, and the changed claim is placed."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

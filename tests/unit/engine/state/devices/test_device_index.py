@@ -1,8 +1,6 @@
 """The index of matching devices: a decision evaluates no selector and looks at a bounded number of devices,
 whatever has changed; the rest is queued, worked off in small steps, and gives the same answer."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 from typing import Any

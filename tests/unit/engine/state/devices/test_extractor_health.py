@@ -3,8 +3,6 @@
 Nodes ``node-a`` and ``node-z`` have the same devices; the extractors of ``node-z`` are the broken canary.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A claim with a record but no allocation holds devices, because the announced write may still succeed."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from harness.builders import objects as o

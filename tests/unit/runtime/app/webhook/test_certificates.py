@@ -1,7 +1,5 @@
 """Making and renewing certificates: pure, with times handed in."""
 
-from __future__ import annotations
-
 import datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """What admission says about a slice, without a cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

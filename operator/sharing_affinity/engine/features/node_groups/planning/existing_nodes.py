@@ -4,8 +4,6 @@ A pod may have been refused although it fits: a device was freed during its back
 device is too young. The planned pods of a node count in the real state only while that node is tried.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterable
 from functools import partial
 

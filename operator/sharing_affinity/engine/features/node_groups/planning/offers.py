@@ -1,7 +1,5 @@
 """Finds the kinds of new nodes (samples) of a node group on which a pod would fit alone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """A node group during one scale-up plan: the nodes that it would add, and whether maxNodes allows them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from functools import cached_property

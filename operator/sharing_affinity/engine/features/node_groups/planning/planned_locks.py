@@ -1,7 +1,5 @@
 """Counts the devices that a scale-up plan gives to namespaces. No node is added beyond a lock limit."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator
 

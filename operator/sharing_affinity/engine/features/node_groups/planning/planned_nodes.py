@@ -1,7 +1,5 @@
 """Packs pods onto planned nodes: first where a device has the pod's lock, then where one is clean."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from typing import Final

@@ -12,8 +12,6 @@ The lock limits of namespaces hold for planned devices too (:mod:`planned_locks`
 A pod whose group gets no node is planned in the next group as well (`unserved`).
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from functools import partial

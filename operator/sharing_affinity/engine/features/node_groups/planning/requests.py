@@ -4,8 +4,6 @@ Only the status of a group proves a request. The operator may know more than a c
 was too small, or the pod is in back-off.
 """
 
-from __future__ import annotations
-
 from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.keys import some
 from sharing_affinity.engine.evaluations import at_once

@@ -4,8 +4,6 @@ Such a node has other labels, is larger, or is in a zone that suits the pod's ne
 unknown, so all pods that need one kind ask for one node together.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, field
 

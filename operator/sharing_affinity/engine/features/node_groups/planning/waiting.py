@@ -1,7 +1,5 @@
 """The waiting pods that more nodes could help, in the order in which a plan takes them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
 from typing import Final, NamedTuple
