@@ -8,7 +8,7 @@ depend on). Texts are walked as UTF-8 bytes, since upstream does so and its mess
 import math
 from collections.abc import Callable, Iterator, Sequence
 from decimal import ROUND_HALF_EVEN, Context, Decimal
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from kubernetes_cel import types
 from kubernetes_cel.ast import Call, Entry, Expr, ListLiteral, Literal, MapLiteral
@@ -19,10 +19,8 @@ from kubernetes_cel.libraries.gotext import parse_int, quote
 from kubernetes_cel.passes import Work, drive
 from kubernetes_cel.types import Type
 from kubernetes_cel.values import MAX_INT, Duration, ListView, MapView, Timestamp, Uint, type_name
-
-if TYPE_CHECKING:
-    from kubernetes_cel.ast import Checked
-    from kubernetes_cel.declarations import Declarations
+lazy from kubernetes_cel.ast import Checked
+lazy from kubernetes_cel.declarations import Declarations
 
 _DEFAULT_PRECISION = 6
 _MAX_TEXT = 1 << 24

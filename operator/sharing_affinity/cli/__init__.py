@@ -7,7 +7,7 @@ Every module of this package without a leading underscore is a subcommand. It ha
 * optionally ``arrange(argv) -> argv``, which sorts arguments so that argparse understands them.
 
 The name of the command is that of the module, with ``-`` for ``_``. All modules are imported for ``--help``
-and shell completion. So they import only the standard library at the top, and everything else inside ``run``.
+and shell completion. So their imports are ``lazy``, except those of the standard library.
 Each command also needs a place in ``_flags/_help.py``.
 
 Exit codes: 0 good, 1 findings or not placed, 2 bad input, 3 no access to the cluster.
@@ -25,6 +25,8 @@ import sys
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from typing import Any, NoReturn, Protocol, cast
+
+lazy from argcomplete import autocomplete
 
 from sharing_affinity import __version__
 from sharing_affinity.cli._flags import _help
@@ -186,8 +188,6 @@ def main(argv: Sequence[str] | None = None) -> int:
 def _run(argv: Sequence[str] | None) -> int:
     parser, known = make_parser()
     if "_ARGCOMPLETE" in os.environ:
-        from argcomplete import autocomplete
-
         autocomplete(parser, always_complete_options=False)
     words = _command_first(sys.argv[1:] if argv is None else argv, {*known, *_WITHOUT_CLUSTER})
     if not words or words[0] == "help":

@@ -3,13 +3,26 @@
 import argparse
 import sys
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sharing_affinity.process.command_errors import GOOD
-
-if TYPE_CHECKING:
-    from sharing_affinity.engine.reports.usage import Field
-    from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.api.extractors import check_label
+lazy from sharing_affinity.cli import simulate
+lazy from sharing_affinity.cli._cluster import _access, _live
+lazy from sharing_affinity.cli._flags import _arguments
+lazy from sharing_affinity.cli._printing import capacity as printing
+lazy from sharing_affinity.cli._printing import formats
+lazy from sharing_affinity.commands import capacity
+lazy from sharing_affinity.commands.cluster import down_nodes, partial_view, workloads
+lazy from sharing_affinity.commands.usage import Usage
+lazy from sharing_affinity.engine import Applied
+lazy from sharing_affinity.engine.reports.capacity import device_uses
+lazy from sharing_affinity.engine.reports.lock_table import affinity_pools
+lazy from sharing_affinity.engine.reports.usage import Field, Source
+lazy from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.process.command_errors import CommandError, suggestion
+lazy from sharing_affinity.simulator import controller_manager, foresight, offline
+lazy from sharing_affinity.simulator.files.documents import warn
 
 _EPILOG = """\
 examples:
@@ -25,9 +38,6 @@ cluster.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli import simulate
-    from sharing_affinity.cli._flags import _arguments
-
     parser = subparsers.add_parser(
         "capacity",
         help="show free and stranded capacity, and what waiting pods need",
@@ -59,9 +69,6 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def _fields(text: str) -> list[Field]:
     """Parse the value of ``--group-by``."""
-    from sharing_affinity.api.extractors import check_label
-    from sharing_affinity.engine.reports.usage import Field, Source
-
     fields = []
     for word in text.split(","):
         source, _, name = word.partition(":")
@@ -77,16 +84,10 @@ def _fields(text: str) -> list[Field]:
 
 
 def arrange(argv: Sequence[str]) -> list[str]:
-    from sharing_affinity.cli._flags import _arguments
-
     return _arguments.files_first(argv)
 
 
 def run(args: argparse.Namespace) -> int:
-    from sharing_affinity.cli._printing import capacity as printing
-    from sharing_affinity.cli._printing import formats
-    from sharing_affinity.process.command_errors import CommandError, suggestion
-
     # The form "wide" would make each decision rank all nodes, as for `simulate`.
     content = (_of_files if args.filename else _of_cluster)(
         argparse.Namespace(**vars(args) | {"output": None})
@@ -106,15 +107,6 @@ def run(args: argparse.Namespace) -> int:
 
 def _of_files(args: argparse.Namespace) -> dict[str, Any]:
     """Report on a dump as on its cluster. With manifests, the pods that fit are placed first."""
-    from sharing_affinity.cli import simulate
-    from sharing_affinity.commands import capacity
-    from sharing_affinity.commands.cluster import workloads
-    from sharing_affinity.commands.usage import Usage
-    from sharing_affinity.engine.reports.capacity import device_uses
-    from sharing_affinity.engine.reports.lock_table import affinity_pools
-    from sharing_affinity.simulator import controller_manager, foresight, offline
-    from sharing_affinity.simulator.files.documents import warn
-
     simulation = simulate.load_files(args, simulate.options_of(args))
     engine = simulation.engine
     if not simulation.is_dump:
@@ -131,17 +123,6 @@ def _of_files(args: argparse.Namespace) -> dict[str, Any]:
 
 
 def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
-    from sharing_affinity.cli import simulate
-    from sharing_affinity.cli._cluster import _access, _live
-    from sharing_affinity.commands import capacity
-    from sharing_affinity.commands.cluster import down_nodes, partial_view
-    from sharing_affinity.commands.usage import Usage
-    from sharing_affinity.engine import Applied
-    from sharing_affinity.engine.reports.capacity import device_uses
-    from sharing_affinity.engine.reports.lock_table import affinity_pools
-    from sharing_affinity.simulator import foresight, offline
-    from sharing_affinity.simulator.files.documents import warn
-
     simulate.options_of(args)  # a wrong flag needs no cluster
 
     async def load(client: Client) -> tuple[offline.Simulation, list[dict[str, Any]]]:

@@ -3,14 +3,17 @@
 import argparse
 import sys
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sharing_affinity.process.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
-
-if TYPE_CHECKING:
-    from sharing_affinity.api.dra.cordons import DeviceName
-    from sharing_affinity.commands.cleanup import Leftover
-    from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.api.dra.cordons import DeviceName
+lazy from sharing_affinity.cli._cluster import _access
+lazy from sharing_affinity.cli._flags import _arguments
+lazy from sharing_affinity.cli._printing import formats
+lazy from sharing_affinity.commands import cleanup
+lazy from sharing_affinity.commands.cleanup import Leftover, OperatorRunsError
+lazy from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.process import tables
 
 _EPILOG = """\
 examples:
@@ -23,8 +26,6 @@ runs.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli._flags import _arguments
-
     parser = subparsers.add_parser(
         "cleanup",
         help="remove what an uninstalled operator left behind",
@@ -49,9 +50,6 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 nothing is left, 1 something is left or an operator runs, 3 no access to the cluster."""
-    from sharing_affinity.cli._cluster import _access
-    from sharing_affinity.commands.cleanup import OperatorRunsError
-
     try:
         return _access.ask(args, lambda client: _run(client, args))
     except OperatorRunsError as error:
@@ -59,8 +57,6 @@ def run(args: argparse.Namespace) -> int:
 
 
 async def _run(client: Client, args: argparse.Namespace) -> int:
-    from sharing_affinity.commands import cleanup
-
     if args.yes:
         await cleanup.ensure_stopped(client)
     found = await cleanup.find(client, args.namespace)
@@ -82,9 +78,6 @@ def _show(
     fenced: Mapping[str, int],
     cordoned: Sequence[DeviceName],
 ) -> None:
-    from sharing_affinity.cli._printing import formats
-    from sharing_affinity.process import tables
-
     listed = [
         {
             "kind": one.kind,

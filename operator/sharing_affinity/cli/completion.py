@@ -3,8 +3,12 @@
 import argparse
 import os
 import sys
+lazy import io
+
+lazy from argcomplete import autocomplete, shellcode
 
 from sharing_affinity.process.command_errors import GOOD
+lazy from sharing_affinity.cli import make_parser
 
 _EPILOG = """\
 examples:
@@ -27,8 +31,6 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 
 def run(args: argparse.Namespace) -> int:
-    from argcomplete import shellcode
-
     print(shellcode(["sharing-affinity"], shell=args.shell))
     return GOOD
 
@@ -38,12 +40,6 @@ def for_kubectl() -> None:
 
     kubectl expects a completion and its description on each line, then ``:4`` for "no file names".
     """
-    import io
-
-    from argcomplete import autocomplete
-
-    from sharing_affinity.cli import make_parser
-
     line = " ".join(["sharing-affinity", *sys.argv[1:]])
     os.environ.update(
         _ARGCOMPLETE="1",

@@ -1,13 +1,13 @@
 """``sharing-affinity cordon``: keep new claims off a device, and leave its pods running."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from sharing_affinity.cli._flags import _arguments, _device
 from sharing_affinity.process.command_errors import GOOD
-
-if TYPE_CHECKING:
-    from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.cli._cluster import _access
+lazy from sharing_affinity.commands.drain import procedure, rights
+lazy from sharing_affinity.commands.drain.cordons import Rules, announce
+lazy from sharing_affinity.kube.client import Client
 
 _EPILOG = """\
 examples:
@@ -32,16 +32,11 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 the device has a cordon, 1 its rule was changed, 2 bad input, 3 no access."""
-    from sharing_affinity.cli._cluster import _access
-
     _access.ask(args, lambda client: _cordon(client, args))
     return GOOD
 
 
 async def _cordon(client: Client, args: argparse.Namespace) -> None:
-    from sharing_affinity.commands.drain import procedure, rights
-    from sharing_affinity.commands.drain.cordons import Rules, announce
-
     rules = await Rules.read(client)
     device, _ = await procedure.find(rules, args.name, args.driver)
     cordons = rules.cordons(device)

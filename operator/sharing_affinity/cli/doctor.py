@@ -5,6 +5,14 @@
 
 import argparse
 
+lazy from sharing_affinity.checks.findings import UNKNOWN
+lazy from sharing_affinity.cli._cluster import _access
+lazy from sharing_affinity.cli._flags import _arguments
+lazy from sharing_affinity.cli._printing import check_results
+lazy from sharing_affinity.commands.cluster.rights import Denied
+lazy from sharing_affinity.commands.doctor import cluster
+lazy from sharing_affinity.process.command_errors import CommandError
+
 _EPILOG = """\
 examples:
   sharing-affinity doctor
@@ -21,8 +29,6 @@ almost no check.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli._flags import _arguments
-
     parser = subparsers.add_parser(
         "doctor",
         help="after a change, or if something fails: check the installation",
@@ -57,13 +63,6 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 no problems, 1 problems, 3 no access to the cluster."""
-    from sharing_affinity.checks.findings import UNKNOWN
-    from sharing_affinity.cli._cluster import _access
-    from sharing_affinity.cli._printing import check_results
-    from sharing_affinity.commands.cluster.rights import Denied
-    from sharing_affinity.commands.doctor import cluster
-    from sharing_affinity.process.command_errors import CommandError
-
     if args.service_account and not args.driver:
         raise CommandError("--service-account needs --driver")
     findings = _access.ask(

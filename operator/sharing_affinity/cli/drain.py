@@ -5,6 +5,8 @@ import signal
 
 from sharing_affinity.cli._flags import _arguments, _device
 from sharing_affinity.process.command_errors import GOOD
+lazy from sharing_affinity.cli._cluster import _outage
+lazy from sharing_affinity.commands.drain import obstacles, procedure
 
 _EPILOG = """\
 examples:
@@ -61,9 +63,6 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 drained, 1 not finished, 2 bad input, 3 no access to the cluster."""
-    from sharing_affinity.cli._cluster import _outage
-    from sharing_affinity.commands.drain import obstacles, procedure
-
     consent = obstacles.Consent(args.force, args.delete_emptydir_data)
     options = procedure.Options(consent, args.dry_run, args.grace_period, args.timeout or None, args.settle)
     # Like Ctrl-C, so that the output says that the cordon stays.

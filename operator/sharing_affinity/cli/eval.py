@@ -8,14 +8,31 @@ import argparse
 import json
 import sys
 from collections.abc import Iterable, Mapping
-from typing import IO, TYPE_CHECKING, Any
+from typing import IO, Any
 
 from sharing_affinity.process.command_errors import BAD_INPUT, FINDINGS, GOOD, CommandError
-
-if TYPE_CHECKING:
-    from kubernetes_cel import Environment
-    from sharing_affinity.api import MetadataSlice
-    from sharing_affinity.simulator.files.documents import Document
+lazy from kubernetes_cel import CelError, Environment, from_json
+lazy from kubernetes_cel.values import well_formed
+lazy from sharing_affinity.affinity import extraction
+lazy from sharing_affinity.affinity.cost_advice import cost_advice
+lazy from sharing_affinity.affinity.extraction import VARIABLES, CelEvaluator
+lazy from sharing_affinity.api import MetadataSlice, names
+lazy from sharing_affinity.api.extractors import label_keys
+lazy from sharing_affinity.api.keys import key_map, render
+lazy from sharing_affinity.cli._flags import _arguments
+lazy from sharing_affinity.cli._printing import claim_keys
+lazy from sharing_affinity.commands.explain import missing_keys
+lazy from sharing_affinity.process import tables
+lazy from sharing_affinity.simulator.api_server.crd_schema import unknown_fields
+lazy from sharing_affinity.simulator.files.documents import Document, located, read, read_parameters, warn
+lazy from sharing_affinity.simulator.files.kinds import of_interest
+lazy from sharing_affinity.simulator.files.notes import Notes
+lazy from sharing_affinity.simulator.files.request_keys import (
+    EXTRACTOR_KINDS,
+    has_extractors,
+    parse_extractors,
+    requests,
+)
 
 _EPILOG = """\
 examples:
@@ -36,8 +53,6 @@ Exit code: 0; 1 if an evaluation failed or a request has no keys (not with
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli._flags import _arguments
-
     parser = subparsers.add_parser(
         "eval",
         help="show what extractors read from a claim; needs no cluster",
@@ -72,12 +87,6 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 
 def run(args: argparse.Namespace) -> int:
-    from kubernetes_cel import from_json
-    from sharing_affinity.affinity import extraction
-    from sharing_affinity.api.extractors import label_keys
-    from sharing_affinity.simulator.files.documents import read_parameters, warn
-    from sharing_affinity.simulator.files.kinds import of_interest
-
     environment = extraction.environment()
     if args.stdin:
         return _lines(environment, sys.stdin.buffer, sys.stdout)
@@ -114,11 +123,6 @@ def _expressions(slices: Iterable[MetadataSlice]) -> list[str]:
 
 
 def _warn_of_cost(expressions: Iterable[str]) -> None:
-    from sharing_affinity.affinity.cost_advice import cost_advice
-    from sharing_affinity.affinity.extraction import CelEvaluator
-    from sharing_affinity.api import names
-    from sharing_affinity.simulator.files.documents import warn
-
     for expression in expressions:
         if (CelEvaluator().estimate(expression) or 0) > names.POOL_COST_BUDGET:
             warn([f"admission refuses an expression for its estimated cost; {cost_advice(expression)}"])
@@ -126,12 +130,6 @@ def _warn_of_cost(expressions: Iterable[str]) -> None:
 
 def _claims(documents: Iterable[Document], slices: Iterable[MetadataSlice], args: argparse.Namespace) -> int:
     """Print a row for each request of the claims and templates among the documents."""
-    from sharing_affinity.api.keys import key_map, render
-    from sharing_affinity.cli._printing import claim_keys
-    from sharing_affinity.commands.explain import missing_keys
-    from sharing_affinity.process import tables
-    from sharing_affinity.simulator.files.request_keys import requests
-
     found = [missing_keys.as_json(request) for _, request in requests(documents, slices, args.expression)]
     if not found:
         raise CommandError(f"{args.object}: no ResourceClaim or ResourceClaimTemplate with requests in it")
@@ -155,9 +153,6 @@ def evaluate(
 ) -> dict[str, Any]:
     """Evaluate an expression on an object. `head` has `expression` and the other fields at the start of the
     answer. If the extractor does not read this object, the expression is only compiled."""
-    from kubernetes_cel import CelError
-    from sharing_affinity.affinity.extraction import VARIABLES
-
     answer = {key: item for key, item in head.items() if key != "expression"}
     try:
         program = environment.compile(head["expression"], output="string")
@@ -177,16 +172,6 @@ def evaluate(
 
 
 def _slices(file: str, recursive: bool) -> list[MetadataSlice]:
-    from sharing_affinity.simulator.api_server.crd_schema import unknown_fields
-    from sharing_affinity.simulator.files.documents import located, read, warn
-    from sharing_affinity.simulator.files.kinds import of_interest
-    from sharing_affinity.simulator.files.notes import Notes
-    from sharing_affinity.simulator.files.request_keys import (
-        EXTRACTOR_KINDS,
-        has_extractors,
-        parse_extractors,
-    )
-
     found = of_interest(read([file], recursive), any_version=EXTRACTOR_KINDS)
     documents = [document for document in found if has_extractors(document.raw)]
     if not documents:
@@ -202,9 +187,6 @@ def _slices(file: str, recursive: bool) -> list[MetadataSlice]:
 
 
 def _lines(environment: Environment, source: IO[bytes], sink: IO[str]) -> int:
-    from kubernetes_cel import from_json
-    from kubernetes_cel.values import well_formed
-
     code = GOOD
     for number, line in enumerate(source, 1):
         if not line.strip():
@@ -238,8 +220,6 @@ def _no_constant(name: str) -> Any:
 
 
 def _json(answer: Mapping[str, Any]) -> str:
-    from kubernetes_cel.values import well_formed
-
     return well_formed(json.dumps(answer, ensure_ascii=False, separators=(", ", ": ")))
 
 

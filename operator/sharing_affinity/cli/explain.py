@@ -8,19 +8,46 @@ import argparse
 import sys
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from sharing_affinity.cli._flags import _explain_target
 from sharing_affinity.process.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
-
-if TYPE_CHECKING:
-    from sharing_affinity.api import Pod
-    from sharing_affinity.api.parsing.selectors import LabelSelector
-    from sharing_affinity.cli._flags._explain_target import Target
-    from sharing_affinity.commands.explain.workload_pods import Subject
-    from sharing_affinity.kube.client import Client
-    from sharing_affinity.simulator.simulation import JSON, Simulation
-
+lazy from sharing_affinity.api import Pod
+lazy from sharing_affinity.api.apps.controllers import Ref
+lazy from sharing_affinity.api.parsing.selectors import LabelSelector, parse_selector
+lazy from sharing_affinity.cli import simulate
+lazy from sharing_affinity.cli._cluster import _access, _live, _node
+lazy from sharing_affinity.cli._flags import _arguments
+lazy from sharing_affinity.cli._flags._engine_options import given_options
+lazy from sharing_affinity.cli._flags._explain_target import Target
+lazy from sharing_affinity.cli._printing import explanations, formats
+lazy from sharing_affinity.cli._printing.explanations import (
+    event_reason,
+    outcome,
+    show_preemption,
+    show_ranking,
+)
+lazy from sharing_affinity.commands.cluster import partial_view
+lazy from sharing_affinity.commands.cluster.checked_objects import CheckedObjects
+lazy from sharing_affinity.commands.cluster.reader import ClusterReader, Sight
+lazy from sharing_affinity.commands.explain import (
+    claim_creation,
+    failed_starts,
+    grouped_answers,
+    reported,
+    stuck_holders,
+    workload_pods,
+)
+lazy from sharing_affinity.commands.explain.explanation import explanation, finding_fields, is_fine
+lazy from sharing_affinity.commands.explain.workload_pods import Lack, Subject, has_owner_of_kind, live_pods
+lazy from sharing_affinity.commands.rebalance.remedy import Remedies
+lazy from sharing_affinity.kube import kinds
+lazy from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.kube.kinds import CORE_EVENTS, NODE_GROUPS, NODES
+lazy from sharing_affinity.process import tables
+lazy from sharing_affinity.simulator import controller_manager, foresight, pod_affinity
+lazy from sharing_affinity.simulator.files.documents import warn
+lazy from sharing_affinity.simulator.simulation import JSON, Simulation
 
 KINDS = _explain_target.POD_WORDS
 _FOR_PROGRAMS = ("json", "yaml")
@@ -43,9 +70,6 @@ Exit code: 0 if each pod is or can be placed, 1 if not or if it never started.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli import simulate
-    from sharing_affinity.cli._flags import _arguments
-
     parser = subparsers.add_parser(
         "explain",
         help="explain why a pod is pending, or if a node can be drained",
@@ -85,8 +109,6 @@ def arrange(argv: Sequence[str]) -> list[str]:
 
 
 def _selector(text: str) -> LabelSelector:
-    from sharing_affinity.api.parsing.selectors import parse_selector
-
     try:
         return parse_selector(text)
     except ValueError as error:
@@ -98,22 +120,19 @@ class _Question(NamedTuple):
 
     namespace: str | None
     pod: str
-    workload: Subject | None
-    selector: LabelSelector | None
+    # Without the quotes, NamedTuple would load the lazy imports for `--help`.
+    workload: "Subject | None"  # noqa: UP037
+    selector: "LabelSelector | None"  # noqa: UP037
     kind: str = "Pod"
     """Without a name, the kind of the workloads whose pods are meant."""
 
     def pods(self, simulation: Simulation) -> list[Pod]:
-        from sharing_affinity.commands.explain.workload_pods import has_owner_of_kind
-
         if self.workload:
             return self.workload.pods(simulation)
         pods = self._of_any_owner(simulation)
         return pods if self.kind == "Pod" else [pod for pod in pods if has_owner_of_kind(pod, self.kind)]
 
     def _of_any_owner(self, simulation: Simulation) -> list[Pod]:
-        from sharing_affinity.commands.explain.workload_pods import live_pods
-
         if self.selector:
             return [pod for pod in live_pods(simulation, self.namespace) if self.selector.matches(pod.labels)]
         here = (pod for key, pod in sorted(simulation.every_pod.items()) if self.namespace in (None, key[0]))
@@ -147,11 +166,6 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _run(target: Target, args: argparse.Namespace) -> int:
-    from sharing_affinity.cli._cluster import _access
-    from sharing_affinity.commands.cluster import partial_view
-    from sharing_affinity.commands.explain.explanation import finding_fields, is_fine
-    from sharing_affinity.simulator import foresight
-
     if target.name and vars(args).get("selector"):
         raise CommandError("give either a name or a selector (-l), not both")
     if target.kind == "Node":
@@ -192,9 +206,6 @@ def _run(target: Target, args: argparse.Namespace) -> int:
 
 
 def _explain_node(target: Target, args: argparse.Namespace) -> int:
-    from sharing_affinity.cli import simulate
-    from sharing_affinity.cli._cluster import _node
-
     if not target.name or target.namespace:
         raise CommandError('name one node, as in "explain node NAME"')
     of_files = simulate.load_files(args, simulate.options_of(args)) if args.filename else None
@@ -202,22 +213,15 @@ def _explain_node(target: Target, args: argparse.Namespace) -> int:
 
 
 def _asks_what_if(args: argparse.Namespace) -> bool:
-    from sharing_affinity.cli._flags._engine_options import given_options
-
     return bool(given_options(args))
 
 
 def _running(simulation: Simulation, pods: Iterable[Pod]) -> set[tuple[str, str]]:
     """Find the pods that run. The phase is not enough, because a pod keeps it on a node that is down."""
-    from sharing_affinity.commands.explain import stuck_holders
-
     return {pod.key for pod in pods if pod.phase == "Running" and not stuck_holders.of_pod(simulation, pod)}
 
 
 def _explain_pod(simulation: Simulation, question: _Question, unseen: list[JSON], form: str) -> list[JSON]:
-    from sharing_affinity.cli._printing import explanations, formats
-    from sharing_affinity.commands.explain.explanation import explanation
-
     content: JSON = explanation(simulation, (question.namespace or "", question.pod)) | {"unseen": unseen}
     if form in _FOR_PROGRAMS:
         sys.stdout.write(formats.as_text(content, form))
@@ -230,17 +234,6 @@ def _explain_pod(simulation: Simulation, question: _Question, unseen: list[JSON]
 def _explain_pending(
     simulation: Simulation, question: _Question, unseen: list[JSON], form: str
 ) -> list[JSON]:
-    from sharing_affinity.cli._printing import formats
-    from sharing_affinity.cli._printing.explanations import (
-        event_reason,
-        outcome,
-        show_preemption,
-        show_ranking,
-    )
-    from sharing_affinity.commands.explain.explanation import explanation
-    from sharing_affinity.commands.rebalance.remedy import Remedies
-    from sharing_affinity.process import tables
-
     pending = question.pods(simulation)
     first = [pod.key for pod in sorted(pending, key=lambda pod: -pod.priority)[:_SUGGESTIONS]]
     is_table = form not in _FOR_PROGRAMS
@@ -264,10 +257,6 @@ def _explain_groups(
     simulation: Simulation, question: _Question, unseen: list[JSON], form: str
 ) -> tuple[list[JSON], bool]:
     """Returns an answer for each group, and whether the workload has the pods that it should have."""
-    from sharing_affinity.cli._printing import explanations, formats
-    from sharing_affinity.commands.explain import grouped_answers
-    from sharing_affinity.commands.explain.workload_pods import Lack
-
     pods, workload = question.pods(simulation), question.workload
     if workload:
         lack = workload.lack(simulation, len(pods))
@@ -287,12 +276,6 @@ def _explain_groups(
 
 
 def _of_files(target: Target, args: argparse.Namespace) -> tuple[_Question, Simulation]:
-    from sharing_affinity.api.apps.controllers import Ref
-    from sharing_affinity.cli import simulate
-    from sharing_affinity.commands.explain import workload_pods
-    from sharing_affinity.simulator import controller_manager, foresight, pod_affinity
-    from sharing_affinity.simulator.files.documents import warn
-
     simulation = simulate.load_files(args, simulate.options_of(args))
     if simulation.is_dump:
         foresight.check_stored(simulation)
@@ -309,13 +292,6 @@ async def _of_cluster(
     client: Client, target: Target, args: argparse.Namespace
 ) -> tuple[_Question, Simulation, list[JSON], list[str]]:
     """Read the cluster, and why the pods in question lack claims or do not start."""
-    from sharing_affinity.api.apps.controllers import Ref
-    from sharing_affinity.cli._cluster import _access, _live
-    from sharing_affinity.commands.cluster import partial_view
-    from sharing_affinity.commands.cluster.reader import Sight
-    from sharing_affinity.commands.explain import claim_creation, failed_starts, reported, workload_pods
-    from sharing_affinity.kube.kinds import CORE_EVENTS, NODE_GROUPS, NODES
-
     whole = args.all_namespaces and not target.name
     namespace, simulation, unseen = await _live.load(client, target.namespace, args, whole=whole)
     if not partial_view.can_decide(simulation.unseen):
@@ -332,9 +308,6 @@ async def _of_cluster(
         await reported.read(client, simulation, pods)
     is_waiting = any(pod.claims and not pod.node_name for pod in pods)
     if is_waiting and simulation.unseen.isdisjoint((NODES.kind, NODE_GROUPS.kind)):
-        from sharing_affinity.commands.cluster.checked_objects import CheckedObjects
-        from sharing_affinity.commands.cluster.reader import ClusterReader
-
         simulation.autoscaler = await CheckedObjects(ClusterReader(client)).autoscaler()
     if not await claim_creation.read(client, simulation, pods):
         unseen += _access.as_json(Sight([], (), (CORE_EVENTS,)))
@@ -350,8 +323,6 @@ def _complete(prefix: str, parsed_args: argparse.Namespace, **_: Any) -> list[st
         return list(_explain_target.KIND_WORDS)
     if _explain_target.workload_kind(parsed_args.target[0]):
         return []
-    from sharing_affinity.cli._cluster import _access
-    from sharing_affinity.kube import kinds
 
     async def names(client: Client) -> list[str]:
         namespace = parsed_args.namespace or await client.login.namespace()

@@ -9,9 +9,20 @@ against their schema. Pods, workloads, claims, templates and DeviceClasses are c
 import argparse
 import sys
 from collections.abc import Iterable, Sequence
+lazy import json
+lazy from dataclasses import asdict
 
 from sharing_affinity.process.command_errors import FINDINGS, GOOD, CommandError
 from sharing_affinity.process.terminal import safe_message
+lazy from sharing_affinity.api import names
+lazy from sharing_affinity.cli._flags import _arguments
+lazy from sharing_affinity.commands.lint import warnings
+lazy from sharing_affinity.commands.lint.native import native_findings
+lazy from sharing_affinity.commands.lint.slices import KINDS, lint, refusals
+lazy from sharing_affinity.simulator.api_server import validation
+lazy from sharing_affinity.simulator.files import kinds
+lazy from sharing_affinity.simulator.files.documents import read, warn
+lazy from sharing_affinity.simulator.files.request_keys import EXTRACTOR_KINDS
 
 _EPILOG = """\
 examples:
@@ -24,8 +35,6 @@ Exit code: 0 if nothing is wrong, 1 if something is, 2 if nothing was checked.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli._flags import _arguments
-
     parser = subparsers.add_parser(
         "lint",
         help="while you write files: check them without a cluster",
@@ -58,25 +67,10 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 
 def arrange(argv: Sequence[str]) -> list[str]:
-    from sharing_affinity.cli._flags import _arguments
-
     return _arguments.files_first(argv)
 
 
 def run(args: argparse.Namespace) -> int:
-    import json
-    from dataclasses import asdict
-
-    from sharing_affinity.api import names
-    from sharing_affinity.cli._flags import _arguments
-    from sharing_affinity.commands.lint import warnings
-    from sharing_affinity.commands.lint.native import native_findings
-    from sharing_affinity.commands.lint.slices import KINDS, lint, refusals
-    from sharing_affinity.simulator.api_server import validation
-    from sharing_affinity.simulator.files import kinds
-    from sharing_affinity.simulator.files.documents import read, warn
-    from sharing_affinity.simulator.files.request_keys import EXTRACTOR_KINDS
-
     _arguments.require_files(args)
     # A wrong apiVersion of our own kinds is a finding.
     ours = (*EXTRACTOR_KINDS, names.NODE_GROUP_KIND)

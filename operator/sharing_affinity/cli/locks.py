@@ -8,14 +8,34 @@ import argparse
 import contextlib
 import sys
 import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import asyncio
+lazy from dataclasses import replace
 
 from sharing_affinity.process.command_errors import GOOD, CommandError, suggestion
-
-if TYPE_CHECKING:
-    from sharing_affinity.commands.lock_view import LockView
-    from sharing_affinity.engine import Engine
-    from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.api import ResourceSlice
+lazy from sharing_affinity.api.extractors import check_label
+lazy from sharing_affinity.api.keys import some
+lazy from sharing_affinity.checks import named_holders
+lazy from sharing_affinity.checks.snapshot import settle
+lazy from sharing_affinity.cli import simulate
+lazy from sharing_affinity.cli._cluster import _access, _lock_pods, _outage
+lazy from sharing_affinity.cli._flags import _arguments
+lazy from sharing_affinity.cli._printing import formats, locks
+lazy from sharing_affinity.commands.cluster import last_settings, leadership, unstarted_holders
+lazy from sharing_affinity.commands.cluster.reader import ClusterReader, follow
+lazy from sharing_affinity.commands.lock_view import LockView
+lazy from sharing_affinity.engine import Applied, Engine
+lazy from sharing_affinity.engine.idle_devices import why_idle
+lazy from sharing_affinity.engine.reports.capacity import device_uses
+lazy from sharing_affinity.engine.reports.device_users import pool_users
+lazy from sharing_affinity.engine.reports.inventory import inventory
+lazy from sharing_affinity.engine.reports.lock_table import affinity_pools
+lazy from sharing_affinity.engine.reports.reservations import reserved_devices
+lazy from sharing_affinity.engine.types import LockPreemption, Options
+lazy from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS
+lazy from sharing_affinity.process import terminal
 
 _DATA = ("json", "yaml")
 _EPILOG = """\
@@ -30,8 +50,6 @@ examples:
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli._flags import _arguments
-
     parser = subparsers.add_parser(
         "locks",
         help="show which devices are locked, and by whom",
@@ -77,8 +95,6 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 
 def _labels(text: str) -> list[str]:
-    from sharing_affinity.api.extractors import check_label
-
     try:
         for label in (labels := text.split(",")):
             check_label(label, has_type=False)
@@ -92,26 +108,12 @@ def run(args: argparse.Namespace) -> int:
     if args.filename:
         _from_files(args)
         return GOOD
-    from sharing_affinity.cli._cluster import _outage
-
     with contextlib.suppress(KeyboardInterrupt):
         _outage.ask(args, lambda client: _from_cluster(client, args))
     return GOOD
 
 
 def _from_files(args: argparse.Namespace) -> None:
-    from sharing_affinity.checks import named_holders
-    from sharing_affinity.cli import simulate
-    from sharing_affinity.commands.cluster import unstarted_holders
-    from sharing_affinity.commands.lock_view import LockView
-    from sharing_affinity.engine.idle_devices import why_idle
-    from sharing_affinity.engine.reports.capacity import device_uses
-    from sharing_affinity.engine.reports.device_users import pool_users
-    from sharing_affinity.engine.reports.lock_table import affinity_pools
-    from sharing_affinity.engine.reports.reservations import reserved_devices
-    from sharing_affinity.engine.types import LockPreemption, Options
-    from sharing_affinity.process import terminal
-
     # The engine only reads the plans that pods have stored.
     options = Options(rule_fences=args.rule_fences, lock_preemption=LockPreemption.CLOSE)
     simulation = simulate.load_files(args, options, places=False)
@@ -138,16 +140,6 @@ def _from_files(args: argparse.Namespace) -> None:
 
 
 async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
-    import asyncio
-    from dataclasses import replace
-
-    from sharing_affinity.checks.snapshot import settle
-    from sharing_affinity.cli._cluster import _access, _lock_pods
-    from sharing_affinity.commands.cluster import last_settings, leadership
-    from sharing_affinity.commands.cluster.reader import ClusterReader, follow
-    from sharing_affinity.engine import Applied, Engine
-    from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS
-
     options = await leadership.options(client, args.lease)
     version = args.kubernetes_version or options.kubernetes_version
     fences = args.rule_fences or options.rule_fences
@@ -186,7 +178,6 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
 
 def _select(view: LockView, engine: Engine, args: argparse.Namespace) -> None:
     """Apply the flags that select devices. Raises `CommandError`, unless a watch can wait for them."""
-    from sharing_affinity.api.keys import some
 
     def require(problem: str, name: str, known: list[str]) -> None:
         if not view.pools and not args.watch:
@@ -205,18 +196,11 @@ def _select(view: LockView, engine: Engine, args: argparse.Namespace) -> None:
 
 
 def _drivers(engine: Engine) -> list[str]:
-    from sharing_affinity.api import ResourceSlice
-    from sharing_affinity.engine.reports.inventory import inventory
-
     slices = dict(inventory(engine.state).setting)["ResourceSlice"]
     return sorted({one.driver for one in slices if isinstance(one, ResourceSlice)})
 
 
 def _show(view: LockView, engine: Engine, unseen: list[dict[str, Any]], args: argparse.Namespace) -> None:
-    from sharing_affinity.cli._printing import formats, locks
-    from sharing_affinity.engine.reports.lock_table import affinity_pools
-    from sharing_affinity.process import terminal
-
     if args.watch and args.output != "json":
         print("---" if args.output == "yaml" else time.strftime("\n%H:%M:%S"))
     if args.output in _DATA:

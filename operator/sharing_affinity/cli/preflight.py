@@ -7,15 +7,20 @@ The operator makes some of these checks again when it starts; ``doctor`` is for 
 import argparse
 import re
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING
+lazy from dataclasses import replace
 
-if TYPE_CHECKING:
-    from sharing_affinity.checks.findings import CheckResult
-    from sharing_affinity.commands.cluster.reader import ClusterReader
-    from sharing_affinity.engine import Options
-    from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.checks.findings import CheckResult
+lazy from sharing_affinity.cli._cluster import _access, _outage
+lazy from sharing_affinity.cli._flags import _arguments
+lazy from sharing_affinity.cli._printing import check_results
+lazy from sharing_affinity.commands.cluster import leadership
+lazy from sharing_affinity.commands.cluster.reader import ClusterReader
+lazy from sharing_affinity.commands.cluster.rights import Denied
+lazy from sharing_affinity.commands.preflight import adoption, cluster, workloads
+lazy from sharing_affinity.engine import Options
+lazy from sharing_affinity.kube.client import Client
 
-    Check = Callable[[ClusterReader], Awaitable[list[CheckResult]]]
+type Check = Callable[[ClusterReader], Awaitable[list[CheckResult]]]
 
 _EPILOG = """\
 examples:
@@ -30,8 +35,6 @@ Exit code: 0 if nothing is wrong, 1 if something is.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli._flags import _arguments
-
     parser = subparsers.add_parser(
         "preflight",
         help="before you install, upgrade or adopt a driver: check the cluster",
@@ -82,10 +85,6 @@ def _namespace(text: str) -> str:
 
 def run(args: argparse.Namespace) -> int:
     """0: nothing is wrong; 1: something is; 2: bad manifests; 3: no access to the cluster."""
-    from sharing_affinity.cli._cluster import _access
-    from sharing_affinity.cli._printing import check_results
-    from sharing_affinity.commands.cluster.rights import Denied
-
     checks = [_install(args)] if args.manifests or not args.filename else []
     checks += [_adoption(args)] if args.filename else []
     findings = _access.ask(args, lambda client: _check_all(client, checks, args.lease))
@@ -97,10 +96,6 @@ def run(args: argparse.Namespace) -> int:
 
 
 async def _check_all(client: Client, checks: list[Check], lease: str | None) -> list[CheckResult]:
-    from sharing_affinity.cli._cluster import _outage
-    from sharing_affinity.commands.cluster import leadership
-    from sharing_affinity.commands.cluster.reader import ClusterReader
-
     reader = ClusterReader(client)
     findings = [finding for check in checks for finding in await check(reader)]
     if lease or await leadership.is_installed(client):  # before an install, no leader is expected
@@ -109,8 +104,6 @@ async def _check_all(client: Client, checks: list[Check], lease: str | None) -> 
 
 
 def _install(args: argparse.Namespace) -> Check:
-    from sharing_affinity.commands.preflight import cluster, workloads
-
     install = workloads.read(args.manifests, args.namespace)
 
     async def check(reader: ClusterReader) -> list[CheckResult]:
@@ -122,8 +115,6 @@ def _install(args: argparse.Namespace) -> Check:
 
 
 def _adoption(args: argparse.Namespace) -> Check:
-    from sharing_affinity.commands.preflight import adoption
-
     proposal = adoption.read(args.filename, args.recursive)
 
     async def check(reader: ClusterReader) -> list[CheckResult]:
@@ -133,10 +124,6 @@ def _adoption(args: argparse.Namespace) -> Check:
 
 
 async def _options(client: Client, args: argparse.Namespace) -> Options:
-    from dataclasses import replace
-
-    from sharing_affinity.commands.cluster import leadership
-
     options = await leadership.options(client, args.lease)
     if args.scheduler_names is None:
         return options

@@ -4,17 +4,27 @@ import argparse
 import contextlib
 import math
 import sys
-from typing import TYPE_CHECKING
+lazy import asyncio
 
 from sharing_affinity.cli._flags import _arguments
 from sharing_affinity.process.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError, suggestion
-
-if TYPE_CHECKING:
-    from sharing_affinity.api.findings import Finding
-    from sharing_affinity.engine.features.rebalancing.planner import RebalancePlan
-    from sharing_affinity.engine.features.rebalancing.scope import Scope
-    from sharing_affinity.kube.client import Client
-    from sharing_affinity.simulator.simulation import Simulation
+lazy from sharing_affinity.api.findings import Finding
+lazy from sharing_affinity.cli import simulate
+lazy from sharing_affinity.cli._cluster import _access, _live, _outage
+lazy from sharing_affinity.cli._printing import moves
+lazy from sharing_affinity.commands.cluster import leadership
+lazy from sharing_affinity.commands.drain import rights
+lazy from sharing_affinity.commands.rebalance import planning, procedure, remedy
+lazy from sharing_affinity.engine.features.rebalancing.planner import RebalancePlan
+lazy from sharing_affinity.engine.features.rebalancing.scope import Scope
+lazy from sharing_affinity.engine.reports.lock_table import affinity_pools
+lazy from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.kube.kinds import PODS
+lazy from sharing_affinity.process.interruption import cancelled_by_signals
+lazy from sharing_affinity.process.terminal import safe
+lazy from sharing_affinity.simulator import missing_objects
+lazy from sharing_affinity.simulator.files.documents import warn
+lazy from sharing_affinity.simulator.simulation import Simulation
 
 ROLE = "sharing-affinity-rebalance"
 _EPILOG = """\
@@ -65,9 +75,6 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 
 def run(args: argparse.Namespace) -> int:
-    from sharing_affinity.cli._printing import moves
-    from sharing_affinity.engine.features.rebalancing.scope import Scope
-
     if args.filename and not args.dry_run:
         raise CommandError("-f needs --dry-run")
     scope = Scope(args.driver, args.namespace, args.allow_downtime, args.delete_emptydir_data)
@@ -80,11 +87,6 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _of_files(args: argparse.Namespace, scope: Scope, most: float) -> RebalancePlan:
-    from sharing_affinity.cli import simulate
-    from sharing_affinity.commands.rebalance import planning
-    from sharing_affinity.simulator import missing_objects
-    from sharing_affinity.simulator.files.documents import warn
-
     simulation = simulate.load_files(
         argparse.Namespace(**vars(args) | {"namespace": ""}), simulate.options_of(args)
     )
@@ -96,14 +98,6 @@ def _of_files(args: argparse.Namespace, scope: Scope, most: float) -> RebalanceP
 
 def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> RebalancePlan:
     """Return the plan of a dry run, or else the moves that were made."""
-    import asyncio
-
-    from sharing_affinity.cli._cluster import _outage
-    from sharing_affinity.commands.cluster import leadership
-    from sharing_affinity.commands.drain import rights
-    from sharing_affinity.commands.rebalance import planning, procedure
-    from sharing_affinity.kube.kinds import PODS
-    from sharing_affinity.process.interruption import cancelled_by_signals
 
     async def work(client: Client) -> RebalancePlan:
         load = _Loader(client, args, scope).load
@@ -133,9 +127,6 @@ class _Loader:
         self._is_first = True
 
     async def load(self) -> Simulation:
-        from sharing_affinity.cli._cluster import _access, _live
-        from sharing_affinity.commands.rebalance import planning, remedy
-
         _, simulation, _ = await _live.load(self._client, "", self._args, running=True)
         role = _access.ADMIN_ROLE if self._args.dry_run else ROLE
         if unseen := simulation.unseen & remedy.MUST_SEE:
@@ -154,16 +145,12 @@ class _Loader:
 
 
 def _tell(line: str) -> None:
-    from sharing_affinity.process.terminal import safe
-
     with contextlib.suppress(OSError):  # the open moves have to be undone also without a terminal
         print(safe(line), file=sys.stderr, flush=True)
 
 
 def _check(simulation: Simulation, scope: Scope) -> None:
     """Refuse a mistyped driver or namespace, which would look like a cluster in balance."""
-    from sharing_affinity.engine.reports.lock_table import affinity_pools
-
     drivers = sorted({driver for driver, _ in affinity_pools(simulation.engine.state)})
     if not drivers or scope.driver not in ("", *drivers):
         subject = f'driver "{scope.driver}" has no' if scope.driver else "no driver has"

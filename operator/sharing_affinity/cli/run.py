@@ -8,6 +8,18 @@ from typing import Any
 
 from sharing_affinity.process._boolean_flags import OPTIONAL_VALUE
 from sharing_affinity.process.command_errors import BAD_INPUT, FINDINGS, GOOD, NO_ACCESS, CommandError
+lazy from sharing_affinity.api.gates import parse_gates
+lazy from sharing_affinity.api.sharing.placeholders import Placeholders
+lazy from sharing_affinity.cli._flags import _arguments, _preemption
+lazy from sharing_affinity.cli._flags._arguments import duration, positive_duration, scoring_options
+lazy from sharing_affinity.engine import Options
+lazy from sharing_affinity.kube.client import AccessError
+lazy from sharing_affinity.kube.errors import ApiError, NoAnswerError
+lazy from sharing_affinity.process import logs, memory
+lazy from sharing_affinity.runtime.app import kopf_app
+lazy from sharing_affinity.runtime.leader.lease import Timing
+lazy from sharing_affinity.runtime.preflight import UnfitServerError
+lazy from sharing_affinity.runtime.settings import Settings
 
 _DEFAULT = " (default: %(default)s)"
 IN_POD_NAMESPACE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
@@ -21,9 +33,6 @@ examples:
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     """Add the parser of ``run``. Defaults are those of `runtime.settings.Settings`."""
-    from sharing_affinity.cli._flags import _arguments, _preemption
-    from sharing_affinity.cli._flags._arguments import positive_duration
-
     parser = subparsers.add_parser(
         "run",
         help="run the operator",
@@ -160,8 +169,6 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def add_process(parser: argparse.ArgumentParser, kept: str) -> None:
     """Add the flags of both operator and webhook. ``kept`` are their objects in the namespace."""
-    from sharing_affinity.cli._flags import _arguments
-
     _arguments.add_cluster(parser)
     add = parser.add_argument
     add("--namespace", help=f"namespace of {kept} (default: the pod's own, or sharing-affinity-system)")
@@ -190,8 +197,6 @@ def add_process(parser: argparse.ArgumentParser, kept: str) -> None:
 def _duration(
     add: Callable[..., object], flag: str, default: str, text: str, kind: Callable[[str], float] | None = None
 ) -> None:
-    from sharing_affinity.cli._flags._arguments import duration
-
     add(flag, type=kind or duration, default=default, metavar="TIME", help=text + _DEFAULT)
 
 
@@ -217,15 +222,6 @@ def address(text: str) -> str:
 
 def run(args: argparse.Namespace) -> int:
     """Run the operator. Exit codes: 2 bad flags, 3 no access or an unsuitable server, 1 failure."""
-    from sharing_affinity.api.gates import parse_gates
-    from sharing_affinity.api.sharing.placeholders import Placeholders
-    from sharing_affinity.cli._flags import _arguments, _preemption
-    from sharing_affinity.cli._flags._arguments import scoring_options
-    from sharing_affinity.engine import Options
-    from sharing_affinity.process import logs, memory
-    from sharing_affinity.runtime.leader.lease import Timing
-    from sharing_affinity.runtime.settings import Settings
-
     if (args.lock_preemption == "evict" or args.repack) and not args.pod_conditions:
         raise CommandError(
             f"{'--repack=true' if args.repack else '--lock-preemption=evict'} needs --pod-conditions=true: a "
@@ -284,11 +280,6 @@ def allow_any_user() -> None:
 
 
 def _serve(settings: Any) -> int:
-    from sharing_affinity.kube.client import AccessError
-    from sharing_affinity.kube.errors import ApiError, NoAnswerError
-    from sharing_affinity.runtime.app import kopf_app
-    from sharing_affinity.runtime.preflight import UnfitServerError
-
     try:
         kopf_app.main(settings)
     except (AccessError, UnfitServerError, ApiError, NoAnswerError) as error:

@@ -3,13 +3,31 @@
 import argparse
 import sys
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sharing_affinity.cli._flags._engine_options import options_of as options_of
 from sharing_affinity.process.command_errors import FINDINGS, GOOD, CommandError
-
-if TYPE_CHECKING:
-    from sharing_affinity.simulator.simulation import Simulation
+lazy from sharing_affinity.api.keys import key_map, render, some
+lazy from sharing_affinity.checks.keys.counts import counts
+lazy from sharing_affinity.cli._cluster import _what_if
+lazy from sharing_affinity.cli._flags import _arguments, _preemption
+lazy from sharing_affinity.cli._printing import formats, plans, pods, rankings
+lazy from sharing_affinity.commands.cluster import workloads
+lazy from sharing_affinity.engine import Placed
+lazy from sharing_affinity.process import tables
+lazy from sharing_affinity.simulator import (
+    controller_manager,
+    findings,
+    foresight,
+    missing_objects,
+    mixing,
+    offline,
+    pending,
+    pod_affinity,
+    relabelling,
+)
+lazy from sharing_affinity.simulator.files.documents import warn
+lazy from sharing_affinity.simulator.simulation import Simulation
 
 _EPILOG = """\
 examples:
@@ -27,8 +45,6 @@ Exit code: 0 whether or not all pods were placed, 1 only with --fail-on-pending,
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli._flags import _arguments
-
     parser = subparsers.add_parser(
         "simulate",
         help="place the pods of files, and change nothing",
@@ -60,15 +76,11 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 
 def arrange(argv: Sequence[str]) -> list[str]:
-    from sharing_affinity.cli._flags import _arguments
-
     return _arguments.files_first(argv)
 
 
 def add_cluster_or_files(parser: argparse.ArgumentParser) -> None:
     """Add the flags of a command that decides on files, or on a cluster with the settings of its operator."""
-    from sharing_affinity.cli._flags import _arguments
-
     _arguments.add_manifests(parser, "read these files instead of a cluster")
     _arguments.add_cluster(parser, lease=True)
     add_engine(parser)
@@ -77,8 +89,6 @@ def add_cluster_or_files(parser: argparse.ArgumentParser) -> None:
 
 def add_engine(parser: argparse.ArgumentParser) -> None:
     """Add the flags of the operator that affect decisions."""
-    from sharing_affinity.cli._flags import _arguments, _preemption
-
     group = _arguments.operator_group(parser)
     _arguments.add_gates(group)
     _arguments.add_scoring(group)
@@ -91,9 +101,6 @@ def add_engine(parser: argparse.ArgumentParser) -> None:
 
 def load_files(args: argparse.Namespace, options: Any, *, places: bool = True) -> Any:
     """Load the files that the flags name, for a report. ``places``: the command places their pods."""
-    from sharing_affinity.simulator import findings
-    from sharing_affinity.simulator.files.documents import warn
-
     simulation = _load(args, options, places=places, trusts_dumps=True)
     warn(map(str, findings.for_report(simulation)))
     _leave_to_the_system(simulation)
@@ -112,9 +119,6 @@ def _leave_to_the_system(objects: object) -> None:
 def _load(
     args: argparse.Namespace, options: Any, *, places: bool = True, trusts_dumps: bool = False
 ) -> Simulation:
-    from sharing_affinity.simulator import missing_objects, offline
-    from sharing_affinity.simulator.files.documents import warn
-
     given = {
         "recursive": args.recursive,
         "namespace": args.namespace or "",
@@ -127,15 +131,8 @@ def _load(
 
 
 def run(args: argparse.Namespace) -> int:
-    from sharing_affinity.cli._flags import _arguments
-    from sharing_affinity.commands.cluster import workloads
-    from sharing_affinity.simulator import controller_manager, foresight, offline, pod_affinity, relabelling
-    from sharing_affinity.simulator.files.documents import warn
-
     _arguments.require_files(args)
     if args.cluster:
-        from sharing_affinity.cli._cluster import _what_if
-
         simulation = _what_if.load(args)
     else:
         if args.context or args.kubeconfig or _arguments.impersonation(args):
@@ -154,10 +151,6 @@ def run(args: argparse.Namespace) -> int:
 
 def _check(simulation: Simulation) -> dict[str, Any]:
     """Print the warnings of the checks. Returns their fields of the answer."""
-    from sharing_affinity.checks.keys.counts import counts
-    from sharing_affinity.simulator import findings, mixing
-    from sharing_affinity.simulator.files.documents import warn
-
     snapshot, found = findings.of_simulation(simulation)
     for one in found:
         if one.code == "MixedDevices" and one.subject:  # `locks` cannot show simulated pods
@@ -174,10 +167,6 @@ def _check(simulation: Simulation) -> dict[str, Any]:
 
 
 def _fail_on_pending(simulation: Simulation, stalled: int, fewer_in_turn: bool) -> None:
-    from sharing_affinity.api.keys import some
-    from sharing_affinity.simulator import pending
-    from sharing_affinity.simulator.files.documents import warn
-
     waiting, unchecked = (["/".join(key) for key in keys] for keys in pending.find(simulation))
     sys.stdout.flush()
     if unchecked:
@@ -192,17 +181,11 @@ def _fail_on_pending(simulation: Simulation, stalled: int, fewer_in_turn: bool) 
 
 
 def _show(simulation: Simulation, args: argparse.Namespace, checked: dict[str, Any]) -> None:
-    from sharing_affinity.cli._printing import formats, plans, pods, rankings
-    from sharing_affinity.engine import Placed
-    from sharing_affinity.process import tables
-
     content = simulation.as_json() | {name: rows for name, rows in checked.items() if rows}
     if args.output in ("json", "yaml"):
         formats.write(content, args.output)
         return
     if args.cluster:
-        from sharing_affinity.cli._cluster import _what_if
-
         content = _what_if.of_pending_pods(simulation, content)
     pods.show(simulation, content["pods"], wide=args.output == "wide")
     plans.show(content["pods"])
@@ -224,9 +207,6 @@ def _show(simulation: Simulation, args: argparse.Namespace, checked: dict[str, A
 
 
 def _show_devices(devices: Sequence[Any]) -> None:
-    from sharing_affinity.cli._printing import plans
-    from sharing_affinity.process import tables
-
     settings = {"LOCK": "lock"}
     if any("lastSetting" in device for device in devices):
         settings["LAST SETTING"] = "lastSetting"
@@ -250,6 +230,4 @@ def _devices(allocation: Any) -> str:
 
 
 def _lock(lock: Any) -> str:
-    from sharing_affinity.api.keys import key_map, render
-
     return render(key_map(lock)) if lock else "-"

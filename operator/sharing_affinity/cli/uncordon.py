@@ -2,13 +2,13 @@
 
 import argparse
 import sys
-from typing import TYPE_CHECKING
 
 from sharing_affinity.cli._flags import _arguments, _device
 from sharing_affinity.process.command_errors import GOOD
-
-if TYPE_CHECKING:
-    from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.cli._cluster import _access
+lazy from sharing_affinity.commands.drain import rights
+lazy from sharing_affinity.commands.drain.cordons import Rules, announce
+lazy from sharing_affinity.kube.client import Client
 
 arrange = _device.arrange
 
@@ -33,16 +33,11 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Exit codes: 0 the device has no cordon, 2 bad input, 3 no access to the cluster."""
-    from sharing_affinity.cli._cluster import _access
-
     _access.ask(args, lambda client: _uncordon(client, args))
     return GOOD
 
 
 async def _uncordon(client: Client, args: argparse.Namespace) -> None:
-    from sharing_affinity.commands.drain import rights
-    from sharing_affinity.commands.drain.cordons import Rules, announce
-
     rules = await Rules.read(client)
     device = await rules.find_device(args.name, args.driver)
     cordons = rules.cordons(device)

@@ -2,6 +2,12 @@
 
 import argparse
 
+lazy from sharing_affinity.cli._cluster import _outage
+lazy from sharing_affinity.cli._flags import _arguments
+lazy from sharing_affinity.cli._printing import check_results
+lazy from sharing_affinity.commands.verify import samples, trial
+lazy from sharing_affinity.simulator.files import sources
+
 _EPILOG = """\
 examples:
   sharing-affinity verify --driver nic.example.com -f a.yaml b.yaml
@@ -21,8 +27,6 @@ finish.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli._flags import _arguments
-
     parser = subparsers.add_parser(
         "verify",
         help="after you adopt a driver: try its devices with test pods",
@@ -47,11 +51,6 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """0: the driver works; 1: a fault, or no result; 2: bad input; 3: no access to the cluster."""
-    from sharing_affinity.cli._cluster import _outage
-    from sharing_affinity.cli._printing import check_results
-    from sharing_affinity.commands.verify import samples, trial
-    from sharing_affinity.simulator.files import sources
-
     configs = samples.read(sources.files(args.filename, args.recursive), args.driver)
     options = {"device_class": args.device_class, "image": args.image, "yes": args.yes}
     findings = _outage.ask(args, lambda client: trial.check(client, args.driver, configs, **options))

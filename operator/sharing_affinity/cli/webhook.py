@@ -4,6 +4,13 @@ import argparse
 import sys
 
 from sharing_affinity.process.command_errors import BAD_INPUT, FINDINGS, GOOD, NO_ACCESS
+lazy from sharing_affinity.cli._flags import _arguments
+lazy from sharing_affinity.cli._flags._arguments import positive_duration
+lazy from sharing_affinity.cli.run import add_process, address, allow_any_user, own_namespace
+lazy from sharing_affinity.kube.client import AccessError
+lazy from sharing_affinity.kube.errors import ApiError, NoAnswerError
+lazy from sharing_affinity.process import logs
+lazy from sharing_affinity.runtime.app.webhook import app
 
 _EPILOG = """\
 examples:
@@ -14,9 +21,6 @@ examples:
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     """Add the parser of ``webhook``. Defaults are those of `webhook.app.Settings`."""
-    from sharing_affinity.cli._flags._arguments import positive_duration
-    from sharing_affinity.cli.run import add_process, address
-
     parser = subparsers.add_parser(
         "webhook",
         help="run the admission webhook",
@@ -77,13 +81,6 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
 
 def run(args: argparse.Namespace) -> int:
     """Run the webhook. Exit codes: 2 port in use, 3 no access, 1 failure."""
-    from sharing_affinity.cli._flags import _arguments
-    from sharing_affinity.cli.run import allow_any_user, own_namespace
-    from sharing_affinity.kube.client import AccessError
-    from sharing_affinity.kube.errors import ApiError, NoAnswerError
-    from sharing_affinity.process import logs
-    from sharing_affinity.runtime.app.webhook import app
-
     settings = app.Settings(
         kubeconfig=args.kubeconfig,
         context=args.context,

@@ -27,6 +27,7 @@ from typing import Final
 from sharing_affinity.kubeconfig import files
 from sharing_affinity.kubeconfig.credentials import AccessError, Credentials, KubeconfigError
 from sharing_affinity.kubeconfig.files import Entry
+lazy from sharing_affinity.kubeconfig import loader
 
 __all__ = ["AccessError", "Credentials", "Entry", "find"]
 
@@ -40,8 +41,6 @@ def find(
 
     ``impersonation`` replaces the fields ``as``, ``as-groups`` and ``as-uid`` of the user, one by one.
     """
-    from sharing_affinity.kubeconfig import loader
-
     try:
         if paths := files.locate(kubeconfig):
             chosen = files.select(paths, context)

@@ -4,17 +4,17 @@ Answers stay raw, because the typed models drop the fields that they do not know
 """
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import unquote, urlsplit
 
 import urllib3
 from urllib3.exceptions import HTTPError, ProtocolError
+lazy from kubernetes.client.api_client import ApiClient
+lazy from kubernetes.client.configuration import Configuration
+lazy from kubernetes.client.exceptions import ApiException
 
 from sharing_affinity.kubeconfig import Credentials
 from sharing_affinity.kubeconfig.login import Login
-
-if TYPE_CHECKING:
-    from kubernetes.client.api_client import ApiClient
 
 
 class Session:
@@ -42,7 +42,6 @@ class Session:
         read. After a 401 the request is repeated once with new credentials. Raises `OSError` if there is no
         answer.
         """
-        from kubernetes.client.exceptions import ApiException
 
         def send(found: Credentials) -> urllib3.BaseHTTPResponse:
             client, url, fields = self._client(found), found.server + path, urllib3.HTTPHeaderDict(headers)
@@ -83,9 +82,6 @@ class Session:
         return client
 
     def _open(self, found: Credentials) -> ApiClient:
-        from kubernetes.client.api_client import ApiClient
-        from kubernetes.client.configuration import Configuration
-
         proxy = urlsplit(found.proxy)
         proxy_headers = None
         if proxy.username and proxy.scheme != "socks5h":

@@ -1,6 +1,7 @@
 """How a command ends: exit codes, and the error for a mistake of the caller. Standard library only."""
 
 from collections.abc import Sequence
+lazy from difflib import get_close_matches
 
 GOOD, FINDINGS, BAD_INPUT, NO_ACCESS = 0, 1, 2, 3
 
@@ -18,7 +19,5 @@ class CommandError(Exception):
 
 def suggestion(word: str, known: Sequence[str]) -> str:
     """``; did you mean "x"?``, or nothing."""
-    from difflib import get_close_matches
-
     close = get_close_matches(word, known, 1)
     return f'; did you mean "{close[0]}"?' if close else ""

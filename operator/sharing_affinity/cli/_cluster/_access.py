@@ -5,17 +5,17 @@ import asyncio
 import re
 import sys
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from sharing_affinity.api.names import VIEW_ROLE
 from sharing_affinity.cli._flags._arguments import impersonation
 from sharing_affinity.process.command_errors import NO_ACCESS, CommandError
-
-if TYPE_CHECKING:
-    from sharing_affinity.commands.cluster.reader import Sight
-    from sharing_affinity.kube.client import Client
-    from sharing_affinity.kube.kinds import Kind
-
+lazy from sharing_affinity.commands.cluster.reader import Sight
+lazy from sharing_affinity.kube.client import AccessError, Client, CommandClient
+lazy from sharing_affinity.kube.errors import ApiError, NoAnswerError, RestoredError
+lazy from sharing_affinity.kube.kinds import Kind
+lazy from sharing_affinity.kubeconfig.login import Login
+lazy from sharing_affinity.process import logs
 
 _MEANS: Final = {
     "Node": "nodes are those that slices name; their labels, taints and free resources are not considered",
@@ -45,10 +45,6 @@ def ask[T](args: argparse.Namespace, work: Callable[[Client], Awaitable[T]]) -> 
 
     Raises `CommandError` if there is no access to it.
     """
-    from sharing_affinity.kube.client import AccessError, CommandClient
-    from sharing_affinity.kube.errors import ApiError, NoAnswerError, RestoredError
-    from sharing_affinity.kubeconfig.login import Login
-    from sharing_affinity.process import logs
 
     async def run() -> T:
         async with CommandClient(Login(args.kubeconfig, args.context, impersonation(args))) as client:

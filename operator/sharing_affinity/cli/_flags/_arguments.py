@@ -7,6 +7,10 @@ from collections.abc import Sequence
 from typing import Any
 
 from sharing_affinity.process._boolean_flags import OPTIONAL_VALUE
+lazy from sharing_affinity.api import parse_kubernetes_version
+lazy from sharing_affinity.engine.types import ScoringStrategy
+lazy from sharing_affinity.process.command_errors import CommandError
+lazy from sharing_affinity.simulator.files.kustomize import Rendered
 
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 _SCHEDULERS = "default-scheduler,gke.io/optimize-utilization-scheduler"
@@ -80,8 +84,6 @@ def add_manifests(parser: argparse.ArgumentParser, what: str) -> None:
 
 
 def _kustomization(text: str) -> str:
-    from sharing_affinity.simulator.files.kustomize import Rendered
-
     if not text:
         raise argparse.ArgumentTypeError("must be a directory with a kustomization.yaml")
     return Rendered.of(text)
@@ -89,8 +91,6 @@ def _kustomization(text: str) -> str:
 
 def require_files(args: argparse.Namespace) -> None:
     """Raise `CommandError` if the flags of `add_manifests` name no input."""
-    from sharing_affinity.process.command_errors import CommandError
-
     if not args.filename:
         raise CommandError("no input; use -f FILE or -k DIR")
 
@@ -116,8 +116,6 @@ def add_kubernetes_version(parser: argparse.ArgumentParser, *, with_cluster: boo
 
 
 def _kubernetes_version(text: str) -> Any:
-    from sharing_affinity.api import parse_kubernetes_version
-
     try:
         return parse_kubernetes_version(text)
     except ValueError as error:
@@ -166,8 +164,6 @@ def add_scoring(parser: argparse._ActionsContainer) -> None:
 
 def scoring_options(args: argparse.Namespace) -> dict[str, Any]:
     """The engine's options for those flags of `add_scoring` that were given."""
-    from sharing_affinity.engine.types import ScoringStrategy
-
     flags = vars(args)
     names = ("packing", "clean_reserve", "spread_devices")
     given = {name: flags[name] for name in names if flags.get(name) is not None}

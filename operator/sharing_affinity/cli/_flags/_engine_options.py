@@ -2,25 +2,23 @@
 
 import argparse
 from typing import Any
+lazy from dataclasses import replace
+
+lazy from sharing_affinity.api.gates import parse_gates
+lazy from sharing_affinity.cli._flags import _preemption
+lazy from sharing_affinity.cli._flags._arguments import scoring_options
+lazy from sharing_affinity.engine import Options
+lazy from sharing_affinity.simulator.files.documents import InputError
 
 
 def options_of(args: argparse.Namespace, learnt: Any = None) -> Any:
     """The engine's options: the flags, over those ``learnt`` from an operator. Offline, nothing waits."""
-    from dataclasses import replace
-
-    from sharing_affinity.engine import Options
-
     ranked = vars(args).get("output") == "wide"
     return replace(learnt or Options(fence_settle=0.0), **given_options(args), ranked=ranked)
 
 
 def given_options(args: argparse.Namespace) -> dict[str, Any]:
     """The options that flags set."""
-    from sharing_affinity.api.gates import parse_gates
-    from sharing_affinity.cli._flags import _preemption
-    from sharing_affinity.cli._flags._arguments import scoring_options
-    from sharing_affinity.simulator.files.documents import InputError
-
     try:
         given: dict[str, Any] = parse_gates(args.feature_gates)
     except ValueError as error:

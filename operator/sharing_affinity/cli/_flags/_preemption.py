@@ -5,6 +5,7 @@ from typing import Any
 
 from sharing_affinity.cli._flags import _arguments
 from sharing_affinity.process._boolean_flags import OPTIONAL_VALUE
+lazy from sharing_affinity.engine.types import LockPreemption
 
 _PLAIN = (
     "closed_share",
@@ -74,8 +75,6 @@ def add_times(parser: argparse._ActionsContainer) -> None:
 
 def options(args: argparse.Namespace) -> dict[str, Any]:
     """The engine's options for those of these flags that were given."""
-    from sharing_affinity.engine.types import LockPreemption
-
     flags = vars(args)
     given = {name: flags[name] for name in _PLAIN if flags.get(name) is not None}
     if flags.get("lock_preemption"):

@@ -5,12 +5,13 @@ import sys
 from itertools import islice
 from typing import Any
 
+lazy import yaml
+
 
 def as_text(content: Any, form: str, one_line: bool = False) -> str:
     """JSON (optionally on one line) or YAML. Equal content gives equal bytes."""
     if form == "json":
         return json.dumps(content, indent=None if one_line else 2, ensure_ascii=False) + "\n"
-    import yaml
 
     class Dumper(yaml.SafeDumper):
         """Also escapes U+0085, the only control character that PyYAML would write unchanged."""

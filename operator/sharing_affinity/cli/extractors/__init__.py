@@ -2,6 +2,11 @@
 
 import argparse
 
+lazy from sharing_affinity.cli._cluster import _outage
+lazy from sharing_affinity.cli._flags import _arguments
+lazy from sharing_affinity.cli.extractors import expand
+lazy from sharing_affinity.cli.extractors.actions import ACTIONS
+
 _EPILOG = """\
 examples:
   sharing-affinity extractors status --driver nic.example.com
@@ -17,8 +22,6 @@ pool was skipped.
 
 
 def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    from sharing_affinity.cli._flags import _arguments
-
     parser = subparsers.add_parser(
         "extractors",
         help="change the extractors of pools in use",
@@ -87,8 +90,6 @@ def _examples(action: str) -> str:
 def _action(
     actions: argparse._SubParsersAction[argparse.ArgumentParser], name: str, text: str
 ) -> argparse.ArgumentParser:
-    from sharing_affinity.cli._flags import _arguments
-
     action = actions.add_parser(
         name, help=text, description=f"{text[0].upper()}{text[1:]}.", epilog=_examples(name)
     )
@@ -106,11 +107,6 @@ def _action(
 
 def run(args: argparse.Namespace) -> int:
     """0: done; 1: a device would take no new claims, or a pool was skipped; 2: bad input; 3: no access."""
-    from sharing_affinity.cli._cluster import _outage
-    from sharing_affinity.cli.extractors.actions import ACTIONS
-
     if args.action == "expand":
-        from sharing_affinity.cli.extractors import expand
-
         return expand.run(args.filename)
     return _outage.ask(args, lambda client: ACTIONS[args.action](client, args))

@@ -6,28 +6,37 @@ import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sharing_affinity.process.command_errors import FINDINGS, GOOD, CommandError
-
-if TYPE_CHECKING:
-    from sharing_affinity.api import Extractor
-    from sharing_affinity.cli.extractors.wanted import Wanted
-    from sharing_affinity.commands.extractors.impact import PoolChange
-    from sharing_affinity.commands.extractors.pools import LivePool, Snapshot
-    from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.affinity.extraction import CelEvaluator
+lazy from sharing_affinity.affinity.pools import leftover_problem, leftover_remedy
+lazy from sharing_affinity.api import Extractor
+lazy from sharing_affinity.api.extractors import label_keys, same_extractors
+lazy from sharing_affinity.api.sharing.rollout import Rollout
+lazy from sharing_affinity.cli._printing import formats
+lazy from sharing_affinity.cli.extractors import printing, wanted
+lazy from sharing_affinity.cli.extractors.wanted import Wanted
+lazy from sharing_affinity.commands.cluster import holder_pods
+lazy from sharing_affinity.commands.cluster.reader import ClusterReader
+lazy from sharing_affinity.commands.extractors.impact import PoolChange, impact, stranded
+lazy from sharing_affinity.commands.extractors.pools import (
+    LivePool,
+    Snapshot,
+    classes_of,
+    declare,
+    read,
+    start,
+)
+lazy from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.process import tables
+lazy from sharing_affinity.simulator.files.documents import warn
 
 PAUSE, PATIENCE = 0.5, 10.0
 """Seconds between two reads, and how long a pool is retried that changes between read and write."""
 
 
 async def _plan(client: Client, args: argparse.Namespace) -> int:
-    from sharing_affinity.affinity.extraction import CelEvaluator
-    from sharing_affinity.cli._printing import formats
-    from sharing_affinity.cli.extractors import printing
-    from sharing_affinity.commands.extractors.impact import stranded
-    from sharing_affinity.commands.extractors.pools import classes_of
-
     wanted = _wanted(args)
     now = await _read(client, args)
     changes = await _changes(client, now, args.driver, wanted.of, wanted.by_namespace)
@@ -51,8 +60,6 @@ async def _plan(client: Client, args: argparse.Namespace) -> int:
 
 
 async def _apply(client: Client, args: argparse.Namespace) -> int:
-    from sharing_affinity.cli.extractors import printing
-
     wanted = _wanted(args)
     started = time.monotonic()
     explained: set[str] = set()
@@ -110,11 +117,6 @@ async def _roll_out(
 ) -> tuple[list[PoolChange], list[str], list[str]]:
     """Start the roll-out where it is allowed. Returns the changes that were skipped, the pools that do not
     publish the extractors yet, and those of them that changed between read and write."""
-    from sharing_affinity.api.extractors import same_extractors
-    from sharing_affinity.api.sharing.rollout import Rollout
-    from sharing_affinity.cli.extractors import printing
-    from sharing_affinity.commands.extractors.pools import start
-
     skipped: list[PoolChange] = []
     pending: list[str] = []
     raced: list[str] = []
@@ -142,9 +144,6 @@ async def _declare(
     client: Client, now: Snapshot, changes: Sequence[PoolChange], args: argparse.Namespace
 ) -> list[PoolChange]:
     """Change a SharingAffinityDriver, if no pool stands against it. Returns the changes that do."""
-    from sharing_affinity.cli.extractors import printing
-    from sharing_affinity.commands.extractors.pools import declare
-
     assert now.declared is not None
     name = f"SharingAffinityDriver {now.declared['metadata']['name']}"
     if args.pool:
@@ -165,9 +164,6 @@ async def _declare(
 
 
 async def _hold(client: Client, args: argparse.Namespace) -> int:
-    from sharing_affinity.api.sharing.rollout import Rollout
-    from sharing_affinity.commands.extractors.pools import start
-
     code = GOOD
     for name, pool in (await _read(client, args)).pools.items():
         if not pool.metadata:
@@ -181,10 +177,6 @@ async def _hold(client: Client, args: argparse.Namespace) -> int:
 
 
 async def _status(client: Client, args: argparse.Namespace) -> int:
-    from sharing_affinity.cli._printing import formats
-    from sharing_affinity.cli.extractors import printing
-    from sharing_affinity.process import tables
-
     now = await _read(client, args)
     _warn_of_leftovers(now)
     changes = await _changes(client, now, args.driver, lambda _, pool: pool.extractors)
@@ -203,8 +195,6 @@ async def _status(client: Client, args: argparse.Namespace) -> int:
 
 
 def _progress(pool: LivePool) -> str:
-    from sharing_affinity.api.extractors import same_extractors
-
     rollout = pool.rollout
     if rollout is None:
         return ""
@@ -220,8 +210,6 @@ def _names(extractors: Sequence[Extractor]) -> str:
 
 async def _read(client: Client, args: argparse.Namespace) -> Snapshot:
     """The pools that were asked for. Raises `CommandError` if one does not exist."""
-    from sharing_affinity.commands.extractors.pools import read
-
     now = await read(client, args.driver)
     for problem in now.unreadable:
         print(f"claim ignored: {problem}", file=sys.stderr)
@@ -234,9 +222,6 @@ async def _read(client: Client, args: argparse.Namespace) -> Snapshot:
 
 def _warn_of_leftovers(now: Snapshot) -> None:
     """Name the slices for which no driver may ever publish other extractors."""
-    from sharing_affinity.affinity.pools import leftover_problem, leftover_remedy
-    from sharing_affinity.simulator.files.documents import warn
-
     left = [raw["metadata"]["name"] for pool in now.pools.values() if pool.abandoned for raw in pool.metadata]
     if left:
         warn([f"{leftover_problem(left)}; {leftover_remedy(left)}"])
@@ -244,8 +229,6 @@ def _warn_of_leftovers(now: Snapshot) -> None:
 
 def _wanted(args: argparse.Namespace) -> Wanted:
     """Read the change. A manifest names the driver for all that follows."""
-    from sharing_affinity.cli.extractors import wanted
-
     found = wanted.read(args)
     args.driver = found.driver
     return found
@@ -258,12 +241,6 @@ async def _changes(
     wanted: Callable[[str, LivePool], tuple[Extractor, ...]],
     by_namespace: bool | None = None,
 ) -> Any:
-    from sharing_affinity.affinity.extraction import CelEvaluator
-    from sharing_affinity.api.extractors import label_keys
-    from sharing_affinity.commands.cluster import holder_pods
-    from sharing_affinity.commands.cluster.reader import ClusterReader
-    from sharing_affinity.commands.extractors.impact import impact
-
     devices = {name: pool.devices for name, pool in now.pools.items()}
     before = {name: pool.extractors for name, pool in now.pools.items()}
     after = {name: wanted(name, pool) for name, pool in now.pools.items()}

@@ -1,7 +1,6 @@
 """Reads the controllers and claim templates that a command needs to decide which pods can be moved."""
 
 from collections.abc import Container, Iterator
-from typing import TYPE_CHECKING
 
 from sharing_affinity.api.apps.controllers import Ref, controller_of
 from sharing_affinity.api.keys import some
@@ -13,10 +12,9 @@ from sharing_affinity.engine.reports.capacity import device_uses
 from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.engine.workloads.reader import references
 from sharing_affinity.simulator.simulation import Simulation
-
-if TYPE_CHECKING:
-    from sharing_affinity.kube.client import Client
-    from sharing_affinity.kube.kinds import Kind
+lazy from sharing_affinity.kube import workloads  # commands on files would pay 20 MiB for the HTTP client
+lazy from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.kube.kinds import Kind
 
 
 async def read(client: Client, simulation: Simulation) -> list[Kind]:
@@ -27,8 +25,6 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
 
     Returns the kinds that cannot be read.
     """
-    from sharing_affinity.kube import workloads  # commands on files would pay 20 MiB for the HTTP client
-
     engine, reader = simulation.engine, simulation.engine.state.workloads()
     await read_owners(client, simulation, {namespace for namespace, _ in simulation.pods})
     locks = loose_among(tuple(device_uses(engine.state, affinity_pools(engine.state))))
@@ -69,8 +65,6 @@ def _of_named_claims(simulation: Simulation) -> Iterator[Ref]:
 
 async def read_owners(client: Client, simulation: Simulation, namespaces: Container[str]) -> None:
     """Read the chain of owners of each pod in these namespaces, up to the topmost controller."""
-    from sharing_affinity.kube import workloads
-
     objects = simulation.engine.state.workload_objects
     while refs := [ref for ref in objects.owners.wanted if ref.namespace in namespaces]:
         objects.note(await workloads.read(client, refs), float("inf"))

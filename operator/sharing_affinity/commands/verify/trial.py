@@ -13,7 +13,7 @@ import uuid
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import product
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from sharing_affinity.api import names
 from sharing_affinity.checks.findings import OK, UNKNOWN, WRONG, CheckResult
@@ -24,9 +24,7 @@ from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import CLAIMS, ESSENTIAL, EVENTS, NAMESPACES, PODS, Kind
 from sharing_affinity.process.command_errors import NO_ACCESS, CommandError
 from sharing_affinity.runtime import preflight
-
-if TYPE_CHECKING:
-    from sharing_affinity.kube.client import Client
+lazy from sharing_affinity.kube.client import Client
 
 PATIENCE: Final = 120.0
 """The timeout of each step, in seconds. The kubelet retries a driver after 60 to 90 seconds."""

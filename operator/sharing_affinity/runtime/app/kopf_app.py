@@ -36,6 +36,7 @@ from sharing_affinity.runtime.app.driver_handlers import make_registry as make_d
 from sharing_affinity.runtime.preflight import UnfitServerError
 from sharing_affinity.runtime.replica import Replica
 from sharing_affinity.runtime.settings import Settings
+lazy from sharing_affinity.runtime.app.webhook.pods import PodWebhook  # cryptography needs several MiB
 
 LOOK: Final = 0.5
 """Seconds between two checks of whether the kopf handlers have to run."""
@@ -116,8 +117,6 @@ async def _serve_pod_webhook(replica: Replica) -> None:
 
     while True:
         if is_wanted():
-            from sharing_affinity.runtime.app.webhook.pods import PodWebhook  # cryptography needs several MiB
-
             await PodWebhook(replica).serve(is_wanted)
         await asyncio.sleep(LOOK)
 
