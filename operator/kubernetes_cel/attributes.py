@@ -242,7 +242,7 @@ class Local(Qualified):
 
 
 #: A binding that is not computed yet.
-LAZY = object()
+LAZY = sentinel("LAZY")
 
 
 @dataclass(eq=False)

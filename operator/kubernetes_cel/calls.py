@@ -18,7 +18,7 @@ from kubernetes_cel.runtime import Code, Run
 from kubernetes_cel.values import equal, not_equal
 
 #: Cost of a call: from arguments and result.
-CallCost = Callable[[Sequence[Any], Any], int]
+type CallCost = Callable[[Sequence[Any], Any], int]
 
 
 def call_cost(model: CostModel | None, overload: str) -> tuple[int, CallCost, bool]:

@@ -83,13 +83,13 @@ class CallEstimate(NamedTuple):
 
 
 #: Size hints: the size of a value that is not computed, or None.
-SizeHint = Callable[[Node], Range | None]
+type SizeHint = Callable[[Node], Range | None]
 #: (size hints, overload id, arguments) -> estimate, or None for "no opinion". The receiver is the first
 #: argument.
-Estimate = Callable[[SizeHint, str, Sequence[Node]], CallEstimate | None]
+type Estimate = Callable[[SizeHint, str, Sequence[Node]], CallEstimate | None]
 #: (overload id or "", arguments, result) -> cost, or None for "no opinion". Arguments and result can be
 #: `EvaluationError` instances: failed calls cost as well.
-Actual = Callable[[str, Sequence[Any], Any], int | None]
+type Actual = Callable[[str, Sequence[Any], Any], int | None]
 
 
 @dataclass(frozen=True, slots=True)

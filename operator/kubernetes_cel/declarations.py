@@ -109,7 +109,7 @@ class Macro:
 
 
 #: Checks a tree after the type checker. Yields (node id, message) for each problem.
-Validator = Callable[["Checked", "Declarations"], Iterable[tuple[int, str]]]
+type Validator = Callable[["Checked", "Declarations"], Iterable[tuple[int, str]]]
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,7 +14,7 @@ from kubernetes_cel.errors import EvaluationError, no_such_overload
 from kubernetes_cel.types import Type
 from kubernetes_cel.values import Duration, ListView, MapView, Optional, Timestamp, Uint, type_name, type_of
 
-Test = Callable[[Any], bool]
+type Test = Callable[[Any], bool]
 
 _EXACT: dict[str, type] = {
     types.NULL: type(None),

@@ -34,7 +34,7 @@ OBJECT_SIZE = 10 * 1024
 _NODE = 900
 
 #: What an expression's result is required to be; `dyn` is accepted for either, and looked at when it runs.
-Output = Literal["any", "string", "bool"]
+type Output = Literal["any", "string", "bool"]
 
 
 @dataclass(frozen=True, slots=True)

@@ -48,7 +48,7 @@ from kubernetes_cel.expander import ACCUMULATOR
 from kubernetes_cel.passes import Work, drive
 from kubernetes_cel.types import Type
 
-Path = tuple[str, ...]
+type Path = tuple[str, ...]
 _EMPTY = Range(UNBOUNDED, 0)  # the neutral element of union
 _SCALARS = frozenset(
     (types.BOOL, types.DOUBLE, types.DURATION, types.INT, types.TIMESTAMP, types.UINT, types.TYPE)

@@ -21,8 +21,8 @@ _EXISTS_CONDITION = 3
 _ALL_CONDITION = 2
 _ACCUMULATOR = 1
 
-_Slots = tuple[int, int, int]
-_Advance = Callable[[Run], Iterator[None]]
+type _Slots = tuple[int, int, int]
+type _Advance = Callable[[Run], Iterator[None]]
 
 
 def plan_loop(

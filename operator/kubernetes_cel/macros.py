@@ -97,7 +97,7 @@ def _range(target: Expr | None) -> Expr:
     return target
 
 
-_Quantifier = Callable[[Expander, Expr, tuple[str, str], Expr], Expr]
+type _Quantifier = Callable[[Expander, Expr, tuple[str, str], Expr], Expr]
 
 
 def _one_variable(build: _Quantifier) -> Callable[[Expander, Expr | None, list[Expr]], Expr]:

@@ -70,7 +70,7 @@ class FormatError(Exception):
 
 
 #: (clause, precision or None, index of the argument) -> text
-_Emit = Callable[[str, "int | None", int], str]
+type _Emit = Callable[[str, "int | None", int], str]
 
 
 def _walk(text: str, arguments: int, emit: _Emit) -> tuple[str, int]:

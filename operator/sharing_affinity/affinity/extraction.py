@@ -83,7 +83,7 @@ class ClaimError:
         return f"its configs give the sharing affinity key {self.key} two values, {first!r} and {second!r}"
 
 
-Failure = tuple[str, str]
+type Failure = tuple[str, str]
 """The key of an extractor that failed, and the kind of error."""
 
 
@@ -110,7 +110,7 @@ class SliceError:
         return self.problem.partition("no such key: ")[2] if self.kind == "runtime" else ""
 
 
-Extraction = Extracted | Unsatisfied | ClaimError | SliceError
+type Extraction = Extracted | Unsatisfied | ClaimError | SliceError
 
 
 @dataclass(frozen=True, slots=True)

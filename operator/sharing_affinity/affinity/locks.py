@@ -29,7 +29,7 @@ from sharing_affinity.api import KeyMap, Quantity
 from sharing_affinity.api.dra import capacity_names
 from sharing_affinity.api.keys import ABSENT, NAMESPACE_KEY, without
 
-DeviceId = tuple[str, str, str]
+type DeviceId = tuple[str, str, str]
 """Driver, pool and device name."""
 
 _SEVERAL: Final = "(several)"
@@ -143,7 +143,7 @@ def derive(holds: Iterable[Hold], driver: str = "") -> Occupancy:
 
 
 def _joined(maps: list[dict[str, str]]) -> KeyMap:
-    values = {name: {keys.get(name, _SEVERAL) for keys in maps} for name in sorted(set().union(*maps))}
+    values = {name: {keys.get(name, _SEVERAL) for keys in maps} for name in sorted({*keys for keys in maps})}
     return tuple((name, _SEVERAL if len(found) > 1 else found.pop()) for name, found in values.items())
 
 

@@ -155,13 +155,13 @@ def for_scheduler(pool: Pool) -> Pool:
     return replace(pool, affinity=False, state=PoolState.STOCK, devices=free)
 
 
-PoolId = tuple[str, str]
+type PoolId = tuple[str, str]
 """Driver and pool name."""
-ExtractorSet = tuple[str, tuple[Extractor, ...]]
+type ExtractorSet = tuple[str, tuple[Extractor, ...]]
 """The driver and the extractors of a pool. Pools with equal sets give a claim the same keys."""
-_Owner = ResourceSlice | MetadataSlice | AffinityDriver
+type _Owner = ResourceSlice | MetadataSlice | AffinityDriver
 """The objects that have extractors."""
-Estimate = Callable[[str], int | None]
+type Estimate = Callable[[str], int | None]
 """The worst-case cost of an expression, or ``None`` if it does not compile."""
 
 

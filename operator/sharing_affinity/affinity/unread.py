@@ -12,7 +12,7 @@ from sharing_affinity.api.keys import shorten
 from sharing_affinity.api.parsing.spelling import is_slip, misspelt
 from sharing_affinity.api.sharing.config_fields import VARIABLES, Path, fields_of, misspellings_of
 
-Config = Mapping[str, Any]
+type Config = Mapping[str, Any]
 _SEARCHED: Final = 100
 """Maximum number of configs that are searched for a similar field."""
 _DEPTH: Final = 15

@@ -18,7 +18,7 @@ from sharing_affinity.api.dra.slices import Capacity, RequestPolicy
 from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
 from sharing_affinity.api.parsing import quantity
 
-Amounts = Mapping[str, Quantity]
+type Amounts = Mapping[str, Quantity]
 DEVICE: Final = 1_000_000
 """A whole device, in the unit of `share`."""
 

@@ -11,7 +11,7 @@ from sharing_affinity.api import Constraint
 from sharing_affinity.api.dra.slices import ATTRIBUTE_TYPES
 from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
 
-Values = frozenset[tuple[str, Any]]
+type Values = frozenset[tuple[str, Any]]
 """Each value with its kind: string, int, bool or version."""
 
 

@@ -1,7 +1,6 @@
 """Finds a constraint that the devices of a node can never meet, even if all of them are free."""
 
 from collections.abc import Collection, Sequence
-from itertools import chain
 
 from sharing_affinity.allocator import needs
 from sharing_affinity.allocator.capacity import Demand
@@ -15,7 +14,7 @@ def impossible_constraint(problem: Problem) -> Finding | None:
     """Name the attribute that is to blame. ``None``: no constraint is proved to be."""
     if not any(claim.constraints for claim in problem.claims):
         return None
-    requests = list(chain.from_iterable(problem.requests))
+    requests = [*of_claim for of_claim in problem.requests]
     if any(candidate.error for ways in requests for leaf in ways for candidate in leaf.candidates):
         return None
     demands = {id(leaf): needs.Demands(leaf.spec, problem.version) for ways in requests for leaf in ways}

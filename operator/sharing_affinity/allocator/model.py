@@ -6,7 +6,6 @@ as frozen ones. Nothing changes them.
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
-from types import MappingProxyType
 from typing import NamedTuple
 
 from sharing_affinity.affinity.extraction import ClaimError, Extraction, SliceError, Withheld
@@ -62,17 +61,17 @@ class Leaf:
     count: int
 
 
-Requests = tuple[tuple[tuple[Leaf, ...], ...], ...]
+type Requests = tuple[tuple[tuple[Leaf, ...], ...], ...]
 """By claim, by request, by alternative."""
 
-RequestKeys = Mapping[tuple[tuple[str, str], int, str], Extraction | Withheld | Finding]
+type RequestKeys = Mapping[tuple[tuple[str, str], int, str], Extraction | Withheld | Finding]
 """The affinity keys of each request, by pool, claim and request name. A finding: a value is not accepted."""
 
-PreferredKeys = Mapping[tuple[str, str, str], KeyMap]
+type PreferredKeys = Mapping[tuple[str, str, str], KeyMap]
 """The preferred keys that have values, by driver, UID of the claim and request name."""
 
 
-Use = tuple[int, float]
+type Use = tuple[int, float]
 """How much devices are in use: the points that they miss for preferred keys, and then their claims."""
 
 
@@ -122,17 +121,17 @@ class Problem(NamedTuple):
     node_features: frozenset[str] = frozenset()
     closed: Collection[DeviceId] = ()
     """The devices that are kept for other pods."""
-    preferred: PreferredKeys = MappingProxyType({})
+    preferred: PreferredKeys = frozendict()
     spare: bool = False
     """Whether a preferred key may take a clean device: see :mod:`preference`."""
     headroom: Callable[[str], float] | None = None
     """How many clean devices of a driver the claims may lock together. None: all."""
     last_setting: Callable[[DeviceId], LastSetting] | None = None
     """None: no device of the node keeps its setting."""
-    idle: Mapping[tuple[int, str], float] = MappingProxyType({})
+    idle: Mapping[tuple[int, str], float] = frozendict()
     """If given, the least used devices come first (:mod:`device_use`). By claim and request name, it has the
     number of claims that an idle device counts as."""
-    further: Mapping[DeviceId, float] = MappingProxyType({})
+    further: Mapping[DeviceId, float] = frozendict()
     """With ``idle``, the claims that some devices count as beside their own."""
 
     def preferred_by(self, leaf: Leaf, candidate: Candidate) -> KeyMap:

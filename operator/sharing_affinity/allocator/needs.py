@@ -35,7 +35,7 @@ class Unit(NamedTuple):
     values: tuple[Values, ...]
 
 
-Offer = frozenset[Unit]
+type Offer = frozenset[Unit]
 
 
 class Rule(NamedTuple):
@@ -135,7 +135,7 @@ class Needs:
 def _weakest(ways: Sequence[Need]) -> Need:
     """Return a need that is met whenever one of these alternatives is."""
     return Need(
-        frozenset().union(*(way.offers for way in ways)),
+        frozenset({*way.offers for way in ways}),
         min(way.devices for way in ways),
         frozenset.intersection(*(way.rules for way in ways)),
         ways[0].lock if all(way.lock == ways[0].lock for way in ways) else None,

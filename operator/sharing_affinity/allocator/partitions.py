@@ -3,7 +3,7 @@
 from sharing_affinity.affinity.locks import Ledger
 from sharing_affinity.affinity.pools import Pool
 
-Counter = tuple[str, str]
+type Counter = tuple[str, str]
 """The names of a counter set, and of a counter in it."""
 
 

@@ -13,7 +13,7 @@ from sharing_affinity.allocator.model import Candidate, Leaf, Problem
 from sharing_affinity.allocator.needs import Need, Needs, Offer, Unit
 from sharing_affinity.api import names
 
-Seats = Callable[[Leaf, Candidate], int]
+type Seats = Callable[[Leaf, Candidate], int]
 """How many requests like this one still fit on a device."""
 
 

@@ -45,7 +45,7 @@ _STEPS_PER_PROBE: Final = 8
 """Steps that pay for counting one device. After an attempt in vain, the search takes them before the next."""
 
 
-Path = tuple[tuple[str, int], ...]
+type Path = tuple[tuple[str, int], ...]
 """Where a search is: the request or alternative, and the position of each device. The last one is first."""
 
 

@@ -18,7 +18,7 @@ _MESSAGE: Final = 1000
 _COMPILING: Final = 100
 """CEL cost of compiling, for each character. Ten thousand take as long as an expensive evaluation."""
 
-Verdict = bool | str
+type Verdict = bool | str
 """Whether a selector matches a device, or the error message."""
 
 

@@ -6,7 +6,7 @@ A search changes its state only through a transaction. Each change saves the pre
 
 from typing import Any, Final
 
-_MISSING: Final = object()
+_MISSING: Final = sentinel("_MISSING")
 
 
 class Transaction:

@@ -3,7 +3,7 @@
 from collections.abc import Container, Mapping, Sequence
 from typing import Final
 
-KeyMap = tuple[tuple[str, str], ...]
+type KeyMap = tuple[tuple[str, str], ...]
 """Pairs of key name and value, sorted by name. No value is empty."""
 
 NAMESPACE_KEY: Final = "@namespace"

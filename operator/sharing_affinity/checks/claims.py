@@ -6,10 +6,11 @@ from typing import Final
 from sharing_affinity.api import DeviceConfig
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.keys import shorten, some
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.parsing.raw_objects import values_at
 from sharing_affinity.api.parsing.spelling import misspelt
 from sharing_affinity.checks.findings import CheckResult, on_field
-from sharing_affinity.checks.snapshot import Json, Snapshot, claims_of, classes_of
+from sharing_affinity.checks.snapshot import Snapshot, claims_of, classes_of
 from sharing_affinity.process.command_errors import suggestion
 
 CHECK: Final = "claims"
@@ -73,7 +74,7 @@ def unknown_requests(snapshot: Snapshot) -> Iterator[CheckResult]:
                     yield on_field(CHECK, ref, path, f"the container gets no device: {problem}", remedy)
 
 
-def _named_requests(kind: str, raw: Json) -> Iterator[tuple[str, str, str]]:
+def _named_requests(kind: str, raw: ReadOnlyJSON) -> Iterator[tuple[str, str, str]]:
     """Yield the path, the entry of resourceClaims, and the request."""
     spec = _POD_SPECS.get(kind, "spec.template.spec")
     for containers in (f"{spec}.initContainers", f"{spec}.containers"):

@@ -5,17 +5,17 @@ may carry held extractors. The remedy has the command instead.
 """
 
 from collections.abc import Iterator, Sequence
-from itertools import chain
 from typing import Final
 
 from sharing_affinity.affinity.pools import Pool, leftover_problem, leftover_remedy
 from sharing_affinity.api import AffinityDriver, MetadataSlice, names, reasons
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.parsing.spelling import is_slip
 from sharing_affinity.checks.autoscaling.node_groups import selects, working
 from sharing_affinity.checks.findings import OK, WARNING, WRONG, CheckResult, driver_ref, on_field
-from sharing_affinity.checks.snapshot import Json, Snapshot
+from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.engine import PoolLocks
 from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.process.command_errors import suggestion
@@ -109,7 +109,7 @@ def not_shareable(snapshot: Snapshot) -> Iterator[CheckResult]:
             )
 
 
-def false_conditions(raw: Json) -> list[Json]:
+def false_conditions(raw: ReadOnlyJSON) -> list[ReadOnlyJSON]:
     """Return the stored conditions that are False, unless they are about an earlier spec."""
     generation = raw["metadata"].get("generation")
     conditions = (raw.get("status") or {}).get("conditions") or ()
@@ -128,7 +128,7 @@ def _leftovers(driver: str, pools: Sequence[Pool], table: Sequence[PoolLocks]) -
     left = {pool.name: pool.leftovers for pool in pools if pool.leftovers}
     if not left:
         return
-    slices = sorted(chain.from_iterable(left.values()))
+    slices = sorted([*names for names in left.values()])
     found = f"driver {driver}, pool {some(sorted(left))}: {leftover_problem(slices)}"
     if held := sum(len(pool.devices) for pool in table if pool.pool in left):
         found += f"; {held} device(s) are in use, and their pods cannot end without the driver"
@@ -137,7 +137,7 @@ def _leftovers(driver: str, pools: Sequence[Pool], table: Sequence[PoolLocks]) -
 
 
 def _pools(
-    driver: str, table: Sequence[PoolLocks], objects: Sequence[Json], left: set[str]
+    driver: str, table: Sequence[PoolLocks], objects: Sequence[ReadOnlyJSON], left: set[str]
 ) -> Iterator[CheckResult]:
     pools = [pool for pool in table if pool.reason != reasons.GONE]  # as is normal while a node restarts
     reported = {

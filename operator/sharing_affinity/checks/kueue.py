@@ -11,13 +11,14 @@ import yaml
 
 from sharing_affinity.api import BadObject
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.api.parsing.selectors import read_label_selector
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED
 from sharing_affinity.checks.autoscaling.autoscalers import labels
 from sharing_affinity.checks.autoscaling.scaling import by_node
 from sharing_affinity.checks.findings import UNKNOWN, WARNING, CheckResult
-from sharing_affinity.checks.snapshot import Json, Snapshot
+from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.engine.types import closes_any_device
 from sharing_affinity.nodes.domains import HOSTNAME
 
@@ -55,7 +56,7 @@ def conflicts(snapshot: Snapshot) -> Iterator[CheckResult]:
         yield from priorities(waiters, objects["Workload"])
 
 
-def configuration(config_map: Json, namespaces: Sequence[Json]) -> list[CheckResult]:
+def configuration(config_map: ReadOnlyJSON, namespaces: Sequence[ReadOnlyJSON]) -> list[CheckResult]:
     """Check Kueue's ConfigMap. ``namespaces`` have the pods of this product."""
     try:
         stored = yaml.safe_load((config_map.get("data") or {}).get(_FILE, ""))
@@ -77,7 +78,7 @@ def _blocking(config: Reader) -> Iterator[CheckResult]:
         yield CheckResult(CHECK, WARNING, found, "set waitForPodsReady.blockAdmission: false")
 
 
-def _gates(config: Reader, kueues: str, namespaces: Sequence[Json]) -> Iterator[CheckResult]:
+def _gates(config: Reader, kueues: str, namespaces: Sequence[ReadOnlyJSON]) -> Iterator[CheckResult]:
     frameworks = config.obj("integrations").texts("frameworks")
     if not config.flag("manageJobsWithoutQueueName") or _GATING_PODS.isdisjoint(frameworks):
         return
@@ -94,13 +95,13 @@ def _gates(config: Reader, kueues: str, namespaces: Sequence[Json]) -> Iterator[
         yield CheckResult(CHECK, WARNING, found, "leave these namespaces out of managedJobsNamespaceSelector")
 
 
-def choosing_nodes(flavors: Iterable[Json], topologies: Iterable[Json]) -> list[Json]:
+def choosing_nodes(flavors: Iterable[ReadOnlyJSON], topologies: Iterable[ReadOnlyJSON]) -> list[ReadOnlyJSON]:
     """Select the flavors in which Kueue chooses the node of each pod."""
     to_host = {_key(raw) for raw in topologies if raw["spec"]["levels"][-1]["nodeLabel"] == HOSTNAME}
     return [raw for raw in flavors if (raw.get("spec") or {}).get("topologyName") in to_host]
 
 
-def topologies(flavors: Iterable[Json], nodes: Sequence[Json]) -> Iterator[CheckResult]:
+def topologies(flavors: Iterable[ReadOnlyJSON], nodes: Sequence[ReadOnlyJSON]) -> Iterator[CheckResult]:
     """Report those of the flavors that select one of ``nodes``, which have shared devices."""
     for flavor in flavors:
         wanted = (flavor["spec"].get("nodeLabels") or {}).items()
@@ -113,7 +114,7 @@ def topologies(flavors: Iterable[Json], nodes: Sequence[Json]) -> Iterator[Check
             yield CheckResult(CHECK, WARNING, found, remedy)
 
 
-def waiting(pending: Iterable[Json]) -> set[str]:
+def waiting(pending: Iterable[ReadOnlyJSON]) -> set[str]:
     """Name the admitted Workloads with one of these pods that the operator cannot place."""
     return {
         f"{pod['metadata']['namespace']}/{workload}"
@@ -134,7 +135,7 @@ def held_quota(waiters: Set[str]) -> Iterator[CheckResult]:
         yield CheckResult(CHECK, WARNING, found, remedy)
 
 
-def priorities(waiters: Set[str], workloads: Iterable[Json]) -> Iterator[CheckResult]:
+def priorities(waiters: Set[str], workloads: Iterable[ReadOnlyJSON]) -> Iterator[CheckResult]:
     """Report the waiters that have a priority only in Kueue."""
     classes = {
         chosen["name"]
@@ -151,5 +152,5 @@ def priorities(waiters: Set[str], workloads: Iterable[Json]) -> Iterator[CheckRe
         yield CheckResult(CHECK, WARNING, found, "set priorityClassName in the pod templates")
 
 
-def _key(raw: Json) -> str:
+def _key(raw: ReadOnlyJSON) -> str:
     return f"{raw['metadata'].get('namespace', '')}/{raw['metadata']['name']}".lstrip("/")

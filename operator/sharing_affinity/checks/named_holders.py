@@ -4,19 +4,19 @@
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Final
+from typing import Final
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.keys import render, some
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import DeviceLock, Engine
 from sharing_affinity.engine.reports.capacity import device_uses
 from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.engine.state.stuck import stuck_on
 
-JSON = dict[str, Any]
-StuckHolders = Mapping[DeviceId, Sequence[JSON]]
+type StuckHolders = Mapping[DeviceId, Sequence[JSON]]
 """By device, entries as `docs/schemas/locks.schema.json` describes them under ``stuck``."""
 
 _LISTED: Final = 3

@@ -21,6 +21,7 @@ from sharing_affinity.api import (
 )
 from sharing_affinity.api.apps.controllers import VERSIONS, Controller, Ref, parse_controller, workload_of
 from sharing_affinity.api.dra.claim_templates import TEMPLATE, parse_template
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.parsing.raw_objects import is_custom_workload, valid, values_at
 from sharing_affinity.checks.keys.samples import Samples, collect
 from sharing_affinity.engine import Applied, Engine, Options, PoolLocks
@@ -28,8 +29,6 @@ from sharing_affinity.engine.reports.inventory import classes_and_pools, invento
 from sharing_affinity.engine.reports.lock_table import affinity_pools, driver_statuses, lock_table
 from sharing_affinity.engine.workloads.objects import WorkloadObjects
 from sharing_affinity.engine.workloads.reader import Workloads
-
-Json = Mapping[str, Any]
 
 # A check can need these four in the same way as a kind.
 LOCKS: Final = "locks"
@@ -57,7 +56,7 @@ class Snapshot:
     """
 
     def __init__(
-        self, engine: Engine, objects: Iterable[Json], lacks: Collection[str] = (), now: float = 0.0
+        self, engine: Engine, objects: Iterable[ReadOnlyJSON], lacks: Collection[str] = (), now: float = 0.0
     ) -> None:
         self.engine, self.lacks, self.now = engine, frozenset(lacks), now
         self.inventory = inventory(engine.state)
@@ -70,7 +69,7 @@ class Snapshot:
         self.metadata: Sequence[MetadataSlice] = views[names.SLICE_KIND]
         self.rules: Sequence[TaintRule] = views["DeviceTaintRule"]
         self.statuses = {one.name: one for one in driver_statuses(engine.state, now, brief=True)}
-        self.objects: dict[str, list[Json]] = defaultdict(list)
+        self.objects: dict[str, list[ReadOnlyJSON]] = defaultdict(list)
         for raw in objects:
             if is_custom_workload(raw):
                 self.lacks |= {ALL_LABELS}
@@ -84,7 +83,7 @@ class Snapshot:
         self.pause: Callable[[], object] = lambda: None
 
     @cached_property
-    def by_ref(self) -> dict[Ref, Json]:
+    def by_ref(self) -> dict[Ref, ReadOnlyJSON]:
         return {ref_of(raw): raw for objects in self.objects.values() for raw in objects}
 
     @cached_property
@@ -147,12 +146,12 @@ class Snapshot:
         return Workloads(WorkloadObjects({}), {}, self.classes, self.inventory.namespaces)
 
     @cached_property
-    def workloads(self) -> list[Json]:
+    def workloads(self) -> list[ReadOnlyJSON]:
         """The workloads that people have written, and that may still make pods."""
         every = (raw for kind in WORKLOADS for raw in self.objects[kind])
         return [raw for raw in every if not _is_made_or_over(raw)]
 
-    def _views_of(self, workload: Json) -> Iterable[Controller]:
+    def _views_of(self, workload: ReadOnlyJSON) -> Iterable[Controller]:
         known = self.controllers.get(ref_of(workload))
         return [known] if known else valid(parse_controller, [workload])
 
@@ -198,7 +197,7 @@ class Snapshot:
 
 
 def load(
-    objects: Iterable[Json], options: Options, now: float = 0.0, adopted: Iterable[str] = ()
+    objects: Iterable[ReadOnlyJSON], options: Options, now: float = 0.0, adopted: Iterable[str] = ()
 ) -> tuple[Engine, list[str]]:
     """Make a settled engine, in which the ``adopted`` drivers are fenced. Also names unreadable objects."""
     engine = Engine(options)
@@ -218,7 +217,7 @@ def settle(engine: Engine) -> None:
     engine.settle()
 
 
-def ref_of(raw: Json) -> Ref:
+def ref_of(raw: ReadOnlyJSON) -> Ref:
     return Ref(raw["kind"], raw["metadata"].get("namespace") or "", raw["metadata"]["name"])
 
 
@@ -240,13 +239,13 @@ def claims_of(pod: Pod) -> list[Ref]:
     ]
 
 
-def _is_made_or_over(raw: Json) -> bool:
+def _is_made_or_over(raw: ReadOnlyJSON) -> bool:
     owners = set(values_at(raw, "metadata.ownerReferences.kind", str))
     is_revision = bool(owners) and raw["kind"] in ("ReplicaSet", "ReplicationController")
     return is_revision or "CronJob" in owners or has_ended(raw)
 
 
-def has_ended(job: Json) -> bool:
+def has_ended(job: ReadOnlyJSON) -> bool:
     conditions = values_at(job, "status.conditions", dict)
     return any(
         one.get("type") in ("Complete", "Failed") and one.get("status") == "True" for one in conditions

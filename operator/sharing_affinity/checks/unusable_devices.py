@@ -8,11 +8,10 @@ from typing import Any, Final
 
 from sharing_affinity.api.dra.cordons import CORDON
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.engine.reports.capacity import DeviceUse, Obstacle
 from sharing_affinity.engine.reports.device_users import User, users_of
 from sharing_affinity.engine.state.cluster_state import ClusterState
-
-JSON = dict[str, Any]
 
 _TEXTS: Final = {
     Obstacle.WITHHELD_POOL: "its pool is not usable",

@@ -14,6 +14,7 @@ from sharing_affinity.cli._flags import _explain_target
 from sharing_affinity.process.command_errors import FINDINGS, GOOD, NO_ACCESS, CommandError
 lazy from sharing_affinity.api import Pod
 lazy from sharing_affinity.api.apps.controllers import Ref
+lazy from sharing_affinity.api.parsing.json_types import JSON
 lazy from sharing_affinity.api.parsing.selectors import LabelSelector, parse_selector
 lazy from sharing_affinity.cli import simulate
 lazy from sharing_affinity.cli._cluster import _access, _live, _node
@@ -47,7 +48,7 @@ lazy from sharing_affinity.kube.kinds import CORE_EVENTS, NODE_GROUPS, NODES
 lazy from sharing_affinity.process import tables
 lazy from sharing_affinity.simulator import controller_manager, foresight, pod_affinity
 lazy from sharing_affinity.simulator.files.documents import warn
-lazy from sharing_affinity.simulator.simulation import JSON, Simulation
+lazy from sharing_affinity.simulator.simulation import Simulation
 
 KINDS = _explain_target.POD_WORDS
 _FOR_PROGRAMS = ("json", "yaml")

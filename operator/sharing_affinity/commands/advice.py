@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Finding
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.shell_words import word
 from sharing_affinity.engine import Engine, PodKey, Unplaced
 from sharing_affinity.engine.features.drains import Drain
@@ -18,7 +19,7 @@ from sharing_affinity.engine.reports.waiting import Category, Waiting, waiting_p
 from sharing_affinity.engine.state.devices.fill import model_name, model_of
 from sharing_affinity.simulator import offline
 from sharing_affinity.simulator.preemption import pod_fields
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 
 class Shortage(NamedTuple):

@@ -5,6 +5,7 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Actor, Cause, Variant
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.checks import unusable_devices
 from sharing_affinity.commands import advice
 from sharing_affinity.commands.cluster import unstarted_holders
@@ -28,7 +29,7 @@ from sharing_affinity.engine.reports.inventory import inventory
 from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.engine.reports.waiting import OUTAGES, Category, Waiting, waiting_pods
 from sharing_affinity.simulator.preemption import pod_fields
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 
 def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str = "") -> JSON:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.checks import unusable_devices
 from sharing_affinity.checks.named_holders import StuckHolders
 from sharing_affinity.commands.cluster import reservations
@@ -17,7 +18,6 @@ from sharing_affinity.engine.reports.reservations import Reserved
 from sharing_affinity.engine.types import WITHDRAWN, DeviceLock, DeviceState, Holder
 from sharing_affinity.simulator import mixing
 from sharing_affinity.simulator.preemption import pod_fields
-from sharing_affinity.simulator.simulation import JSON
 
 
 class Row(NamedTuple):

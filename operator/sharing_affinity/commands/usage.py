@@ -6,11 +6,11 @@ from collections.abc import Iterator, Sequence
 from sharing_affinity.api import Quantity
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.name_order import natural_order
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.reports.usage import Field, Group, Source, attributes_of, grouped
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.process.command_errors import suggestion
-from sharing_affinity.simulator.simulation import JSON
 
 
 class Usage:

@@ -8,7 +8,6 @@ all or none of them get devices.
 
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import replace
-from itertools import chain
 from typing import Final, TypeGuard
 
 from sharing_affinity.api.apps.controllers import workload_of
@@ -24,7 +23,7 @@ from sharing_affinity.engine.queue.pending_pods import Parking, Turn
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import Changes, Decided, Decision, Placed, PodKey, Reason, Unplaced
 
-Decide = Callable[[PodKey, float, Callable[[], str]], Decision]
+type Decide = Callable[[PodKey, float, Callable[[], str]], Decision]
 _TRANSIENT: Final = (Reason.EXTRACTION_PENDING, Reason.WAITING)
 _ABOUT_DEVICES: Final = (Cause.NO_GROUP_DEVICE, Cause.WITHDRAWN)
 
@@ -80,8 +79,7 @@ class SchedulingCycle:
             members.refused = False
             # The pod is not in the plan if its claim was allocated for another member.
             state.pending.put(pod)
-            ends = (self._end(Turn(key), d, likeness(state, key), now) for key, d in plan.members.items())
-            return list(chain.from_iterable(ends))
+            return [*self._end(Turn(key), d, likeness(state, key), now) for key, d in plan.members.items()]
         plan.refusal = state.pending.steady(like, plan.refusal, now)
         lasts = plan.refusal.reason not in _TRANSIENT
         members.refused = complete and lasts

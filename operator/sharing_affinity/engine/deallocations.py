@@ -49,7 +49,7 @@ from sharing_affinity.nodes import is_repelled
 QUESTIONS: Final = 8
 """Maximum number of waiting pods to try in one call."""
 
-Decide = Callable[[PodKey], Decision]
+type Decide = Callable[[PodKey], Decision]
 
 
 def is_own(claim: Claim) -> bool:

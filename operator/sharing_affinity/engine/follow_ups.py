@@ -50,7 +50,7 @@ from sharing_affinity.engine.types import FollowUp, Notice, Placed, Step
 MAX_WAKES: Final = 6
 _UNREPORTED_ATTEMPTS: Final = 3
 
-_Needed = Iterator[tuple[FollowUp, float]]
+type _Needed = Iterator[tuple[FollowUp, float]]
 """Steps, each with the seconds for which it has to be needed before it is taken."""
 
 

@@ -30,8 +30,8 @@ from typing import Final
 
 from sharing_affinity.api import DeviceConfig, Extractor, KeyMap
 
-Hint = tuple[Hashable, ...]
-Hints = frozenset[Hint]
+type Hint = tuple[Hashable, ...]
+type Hints = frozenset[Hint]
 
 POOLS: Final[Hint] = ("pools",)
 """An affinity pool has changed: devices, extractors, taints or validity."""

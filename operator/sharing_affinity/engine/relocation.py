@@ -25,7 +25,7 @@ from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.workloads.successors import as_pending
 
-Placing = Callable[[Attempt], Winner | None]
+type Placing = Callable[[Attempt], Winner | None]
 
 
 class Mover(NamedTuple):

@@ -24,7 +24,7 @@ from sharing_affinity.engine.hints import Hints
 
 _REMEDIES: Final = 990
 """The most characters of a verdict with its remedies."""
-PodKey = tuple[str, str]
+type PodKey = tuple[str, str]
 """Namespace and name of a pod."""
 
 
@@ -50,7 +50,7 @@ class LockPreemption(StrEnum):
     EVICT = "evict"
 
 
-_AS_REPACK: Any = object()
+_AS_REPACK: Any = sentinel("_AS_REPACK")
 """Stands for a `move_pods` that was not given. An explicit False differs: 0.7.0 repacks without moves."""
 
 
@@ -161,7 +161,7 @@ class Gone:
     uid: str
 
 
-Event = Applied | Gone
+type Event = Applied | Gone
 
 
 class Changes(NamedTuple):
@@ -428,7 +428,7 @@ class NotServed:
         return self.finding.sentence
 
 
-Decision = Placed | Unplaced | NotServed
+type Decision = Placed | Unplaced | NotServed
 
 
 @dataclass(frozen=True, slots=True)
@@ -521,7 +521,7 @@ class Evict:
     """The victims for which a dry run must pass before any of ``victims`` is evicted."""
 
 
-PlanOrder = StorePlan | Evict
+type PlanOrder = StorePlan | Evict
 
 
 class Ending(StrEnum):

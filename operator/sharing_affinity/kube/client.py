@@ -30,7 +30,7 @@ from sharing_affinity.kubeconfig.login import Login
 MERGE_PATCH: Final = "application/merge-patch+json"
 STRATEGIC_PATCH: Final = "application/strategic-merge-patch+json"
 JSON_PATCH: Final = "application/json-patch+json"
-JSON: Final = "application/json"
+JSON_CONTENT: Final = "application/json"
 APPLY: Final = "application/apply-patch+yaml"
 RETRIES: Final = 10
 """How often client-go repeats a request."""
@@ -62,7 +62,7 @@ class Client:
         self.login = login
         self.timeout = timeout
         self._role = role
-        self._headers = {"User-Agent": user_agent, "Accept": JSON}
+        self._headers = {"User-Agent": user_agent, "Accept": JSON_CONTENT}
         self._sessions: dict[str | None, aiohttp.ClientSession] = {}
         self._date = ""
 
@@ -94,7 +94,7 @@ class Client:
         *,
         params: Mapping[str, str] | None = None,
         body: Any = None,
-        content_type: str = JSON,
+        content_type: str = JSON_CONTENT,
         accept: str = "",
         within: float | None = None,
         decoder: Callable[[bytes], Any] = decode,
@@ -141,7 +141,7 @@ class Client:
         data: bytes | None = None,
         *,
         params: Mapping[str, str] | None = None,
-        content_type: str = JSON,
+        content_type: str = JSON_CONTENT,
         accept: str = "",
         within: float | None = None,
     ) -> bytes:
@@ -217,7 +217,7 @@ class Client:
             async with asyncio.timeout(connect) as opening:
                 credentials = await self.login.credentials()
                 for last in (False, True):
-                    manager = self._send("GET", path, params, None, JSON, credentials, timeout)
+                    manager = self._send("GET", path, params, None, JSON_CONTENT, credentials, timeout)
                     response = await manager.__aenter__()
                     if response.status == 401 and not last:
                         await manager.__aexit__(None, None, None)

@@ -82,7 +82,7 @@ class ListEnded:
     """The list is complete. Its deletions came before."""
 
 
-Change = Upsert | Removal | ListBegun | ListEnded
+type Change = Upsert | Removal | ListBegun | ListEnded
 
 
 class Known:

@@ -17,7 +17,7 @@ import yaml
 from sharing_affinity.kubeconfig import schema
 from sharing_affinity.kubeconfig.credentials import KubeconfigError
 
-Entry = Mapping[str, Any]
+type Entry = Mapping[str, Any]
 
 _PATHS: Final = frozenset({"certificate-authority", "client-certificate", "client-key", "tokenFile"})
 

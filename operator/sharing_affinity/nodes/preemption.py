@@ -17,9 +17,9 @@ from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, V1_38, Kube
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.nodes.usage import Load, PodKey
 
-Budgets = Callable[[Pod], Iterable[DisruptionBudget]]
+type Budgets = Callable[[Pod], Iterable[DisruptionBudget]]
 """Gives the budgets that select a pod."""
-Unit = tuple[Pod, ...]
+type Unit = tuple[Pod, ...]
 """The pods that kube-scheduler evicts together, on whatever nodes they run."""
 
 

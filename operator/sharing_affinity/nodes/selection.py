@@ -10,7 +10,7 @@ from sharing_affinity.api.parsing.selectors import LabelSelector, Requirement
 NAME_LABEL: Final = "kubernetes.io/metadata.name"
 OWNER: Final = "/owner"
 """Stands for `Pod.owner` among the names of labels. No label can have this name."""
-NamespaceLabels = Mapping[str, Mapping[str, str]]
+type NamespaceLabels = Mapping[str, Mapping[str, str]]
 
 
 class Namespaces(NamedTuple):

@@ -12,7 +12,7 @@ from sharing_affinity.api.core.affinity import PodAffinityTerm, Spread
 from sharing_affinity.api.core.pods import HostPort
 from sharing_affinity.nodes.volumes.users import VolumeUsers
 
-PodKey = tuple[str, str]
+type PodKey = tuple[str, str]
 
 
 def add[K](counts: dict[K, int], key: K | None, step: int) -> None:

@@ -18,7 +18,7 @@ from prometheus_client import CollectorRegistry, generate_latest
 
 from sharing_affinity.process.listening import listen
 
-Problems = Callable[[], list[str]]
+type Problems = Callable[[], list[str]]
 
 
 class PrivateMetrics(NamedTuple):

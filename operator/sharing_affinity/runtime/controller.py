@@ -111,7 +111,7 @@ class _Question:
     is_routine: bool = False
 
 
-_Item = _Changes | _Question
+type _Item = _Changes | _Question
 
 
 @dataclass(frozen=True, slots=True)

@@ -31,7 +31,7 @@ So a refused pod is Unschedulable within a second, even under load.
 TOTAL: Final = 1.8
 """Maximum total delay of a pod, in seconds. The API server ends a webhook call after two."""
 
-Undecided = Mapping[asyncio.Future[None], tuple[PodKey, str]]
+type Undecided = Mapping[asyncio.Future[None], tuple[PodKey, str]]
 """Requests that wait for a decision, with the name and the UID of their pod."""
 
 

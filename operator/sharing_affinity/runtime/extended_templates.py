@@ -33,7 +33,7 @@ from sharing_affinity.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.leader.take_over import Lead
 
-Key = tuple[str, str]
+type Key = tuple[str, str]
 """Namespace and name of a template."""
 
 INTERVAL: Final = 0.25

@@ -38,7 +38,7 @@ _INVALID: Final = {
 }
 
 #: Verb, API group, version, resource, subresource.
-Permission = tuple[str, str, str, str, str]
+type Permission = tuple[str, str, str, str, str]
 _NEEDED: Final[tuple[Permission, ...]] = (
     *(
         ("list", *kind.group_version.rpartition("/")[::2], kind.plural, "")

@@ -10,13 +10,14 @@ from typing import Final
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.pods import PodClaim
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.sharing import extended_resources
 from sharing_affinity.api.stored import marks
 from sharing_affinity.engine import Applied, Gone, Placed, PodKey
 from sharing_affinity.engine.reports.inventory import classes_and_pools
 from sharing_affinity.simulator.api_server.inventory import EPOCH
 from sharing_affinity.simulator.files import claim_templates
-from sharing_affinity.simulator.simulation import JSON, Rollout, Simulation
+from sharing_affinity.simulator.simulation import Rollout, Simulation
 
 _BY_DEVICE: Final = (
     "to remove them device by device, first give the running pods the annotation "

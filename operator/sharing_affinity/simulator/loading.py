@@ -21,6 +21,7 @@ from sharing_affinity.api import (
     parse_pod,
 )
 from sharing_affinity.api.apps.controllers import Controller, Ref, parse_controller
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.raw_objects import is_custom_workload
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.checks.snapshot import WORKLOADS
@@ -43,7 +44,7 @@ from sharing_affinity.simulator.files import claim_templates, kinds
 from sharing_affinity.simulator.files.claim_templates import TEMPLATE
 from sharing_affinity.simulator.files.documents import Document, InputError, read, warn
 from sharing_affinity.simulator.files.native_pools import assumed_fence, has_native_field
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 _UNKNOWN_FIELD: Final = "unknown field, or a value that this version does not know"
 _NATIVE_FIELD: Final = (

@@ -15,6 +15,7 @@ from typing import Final
 from sharing_affinity.affinity.extraction import RequestKeys
 from sharing_affinity.api import names
 from sharing_affinity.api.findings import Cause
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.api.stored import record as records
 from sharing_affinity.engine import (
@@ -34,7 +35,7 @@ from sharing_affinity.simulator.api_server.inventory import identity_of
 from sharing_affinity.simulator.files import naming
 from sharing_affinity.simulator.loading import build as build
 from sharing_affinity.simulator.loading import load as load
-from sharing_affinity.simulator.simulation import JSON, Rollout
+from sharing_affinity.simulator.simulation import Rollout
 from sharing_affinity.simulator.simulation import Simulation as Simulation
 
 _ORDERS: Final = 4

@@ -1,14 +1,14 @@
 """The preemption of locks for commands: the times of stored plans, and plans as data."""
 
 from dataclasses import replace
-from typing import Any, Final
+from typing import Final
 
 from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import format_time, parse_time
 from sharing_affinity.engine import PodKey
 from sharing_affinity.engine.types import Preempting
 
-JSON = dict[str, Any]
 _LATEST: Final = 2.0**37
 """A time that can still be written with a year of four digits."""
 

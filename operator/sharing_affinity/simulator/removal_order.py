@@ -24,7 +24,7 @@ from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.engine.workloads.removal_order import health, removal_key
 from sharing_affinity.simulator.simulation import Rollout, Simulation
 
-_Device = tuple[str, str, str]
+type _Device = tuple[str, str, str]
 
 
 def of_scale_down(simulation: Simulation, rollout: Rollout) -> list[Pod]:
@@ -87,7 +87,7 @@ class _Chance:
     ) -> None:
         self._barred_nodes, self._lucky = barred_nodes, lucky
         claims = {pod.key: [(pod.meta.namespace, entry.claim) for entry in pod.claims] for pod in pods}
-        own, pools = set().union(*claims.values()), set(affinity_pools(simulation.engine.state))
+        own, pools = {*of_pod for of_pod in claims.values()}, set(affinity_pools(simulation.engine.state))
         staying = set(_shared_devices(simulation, simulation.claims.keys() - own))
         self._devices = {
             key: sorted(d for d in set(_shared_devices(simulation, names)) - staying if d[:2] in pools)

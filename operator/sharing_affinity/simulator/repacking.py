@@ -11,6 +11,7 @@ from math import ceil
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.pods import PodClaim
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.stored.evictions import PlannedEviction
 from sharing_affinity.engine import Applied, Gone, Placed, PodKey, Reason, Unplaced
 from sharing_affinity.engine.types import Evict, StorePlan
@@ -19,7 +20,7 @@ from sharing_affinity.engine.workloads.successors import as_pending
 from sharing_affinity.simulator import controller_manager
 from sharing_affinity.simulator.files import naming
 from sharing_affinity.simulator.preemption import pod_fields
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 
 def play(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:

@@ -9,11 +9,12 @@ from collections import deque
 
 from sharing_affinity.api import Pod, parse_pod
 from sharing_affinity.api.apps.stateful_sets import StatefulUpdate, ordinal_of
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.engine import Placed, PodKey, Reason
 from sharing_affinity.engine.workloads.removal_order import is_serving
 from sharing_affinity.simulator import controller_manager, removal_order
 from sharing_affinity.simulator.api_server.inventory import EPOCH
-from sharing_affinity.simulator.simulation import JSON, Rollout, Simulation
+from sharing_affinity.simulator.simulation import Rollout, Simulation
 from sharing_affinity.simulator.workloads import PodChanges
 
 

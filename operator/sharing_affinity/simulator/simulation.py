@@ -3,11 +3,11 @@
 from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Controller, Ref
 from sharing_affinity.api.findings import Finding
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.engine import Decision, DeviceState, Engine, Placed, PodKey, Reason
 from sharing_affinity.engine.reports.inventory import classes_and_pools
 from sharing_affinity.engine.reports.lock_table import lock_table
@@ -16,8 +16,6 @@ from sharing_affinity.simulator import mixing, preemption
 from sharing_affinity.simulator.api_server.inventory import EPOCH
 from sharing_affinity.simulator.files.documents import Document
 from sharing_affinity.simulator.workloads import PodChanges
-
-JSON = dict[str, Any]
 
 
 @dataclass(slots=True)

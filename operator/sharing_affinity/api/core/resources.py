@@ -10,18 +10,17 @@ Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io
 
 import sys
 from collections.abc import Callable, Mapping
-from types import MappingProxyType
 from typing import Final, NamedTuple
 
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, V1_38, KubernetesVersion
 from sharing_affinity.api.parsing.reader import Reader
 
-Amounts = Mapping[str, int]
+type Amounts = Mapping[str, int]
 """Resource name to amount: cpu in thousandths, others in units."""
 
 RESIZE_PENDING: Final = "PodResizePending"
 """The only type of condition that changes the resources of a pod."""
-_NOTHING: Final[Amounts] = MappingProxyType({})
+_NOTHING: Final[Amounts] = frozendict()
 _NO_STATUS: Final = Reader({}, "status", ("Pod", "", ""))
 _UNSTATED: Final = {"cpu": 100, "memory": 200 << 20}
 """What a container without a request counts for in scores."""

@@ -19,14 +19,13 @@ configs together, the allocation has no room for the labels, and the pod waits.
 
 from collections.abc import Mapping
 from functools import lru_cache
-from types import MappingProxyType
 from typing import Any, Final
 
 from sharing_affinity.api import names
 from sharing_affinity.api.dra.classes import FROM_CLAIM, DeviceConfig
 
-Labels = Mapping[str, str]
-NO_LABELS: Final[Labels] = MappingProxyType({})
+type Labels = Mapping[str, str]
+NO_LABELS: Final[Labels] = frozendict()
 MAX_CONFIGS: Final = 64
 """The API server's limit for ``status.allocation.devices.config``."""
 _TYPE: Final = {"apiVersion": names.API_VERSION, "kind": "PodLabels"}
@@ -47,4 +46,4 @@ def read(config: DeviceConfig) -> Labels:
         return NO_LABELS
     labels = parameters.get("labels")
     is_valid = isinstance(labels, dict) and all(isinstance(value, str) for value in labels.values())
-    return MappingProxyType(labels) if is_valid else NO_LABELS
+    return frozendict(labels) if is_valid else NO_LABELS

@@ -26,7 +26,7 @@ _DECIMAL: Final = {"n": -9, "u": -6, "m": -3, "": 0, "k": 3, "M": 6, "G": 9, "T"
 _MAX_EXPONENT: Final = 100
 _MAX_LENGTH: Final = 256
 
-Format = str
+type Format = str
 DECIMAL_SI: Final = "DecimalSI"
 BINARY_SI: Final = "BinarySI"
 DECIMAL_EXPONENT: Final = "DecimalExponent"

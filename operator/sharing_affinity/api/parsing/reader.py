@@ -18,7 +18,7 @@ from sharing_affinity.api.parsing.errors import BadObject
 from sharing_affinity.api.parsing.quantity import Quantity
 from sharing_affinity.api.parsing.spelling import unknown_field
 
-Fields = Mapping[str, "Fields | None"]
+type Fields = Mapping[str, "Fields | None"]
 """Fields of an object, or of each object in a list. ``None`` stands for the whole value."""
 _REMEMBERED: Final = 1024
 """Maximum number of cached parts of one kind."""

@@ -17,7 +17,7 @@ from kubernetes_cel.parser import parse
 from sharing_affinity.api.extractors import ANY, Extractor
 from sharing_affinity.api.keys import shorten, some
 
-Path = tuple[str, ...]
+type Path = tuple[str, ...]
 VARIABLES: Final = ("parameters", "object")
 """The names by which an expression reads a config."""
 _TYPE: Final = ("apiVersion", "kind")

@@ -25,7 +25,7 @@ from sharing_affinity.api.sharing.custom_objects import AffinityDriver, Metadata
 NAME: Final = "sharing-affinity-fence"
 _OWNERS: Final = f"owners.{names.GROUP}/"
 
-Owner = TaintRule | AffinityDriver | MetadataSlice
+type Owner = TaintRule | AffinityDriver | MetadataSlice
 
 
 class FencedDriver(NamedTuple):

@@ -15,7 +15,7 @@ from sharing_affinity.api import names
 from sharing_affinity.api.extractors import Extractor, extractor_problems, read_extractors, same_extractors
 from sharing_affinity.api.parsing.reader import Reader
 
-_Object = dict[str, Any]
+type _Object = dict[str, Any]
 _DOCUMENT = (names.SLICE_KIND, "", "")
 
 

@@ -23,7 +23,7 @@ GAVE_WAY: Final = "the pod gives its devices to a pod of higher priority"
 """Replaces the message of the condition PodScheduled. kube-scheduler writes its next refusal only if the
 message differs."""
 
-_Consumers = Sequence[Mapping[str, Any]]
+type _Consumers = Sequence[Mapping[str, Any]]
 
 
 def guard_for(pod: Mapping[str, str]) -> dict[str, str]:

@@ -16,9 +16,8 @@ from typing import Any, Final, NamedTuple
 from sharing_affinity.api import names
 from sharing_affinity.api.apps.added_labels import TEMPLATE_HASH
 from sharing_affinity.api.parsing.errors import BadObject
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader
-
-JSON = dict[str, Any]
 
 LABEL: Final = f"{names.GROUP}/moving"
 ANNOTATION: Final = f"{names.GROUP}/move"

@@ -9,8 +9,9 @@ from dataclasses import dataclass
 from typing import Final
 
 from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.sharing.node_groups import KARPENTER_POOL_LABEL, Autoscaler
-from sharing_affinity.checks.snapshot import Json, Snapshot
+from sharing_affinity.checks.snapshot import Snapshot
 
 STATUS: Final = Ref("ConfigMap", "kube-system", "cluster-autoscaler-status")
 TITLES: Final = {Autoscaler.KARPENTER: "Karpenter", Autoscaler.CLUSTER_AUTOSCALER: "Cluster Autoscaler"}
@@ -22,16 +23,16 @@ class Autoscalers:
     """``node_pools`` has the spec of each NodePool, or is ``None`` if they could not be read."""
 
     found: frozenset[Autoscaler]
-    node_pools: Mapping[str, Json] | None
+    node_pools: Mapping[str, ReadOnlyJSON] | None
 
-    def manager(self, node: Json) -> Autoscaler | None:
+    def manager(self, node: ReadOnlyJSON) -> Autoscaler | None:
         """Name the autoscaler that may add and remove such a node. Cluster Autoscaler does not mark its
         nodes, so all others may be its own."""
         if KARPENTER_POOL_LABEL in labels(node):
             return None if "replicas" in (self._pool(node) or {}) else Autoscaler.KARPENTER
         return Autoscaler.CLUSTER_AUTOSCALER if Autoscaler.CLUSTER_AUTOSCALER in self.found else None
 
-    def _pool(self, node: Json) -> Json | None:
+    def _pool(self, node: ReadOnlyJSON) -> ReadOnlyJSON | None:
         return (self.node_pools or {}).get(labels(node)[KARPENTER_POOL_LABEL])
 
 
@@ -43,7 +44,10 @@ def of(snapshot: Snapshot) -> Autoscalers:
 
 
 def detect(
-    nodes: Sequence[Json], node_pools: Sequence[Json] | None, deployments: Sequence[Json], has_status: bool
+    nodes: Sequence[ReadOnlyJSON],
+    node_pools: Sequence[ReadOnlyJSON] | None,
+    deployments: Sequence[ReadOnlyJSON],
+    has_status: bool,
 ) -> Autoscalers:
     """``has_status``: the ConfigMap of Cluster Autoscaler exists."""
     found = set(_programs(deployments))
@@ -55,11 +59,11 @@ def detect(
     return Autoscalers(frozenset(found), pools)
 
 
-def labels(raw: Json) -> Mapping[str, str]:
+def labels(raw: ReadOnlyJSON) -> Mapping[str, str]:
     return raw["metadata"].get("labels") or {}
 
 
-def _programs(deployments: Sequence[Json]) -> Iterator[Autoscaler]:
+def _programs(deployments: Sequence[ReadOnlyJSON]) -> Iterator[Autoscaler]:
     """Yield the autoscalers that these Deployments run."""
     for spec in (raw["spec"] for raw in deployments if raw["spec"].get("replicas") != 0):
         for container in spec["template"]["spec"]["containers"]:
@@ -71,5 +75,5 @@ def _programs(deployments: Sequence[Json]) -> Iterator[Autoscaler]:
                 yield Autoscaler.KARPENTER
 
 
-def _environment(container: Json) -> dict[str, Json]:
+def _environment(container: ReadOnlyJSON) -> dict[str, ReadOnlyJSON]:
     return {variable["name"]: variable for variable in container.get("env") or ()}

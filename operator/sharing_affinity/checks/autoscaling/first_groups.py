@@ -6,10 +6,11 @@ from typing import Final
 
 from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import names
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.sharing.node_groups import KARPENTER_POOL_LABEL, Autoscaler
 from sharing_affinity.checks.autoscaling import autoscalers, taints
 from sharing_affinity.checks.autoscaling.autoscalers import labels
-from sharing_affinity.checks.snapshot import Json, Snapshot, selected
+from sharing_affinity.checks.snapshot import Snapshot, selected
 
 _MACHINES: Final = (
     KARPENTER_POOL_LABEL,
@@ -23,10 +24,16 @@ _TO_BE_SET: Final = {"example.com/node-group": "shared-devices"}
 
 
 def drafts(
-    snapshot: Snapshot, autoscaler: Autoscaler, nodes: Sequence[Json], pools: Mapping[str, Sequence[Pool]]
-) -> Iterator[Json]:
+    snapshot: Snapshot,
+    autoscaler: Autoscaler,
+    nodes: Sequence[ReadOnlyJSON],
+    pools: Mapping[str, Sequence[Pool]],
+) -> Iterator[ReadOnlyJSON]:
     """Yield a group for each kind of machine. It allows as many nodes as there are. ``pools`` is by node."""
-    common, groups = _common_labels(nodes) or _TO_BE_SET, dict[tuple[tuple[str, str], ...], list[Json]]()
+    common, groups = (
+        _common_labels(nodes) or _TO_BE_SET,
+        dict[tuple[tuple[str, str], ...], list[ReadOnlyJSON]](),
+    )
     for node in nodes:
         selector = next(({key: labels(node)[key]} for key in _MACHINES if key in labels(node)), common)
         groups.setdefault(tuple(selector.items()), []).append(node)
@@ -53,6 +60,6 @@ def drafts(
         }
 
 
-def _common_labels(nodes: Sequence[Json]) -> Mapping[str, str]:
+def _common_labels(nodes: Sequence[ReadOnlyJSON]) -> Mapping[str, str]:
     common = set(labels(nodes[0]).items()).intersection(*(labels(node).items() for node in nodes))
     return {key: value for key, value in sorted(common) if "kubernetes.io/" not in key}

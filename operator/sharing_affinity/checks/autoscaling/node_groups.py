@@ -7,6 +7,7 @@ from typing import Any, Final
 from sharing_affinity.api import BadObject, names
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.parsing.raw_objects import valid
 from sharing_affinity.api.reasons import READY, GroupReason
 from sharing_affinity.api.sharing.node_groups import (
@@ -18,19 +19,19 @@ from sharing_affinity.api.sharing.node_groups import (
 from sharing_affinity.checks.autoscaling import autoscalers, taints
 from sharing_affinity.checks.autoscaling.autoscalers import Autoscalers, labels
 from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, CheckResult
-from sharing_affinity.checks.snapshot import Json, Snapshot, ref_of
+from sharing_affinity.checks.snapshot import Snapshot, ref_of
 from sharing_affinity.process.command_errors import suggestion
 
 CHECK: Final = "node groups"
-_Problem = tuple[str, str, str]
+type _Problem = tuple[str, str, str]
 """Verdict, what a group does, and the remedy."""
 
 
-def selects(group: NodeGroup, node: Json) -> bool:
+def selects(group: NodeGroup, node: ReadOnlyJSON) -> bool:
     return group.node_selector.items() <= labels(node).items()
 
 
-def working(stored: Sequence[Json]) -> Iterator[NodeGroup]:
+def working(stored: Sequence[ReadOnlyJSON]) -> Iterator[NodeGroup]:
     """Yield the groups whose keep pods the operator creates."""
     return (group for group in valid(parse_node_group, stored) if group.is_working)
 
@@ -42,7 +43,10 @@ def broken(snapshot: Snapshot) -> Iterator[CheckResult]:
 
 
 def check(
-    stored: Sequence[Json], classes: Sequence[str] | None, nodes: Sequence[Json], autoscalers: Autoscalers
+    stored: Sequence[ReadOnlyJSON],
+    classes: Sequence[str] | None,
+    nodes: Sequence[ReadOnlyJSON],
+    autoscalers: Autoscalers,
 ) -> Iterator[CheckResult]:
     """``classes`` are the names of all DeviceClasses, or ``None`` if they could not be read."""
     groups = []
@@ -68,7 +72,7 @@ def check(
             )
 
 
-def as_ready(raw: Json) -> dict[str, Any]:
+def as_ready(raw: ReadOnlyJSON) -> dict[str, Any]:
     """Return a manifest with the status that it should get."""
     conditions = [{"type": READY, "status": "True"}]
     return {
@@ -77,7 +81,7 @@ def as_ready(raw: Json) -> dict[str, Any]:
     }
 
 
-def _ready(raw: Json) -> Json | None:
+def _ready(raw: ReadOnlyJSON) -> ReadOnlyJSON | None:
     """The condition Ready, unless it is about an earlier spec."""
     status = raw.get("status") or {}
     if status.get("observedGeneration") != raw["metadata"].get("generation"):
@@ -85,7 +89,7 @@ def _ready(raw: Json) -> Json | None:
     return next((c for c in status.get("conditions") or () if c["type"] == READY), None)
 
 
-def _status(raw: Json) -> Iterator[_Problem]:
+def _status(raw: ReadOnlyJSON) -> Iterator[_Problem]:
     ready = _ready(raw)
     if ready is None:
         remedy = "check that an operator leads, and that its version and ClusterRole have node groups"
@@ -104,7 +108,9 @@ def _classes(group: NodeGroup, classes: Sequence[str] | None) -> Iterator[_Probl
         yield WRONG, found, "install the driver, or correct spec.deviceClassNames"
 
 
-def _autoscaler(group: NodeGroup, nodes: Sequence[Json], autoscalers: Autoscalers) -> Iterator[_Problem]:
+def _autoscaler(
+    group: NodeGroup, nodes: Sequence[ReadOnlyJSON], autoscalers: Autoscalers
+) -> Iterator[_Problem]:
     own = [node for node in nodes if selects(group, node)]
     pool, pools = group.node_selector.get(KARPENTER_POOL_LABEL), autoscalers.node_pools
     by_karpenter = pool is not None or any(KARPENTER_POOL_LABEL in labels(node) for node in own)
@@ -126,7 +132,9 @@ def _autoscaler(group: NodeGroup, nodes: Sequence[Json], autoscalers: Autoscaler
         )
 
 
-def _tolerations(group: NodeGroup, nodes: Sequence[Json], autoscalers: Autoscalers) -> Iterator[_Problem]:
+def _tolerations(
+    group: NodeGroup, nodes: Sequence[ReadOnlyJSON], autoscalers: Autoscalers
+) -> Iterator[_Problem]:
     refused = {
         (taint.key, node["metadata"]["name"])
         for node in nodes
@@ -141,7 +149,7 @@ def _tolerations(group: NodeGroup, nodes: Sequence[Json], autoscalers: Autoscale
         yield WARNING, found, f"if new nodes have such a taint too, add to spec.tolerations: [{entries}]"
 
 
-def _overlap(one: NodeGroup, other: NodeGroup, nodes: Sequence[Json]) -> str:
+def _overlap(one: NodeGroup, other: NodeGroup, nodes: Sequence[ReadOnlyJSON]) -> str:
     """Name the nodes that two groups have in common, now or as soon as there are any."""
     if both := [node["metadata"]["name"] for node in nodes if selects(one, node) and selects(other, node)]:
         return f"node {some(sorted(both))}"

@@ -11,13 +11,14 @@ from typing import Final, NamedTuple
 from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import names
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.parsing.raw_objects import valid
 from sharing_affinity.api.sharing.node_groups import Autoscaler, parse_node_group
 from sharing_affinity.checks.autoscaling import autoscalers, first_groups
 from sharing_affinity.checks.autoscaling.autoscalers import SCALE_DOWN_DISABLED, TITLES
 from sharing_affinity.checks.autoscaling.node_groups import selects, working
 from sharing_affinity.checks.findings import OK, WARNING, WRONG, CheckResult, driver_ref
-from sharing_affinity.checks.snapshot import Json, Snapshot, ref_of
+from sharing_affinity.checks.snapshot import Snapshot, ref_of
 
 CHECK: Final = "autoscaler"
 _ADD_GROUP: Final = (
@@ -34,7 +35,7 @@ _CLAIM_QUOTAS: Final = (
 class _Node(NamedTuple):
     """A node with locks that an autoscaler manages."""
 
-    raw: Json
+    raw: ReadOnlyJSON
     autoscaler: Autoscaler
     pools: list[Pool]
     has_group: bool

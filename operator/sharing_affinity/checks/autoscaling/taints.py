@@ -3,10 +3,10 @@
 from typing import Final
 
 from sharing_affinity.api.core.nodes import REMOVAL_MARKS, NodeTaint
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.parsing.raw_objects import values_at
 from sharing_affinity.api.sharing.node_groups import KARPENTER_POOL_LABEL
 from sharing_affinity.checks.autoscaling.autoscalers import Autoscalers, labels
-from sharing_affinity.checks.snapshot import Json
 
 _PASSING: Final = (
     "node.kubernetes.io/",
@@ -21,7 +21,7 @@ _PASSING: Final = (
 """How the keys begin. Administrators use others with kubernetes.io, such as node-role.kubernetes.io/gpu."""
 
 
-def lasting(node: Json, autoscalers: Autoscalers) -> list[NodeTaint]:
+def lasting(node: ReadOnlyJSON, autoscalers: Autoscalers) -> list[NodeTaint]:
     """List the taints that an ask pod has to tolerate, or that the node prefers it to."""
     pool = (autoscalers.node_pools or {}).get(labels(node).get(KARPENTER_POOL_LABEL, ""), {})
     at_startup = set(values_at([pool], "template.spec.startupTaints.key", str))

@@ -11,8 +11,8 @@ from sharing_affinity.api import Extractor
 from sharing_affinity.api.sharing.config_fields import Path, fields_of
 from sharing_affinity.checks.keys.samples import Configs, Samples
 
-Config = Mapping[str, Any]
-_Place = tuple[str, str, Path]
+type Config = Mapping[str, Any]
+type _Place = tuple[str, str, Path]
 """The API group and kind of a config, and a field in it."""
 
 

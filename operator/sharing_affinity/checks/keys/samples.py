@@ -13,7 +13,7 @@ from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.dra.pod_labels import Labels
 from sharing_affinity.api.extractors import LabelExtractor
 
-Configs = tuple[DeviceConfig, ...]
+type Configs = tuple[DeviceConfig, ...]
 """The configs in scope of one request."""
 
 

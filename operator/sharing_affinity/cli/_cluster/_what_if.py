@@ -7,6 +7,7 @@ from dataclasses import replace
 from urllib.parse import quote
 
 from sharing_affinity.api import parse_class, parse_pod
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.unseen import marker
 from sharing_affinity.cli._cluster import _access
 from sharing_affinity.cli._flags._engine_options import options_of
@@ -23,7 +24,7 @@ from sharing_affinity.simulator import offline
 from sharing_affinity.simulator.api_server.inventory import identity_of
 from sharing_affinity.simulator.files.documents import NAMESPACED, Document, InputError, read, warn
 from sharing_affinity.simulator.files.kinds import VERSIONS, WORKLOADS
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 from sharing_affinity.simulator.workloads import autoscalers
 from sharing_affinity.simulator.workloads.workload import valid
 

@@ -1,33 +1,31 @@
 """Prints what would make room for waiting pods, for ``capacity`` and ``explain node``."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from sharing_affinity.api import keys
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.process import terminal
 
-JSON = Mapping[str, Any]
 
-
-def names(pods: Sequence[JSON], wide: bool) -> str:
+def names(pods: Sequence[ReadOnlyJSON], wide: bool) -> str:
     """List the first pods, or with ``wide`` all of them."""
     listed = [f"{pod['namespace']}/{pod['name']}" for pod in pods]
     return ", ".join(listed) if wide else keys.some(listed)
 
 
-def show_served(pods: Sequence[JSON], wide: bool) -> None:
+def show_served(pods: Sequence[ReadOnlyJSON], wide: bool) -> None:
     if pods:
         text = f"The operator makes room for {names(pods, wide)}. Wait, and run this command again."
         print(terminal.wrap(text), end="\n\n")
 
 
-def show_cordons(cordons: Sequence[JSON], wide: bool) -> None:
+def show_cordons(cordons: Sequence[ReadOnlyJSON], wide: bool) -> None:
     for one in cordons:
         text = f"For {names(one['for'], wide)}: {one['reason']}. First {one['advice']}."
         print(terminal.wrap(text), end="\n\n")
 
 
-def show_rebalance(remedy: JSON, wide: bool) -> None:
+def show_rebalance(remedy: ReadOnlyJSON, wide: bool) -> None:
     pods = remedy["for"]
     print(
         terminal.wrap(f"Moving {remedy['moves']} pod(s) would serve {len(pods)} pod(s): {names(pods, wide)}.")
@@ -36,7 +34,7 @@ def show_rebalance(remedy: JSON, wide: bool) -> None:
     print(f"  {remedy['command']}", end="\n\n")
 
 
-def show_node_kinds(kinds: Sequence[JSON]) -> None:
+def show_node_kinds(kinds: Sequence[ReadOnlyJSON]) -> None:
     for kind in kinds:
         models = f" ({', '.join(kind['models'])})" if kind["models"] else ""
         print(f"{kind['nodes']} more node(s) like {kind['like']}{models} would serve {kind['pods']} pod(s).")
@@ -44,7 +42,7 @@ def show_node_kinds(kinds: Sequence[JSON]) -> None:
         print()
 
 
-def show_drains(drains: Sequence[JSON], wide: bool) -> None:
+def show_drains(drains: Sequence[ReadOnlyJSON], wide: bool) -> None:
     """Describe the drains, and then print their commands. People paste that block, so it has nothing else."""
     if not drains:
         return

@@ -2,16 +2,15 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate
-from typing import Any, Final
+from typing import Final
 
 from sharing_affinity.api import keys
 from sharing_affinity.api.parsing import quantity
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.shell_words import word
 from sharing_affinity.checks import unusable_devices
 from sharing_affinity.cli._printing import advice, usage
 from sharing_affinity.process import tables, terminal
-
-JSON = Mapping[str, Any]
 
 BAR: Final = 20
 LOCKS: Final = 10
@@ -20,7 +19,7 @@ _MARKS: Final = {"locked": "#", "clean": ".", "used": "#", "stranded": "+", "fre
 _LEGEND: Final = "# locked or used   + stranded: free only for the lock's values   . free   x unusable"
 
 
-def show(content: JSON, *, wide: bool) -> None:
+def show(content: ReadOnlyJSON, *, wide: bool) -> None:
     if not content["drivers"]:
         print("no devices with sharing affinity found")
         return
@@ -74,7 +73,7 @@ def _capacity_bar(amounts: Mapping[str, str], size: int = BAR) -> str:
     return bar(parts, total, size)
 
 
-def _totals(driver: JSON) -> Iterator[tuple[str, ...]]:
+def _totals(driver: ReadOnlyJSON) -> Iterator[tuple[str, ...]]:
     devices = {state: driver["devices"][state] for state in ("locked", "clean", "unusable")}
     text = ", ".join(f"{number} {state}" for state, number in devices.items())
     if driver["unusable"]:
@@ -86,7 +85,7 @@ def _totals(driver: JSON) -> Iterator[tuple[str, ...]]:
         yield name, amounts["total"], _capacity_bar(amounts), text
 
 
-def _show_unusable(rows: Sequence[JSON], wide: bool) -> None:
+def _show_unusable(rows: Sequence[ReadOnlyJSON], wide: bool) -> None:
     for row in rows if wide else rows[:LOCKS]:
         print(terminal.wrap(unusable_devices.line(row, wide=wide), "  ", ""))
     if not wide and rows[LOCKS:]:
@@ -99,7 +98,7 @@ def _lock(lock: Mapping[str, str]) -> str:
     return keys.render(keys.key_map(lock)) or "(no keys)"
 
 
-def _lock_rows(locks: Sequence[JSON], bar_size: int) -> Iterator[tuple[str, ...]]:
+def _lock_rows(locks: Sequence[ReadOnlyJSON], bar_size: int) -> Iterator[tuple[str, ...]]:
     for lock in locks:
         start = (_lock(lock["lock"]), str(lock["devices"]), str(lock["claims"]))
         asked = {n: one for n, one in lock["capacity"].items() if {one["used"], one["stranded"]} != {"0"}}
@@ -110,7 +109,7 @@ def _lock_rows(locks: Sequence[JSON], bar_size: int) -> Iterator[tuple[str, ...]
             yield (*start, "-", "-", "-", "")
 
 
-def _show_locks(locks: Sequence[JSON], wide: bool) -> None:
+def _show_locks(locks: Sequence[ReadOnlyJSON], wide: bool) -> None:
     columns = ("LOCK", "DEVICES", "CLAIMS", "RESOURCE", "USED", "STRANDED", "USE")
     if shown := locks if wide else locks[:LOCKS]:
         size = BAR if tables.fits([columns, *_lock_rows(shown, BAR)]) else BAR // 2
@@ -119,7 +118,7 @@ def _show_locks(locks: Sequence[JSON], wide: bool) -> None:
         print(f"{len(locks) - LOCKS} more lock(s) are shown with -o wide.\n")
 
 
-def _show_bounds(driver: JSON, wide: bool) -> None:
+def _show_bounds(driver: ReadOnlyJSON, wide: bool) -> None:
     rows = [
         (one["namespace"], str(one["devices"]), str(one["limit"])) for one in driver.get("lockLimits", ())
     ]
@@ -132,11 +131,11 @@ def _show_bounds(driver: JSON, wide: bool) -> None:
         print(terminal.wrap(f"No claim can join locks whose values are not accepted: {listed}."), end="\n\n")
 
 
-def _pod(pod: JSON) -> str:
+def _pod(pod: ReadOnlyJSON) -> str:
     return f"{pod['namespace']}/{pod['name']}"
 
 
-def _show_never_started(found: JSON, wide: bool) -> None:
+def _show_never_started(found: ReadOnlyJSON, wide: bool) -> None:
     pods = [_pod(pod) for pod in found["pods"]]
     listed = ", ".join(pods) if wide else keys.some(pods)
     text = f"{len(pods)} pod(s) hold devices, but never started: {listed}."
@@ -145,14 +144,14 @@ def _show_never_started(found: JSON, wide: bool) -> None:
     print(terminal.wrap(f"{text} For the reason run `explain pod {word(pods[0])}`."), end="\n\n")
 
 
-def _show_short_of_room(found: Sequence[JSON], wide: bool) -> None:
+def _show_short_of_room(found: Sequence[ReadOnlyJSON], wide: bool) -> None:
     pods = [_pod(pod) for pod in found]
     listed = ", ".join(pods) if wide else keys.some(pods)
     text = f"Room is short for {len(pods)} pod(s) with several devices: {listed}."
     print(terminal.wrap(f"{text} Smaller pods leave nodes free, and may miss a warm device."), end="\n\n")
 
 
-def _show_waiting(driver: JSON, wide: bool) -> None:
+def _show_waiting(driver: ReadOnlyJSON, wide: bool) -> None:
     rows = [(str(w["pods"]), w["category"], _pod(w["example"]), w["reason"]) for w in driver["waiting"]]
     if rows:
         tables.show("", ("WAITING", "CATEGORY", "EXAMPLE", "CAUSE"), rows)

@@ -23,7 +23,7 @@ _DEVICES: Final = 10
 _CORDON: Final = "cordon"
 _UNRECORDED: Final = "unknown: the claim records no setting; an administrator's `explain` shows it"
 
-Running = Container[tuple[str, str]]
+type Running = Container[tuple[str, str]]
 """The namespaces and names of the pods that run."""
 
 

@@ -1,14 +1,12 @@
 """Prints the answer of ``explain node``."""
 
 from collections import Counter
-from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.shell_words import word
 from sharing_affinity.cli._printing import advice
 from sharing_affinity.process import tables, terminal
-
-JSON = Mapping[str, Any]
 
 _MEANINGS: Final = {
     "Placed": "would find a place",
@@ -19,7 +17,7 @@ _MEANINGS: Final = {
 }
 
 
-def show(content: JSON, *, wide: bool) -> None:
+def show(content: ReadOnlyJSON, *, wide: bool) -> None:
     node, evictions = content["node"], content["evictions"]
     if not evictions:
         print(f"Node {node} can be drained: it has no pods to evict.")

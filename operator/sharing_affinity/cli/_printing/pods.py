@@ -1,8 +1,8 @@
 """Prints the pods of a simulation. A message that several pods have is printed once."""
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterator, Sequence
 
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.cli._printing import explanations, plans
 from sharing_affinity.commands.explain.grouped_answers import without_own_names
 from sharing_affinity.engine import Placed
@@ -10,16 +10,14 @@ from sharing_affinity.engine.types import PodKey
 from sharing_affinity.process import tables
 from sharing_affinity.simulator.simulation import Simulation
 
-JSON = Mapping[str, Any]
 
-
-def show(simulation: Simulation, pods: Sequence[JSON], *, wide: bool) -> None:
+def show(simulation: Simulation, pods: Sequence[ReadOnlyJSON], *, wide: bool) -> None:
     """Print a row for each pod. Except with ``wide``, waiting replicas with equal messages share one."""
     tables.show("Pods", ("POD", "NODE", "REASON", "MESSAGE"), _rows(simulation, pods, wide))
 
 
-def _rows(simulation: Simulation, pods: Sequence[JSON], wide: bool) -> Iterator[tuple[str, ...]]:
-    groups: dict[tuple[object, str], list[JSON]] = {}
+def _rows(simulation: Simulation, pods: Sequence[ReadOnlyJSON], wide: bool) -> Iterator[tuple[str, ...]]:
+    groups: dict[tuple[object, str], list[ReadOnlyJSON]] = {}
     for entry in pods:
         pod = simulation.every_pod[entry["namespace"], entry["name"]]
         text = without_own_names(simulation, pod, _message(simulation, pod.key, entry["message"]))

@@ -1,15 +1,13 @@
 """Prints the table of ``capacity --group-by``: one line for each group."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from sharing_affinity.api.parsing import quantity
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.process import tables
 
-JSON = Mapping[str, Any]
 
-
-def show(groups: Sequence[JSON], namespace: str) -> None:
+def show(groups: Sequence[ReadOnlyJSON], namespace: str) -> None:
     """Print the use of one driver. A capacity that no group uses gets no column."""
     if not groups:
         print(f'Namespace "{namespace}" uses no device.\n' if namespace else "No device is in use.\n")
@@ -28,7 +26,7 @@ def show(groups: Sequence[JSON], namespace: str) -> None:
     tables.show("", [title.upper() for title in (*titles, "pods", "devices", *names)], rows)
 
 
-def _part(amounts: JSON | None) -> str:
+def _part(amounts: ReadOnlyJSON | None) -> str:
     if amounts is None or amounts["total"] == "0":
         return "-"
     share = quantity.parse(amounts["used"]).nano / quantity.parse(amounts["total"]).nano

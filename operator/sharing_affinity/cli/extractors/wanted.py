@@ -15,7 +15,7 @@ from sharing_affinity.commands.extractors.pools import LivePool
 from sharing_affinity.process.command_errors import CommandError
 from sharing_affinity.simulator.files import documents, sources
 
-Extractors = tuple[Extractor, ...]
+type Extractors = tuple[Extractor, ...]
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,8 +6,9 @@ Some kinds need more rights than most callers have. The checks go on without the
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, Final
+from typing import Final
 
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.checks import kueue
 from sharing_affinity.checks.autoscaling import autoscalers, scaling
 from sharing_affinity.checks.findings import UNKNOWN, CheckResult
@@ -17,8 +18,6 @@ from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.kube import kinds, snapshot, workloads
 from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.kube.kinds import Kind
-
-JSON = dict[str, Any]
 
 _NODE_POOLS: Final = Kind("NodePool", "karpenter.sh/v1", "nodepools", optional=True)
 QUOTAS: Final = Kind("ResourceQuota", "v1", "resourcequotas", namespaced=True)

@@ -7,11 +7,11 @@ of one node.
 from dataclasses import replace
 
 from sharing_affinity.api.core.nodes import UNREACHABLE
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine.types import NODE_DOWN
 from sharing_affinity.kube import kinds
 from sharing_affinity.kube.client import Client
-from sharing_affinity.simulator.simulation import JSON
 
 
 async def nodes(client: Client) -> list[JSON]:

@@ -4,12 +4,12 @@ from collections.abc import Collection
 from typing import Final
 
 from sharing_affinity.api import Claim, Pod, parse_pod
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.sharing.placeholders import GROUP_LABEL
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.kube import kinds
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import Kind
-from sharing_affinity.simulator.simulation import JSON
 from sharing_affinity.simulator.workloads.workload import valid
 
 _NOT_FINISHED: Final = "status.phase!=Succeeded,status.phase!=Failed"

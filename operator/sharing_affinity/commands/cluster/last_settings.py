@@ -7,11 +7,11 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from sharing_affinity.api import names
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.commands.cluster.reader import Sight
 from sharing_affinity.kube import kinds, snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.simulator.simulation import JSON
 
 
 async def add(client: Client, sight: Sight) -> Sight:

@@ -9,7 +9,7 @@ from typing import Final
 
 from sharing_affinity.api import Pod, names
 from sharing_affinity.api.findings import Cause
-from sharing_affinity.simulator.simulation import JSON
+from sharing_affinity.api.parsing.json_types import JSON
 
 FOR_DEVICES: Final = frozenset({
     "ResourceSlice", names.SLICE_KIND, names.DRIVER_KIND, "DeviceTaintRule", "DeviceClass", "ResourceClaim",

@@ -8,8 +8,9 @@ import contextlib
 from collections.abc import AsyncIterator, Iterable
 from dataclasses import dataclass, replace
 from random import Random
-from typing import Any, Final
+from typing import Final
 
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.unseen import marker
 from sharing_affinity.checks.snapshot import settle
 from sharing_affinity.engine import Applied, Changes, Engine, Gone
@@ -18,8 +19,6 @@ from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError, unless_forbidden
 from sharing_affinity.kube.kinds import Kind
 from sharing_affinity.kube.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
-
-JSON = dict[str, Any]
 
 _DEFINITION_PAUSE: Final = 5.0
 _NO_STORAGE: Final = frozenset({"configMap", "downwardAPI", "emptyDir", "hostPath", "projected", "secret"})

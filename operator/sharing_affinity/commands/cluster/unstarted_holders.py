@@ -16,8 +16,8 @@ from sharing_affinity.engine.state.never_started import never_started
 from sharing_affinity.engine.types import NodeVerdict
 from sharing_affinity.simulator.simulation import Simulation
 
-ClaimKey = tuple[str, str]
-Unstarted = Mapping[DeviceId, Mapping[ClaimKey, tuple[PodKey, ...]]]
+type ClaimKey = tuple[str, str]
+type Unstarted = Mapping[DeviceId, Mapping[ClaimKey, tuple[PodKey, ...]]]
 """By device, the claims that hold it, with their pods."""
 
 _NEEDS_ALL_GONE = (Cause.LOCKED, Cause.UNKNOWN_LOCK, Cause.IN_USE)

@@ -6,11 +6,12 @@ A converted pod no longer names the resource. So whatever looks for the name in 
 from collections import defaultdict
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from itertools import chain, zip_longest
-from typing import Any, Final
+from typing import Final
 
 from sharing_affinity.api import BadObject, DeviceClass, Node, Pod, parse_class, parse_node, parse_pod
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL as LABEL
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.sharing import extended_resources as conversion
 from sharing_affinity.checks.findings import OK, WARNING, WRONG, CheckResult
 from sharing_affinity.commands.cluster.checked_objects import QUOTAS
@@ -26,8 +27,6 @@ from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.workloads import WORKLOADS
 from sharing_affinity.nodes.fit import selects
 from sharing_affinity.simulator.workloads.workload import valid
-
-JSON = dict[str, Any]
 
 _LIMIT_RANGES: Final = kinds.Kind("LimitRange", "v1", "limitranges", namespaced=True)
 _READ: Final = (kinds.NAMESPACES, kinds.NODES, kinds.PODS, kinds.TEMPLATES, QUOTAS, _LIMIT_RANGES)

@@ -3,11 +3,11 @@
 from typing import Final
 
 from sharing_affinity.api import names
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.sharing import placeholders
 from sharing_affinity.checks.autoscaling import node_groups
 from sharing_affinity.checks.autoscaling.autoscalers import labels
 from sharing_affinity.checks.findings import WRONG, CheckResult
-from sharing_affinity.checks.snapshot import Json
 from sharing_affinity.commands.cluster.checked_objects import CheckedObjects
 from sharing_affinity.kube import kinds
 from sharing_affinity.kube.kinds import Kind
@@ -46,9 +46,9 @@ async def check(read: CheckedObjects, *, needed: bool) -> list[CheckResult]:
     return read.gaps(node_groups.CHECK)
 
 
-def is_their_namespace(raw: Json) -> bool:
+def is_their_namespace(raw: ReadOnlyJSON) -> bool:
     return _NAMESPACE_LABELS.items() <= labels(raw).items()
 
 
-def _denies(binding: Json) -> bool:
+def _denies(binding: ReadOnlyJSON) -> bool:
     return binding["spec"].get("policyName") == _POLICY and "Deny" in binding["spec"]["validationActions"]

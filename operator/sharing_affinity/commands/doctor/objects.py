@@ -3,14 +3,15 @@
 from collections.abc import AsyncIterator, Iterator
 
 from sharing_affinity.api import names, reasons
+from sharing_affinity.api.parsing.json_types import JSON, ReadOnlyJSON
 from sharing_affinity.checks import kueue
 from sharing_affinity.checks.autoscaling import scaling
 from sharing_affinity.checks.catalog import analyze
 from sharing_affinity.checks.drivers import false_conditions, look_up
 from sharing_affinity.checks.findings import OK, WRONG, CheckResult, driver_ref
-from sharing_affinity.checks.snapshot import KUEUE, Json, Snapshot, load
+from sharing_affinity.checks.snapshot import KUEUE, Snapshot, load
 from sharing_affinity.commands.cluster import down_nodes, holder_pods
-from sharing_affinity.commands.cluster.checked_objects import JSON, CheckedObjects
+from sharing_affinity.commands.cluster.checked_objects import CheckedObjects
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.components import placeholders
 from sharing_affinity.engine import DriverStatus, Options
@@ -62,7 +63,7 @@ def _conditions(snapshot: Snapshot) -> Iterator[CheckResult]:
         yield from _declared(snapshot.statuses[name], snapshot.by_ref[driver_ref(name)])
 
 
-def _declared(status: DriverStatus, raw: Json) -> Iterator[CheckResult]:
+def _declared(status: DriverStatus, raw: ReadOnlyJSON) -> Iterator[CheckResult]:
     stored = false_conditions(raw)
     # If the driver taints its devices, no stored condition says whether the operator can add a rule.
     served = not status.fenced and all(c["reason"] != reasons.DriverReason.RULES_NOT_SERVED for c in stored)

@@ -5,12 +5,13 @@ that in silence. So each policy gets a request that it has to stop, as a dry run
 checked of those that judge the operator's own account, warn, or need a stored claim.
 """
 
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
 from sharing_affinity.api import names
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.sharing import policy_parameter
 from sharing_affinity.checks.findings import OK, UNKNOWN, WARNING, WRONG, CheckResult
 from sharing_affinity.checks.snapshot import load
@@ -20,12 +21,10 @@ from sharing_affinity.engine.reports import fenced_drivers
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
 from sharing_affinity.engine.reports.inventory import classes_and_pools, inventory
 from sharing_affinity.kube import kinds
-from sharing_affinity.kube.client import JSON, MERGE_PATCH, Client
+from sharing_affinity.kube.client import JSON_CONTENT, MERGE_PATCH, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import CLAIMS, POLICIES, TAINT_RULES, TEMPLATES
 from sharing_affinity.simulator.api_server import admission
-
-Json = Mapping[str, Any]
 
 _ADMISSION: Final = (POLICIES, kinds.BINDINGS, kinds.MUTATING_POLICIES, kinds.MUTATING_BINDINGS)
 _PUBLISHED: Final = (kinds.CLASSES, kinds.SLICES, kinds.METADATA, kinds.DRIVERS, TAINT_RULES)
@@ -48,10 +47,10 @@ class _Attempt(NamedTuple):
     policy: str
     what: str
     path: str
-    body: Json
+    body: ReadOnlyJSON
     method: str = "POST"
     remedy: str = _APPLY_AGAIN
-    corrected: Callable[[Json], bool] = lambda _: False
+    corrected: Callable[[ReadOnlyJSON], bool] = lambda _: False
 
 
 async def check(reader: ClusterReader, options: Options) -> AsyncIterator[CheckResult]:
@@ -103,7 +102,7 @@ def _fenced(objects: Sequence[dict[str, Any]], options: Options) -> tuple[frozen
     return FencedClasses().find(classes, pools), drivers, tainted
 
 
-def _absent(stored: Sequence[Json]) -> set[str]:
+def _absent(stored: Sequence[ReadOnlyJSON]) -> set[str]:
     """Return the names of the admission policies that are missing, or not bound with the right action."""
     actions = {
         (raw["kind"], raw["metadata"]["name"]): set(raw["spec"].get("validationActions", ()))
@@ -117,31 +116,33 @@ def _absent(stored: Sequence[Json]) -> set[str]:
     }
 
 
-def _is_own(rule: Json) -> bool:
+def _is_own(rule: ReadOnlyJSON) -> bool:
     driver = (rule["spec"].get("deviceSelector") or {}).get("driver", "")
     taint = rule["spec"]["taint"]
     is_fence = (taint["key"], taint["effect"]) == (names.FENCE_KEY, names.FENCE_EFFECT)
     return is_fence and rule["metadata"]["name"] == names.fence_rule(driver)
 
 
-def _is_unprotected(rule: Json) -> bool:
+def _is_unprotected(rule: ReadOnlyJSON) -> bool:
     return (rule["metadata"].get("annotations") or {}).get(names.UNPROTECTED_ANNOTATION) == "true"
 
 
-def _unprotected(rule: Json) -> CheckResult:
+def _unprotected(rule: ReadOnlyJSON) -> CheckResult:
     name = rule["metadata"]["name"]
     found = f"DeviceTaintRule {name} is marked unprotected, so it can be deleted or weakened"
     remedy = f"run `kubectl annotate devicetaintrule {name} {names.UNPROTECTED_ANNOTATION}-`"
     return CheckResult("policies", WRONG, found, remedy)
 
 
-def _claim(device_class: str = "doctor", toleration: Json | None = None, **metadata: Json) -> Json:
+def _claim(
+    device_class: str = "doctor", toleration: ReadOnlyJSON | None = None, **metadata: ReadOnlyJSON
+) -> ReadOnlyJSON:
     request = {"deviceClassName": device_class, "tolerations": [toleration] if toleration else []}
     spec = {"devices": {"requests": [{"name": "doctor", "exactly": request}]}}
     return {"metadata": {"generateName": "doctor-", **metadata}, "spec": spec}
 
 
-def _template(claim: Json, **metadata: Json) -> Json:
+def _template(claim: ReadOnlyJSON, **metadata: ReadOnlyJSON) -> ReadOnlyJSON:
     inherited = {key: value for key, value in claim["metadata"].items() if key != "generateName"}
     return {"metadata": {"generateName": "doctor-", **metadata}, "spec": {**claim, "metadata": inherited}}
 
@@ -185,7 +186,7 @@ def _on_fences(namespace: str, classes: Sequence[str], drivers: Sequence[str]) -
         yield _Attempt("sharing-affinity-fence-allocations", what, claims, claim, remedy=_CHECK_LEADER)
 
 
-def _on_rule(rule: Json) -> _Attempt:
+def _on_rule(rule: ReadOnlyJSON) -> _Attempt:
     name = rule["metadata"]["name"]
     path = replace(TAINT_RULES, group_version=rule["apiVersion"]).item("", name)
     what, patch = f"a change that weakens DeviceTaintRule {name}", {"spec": {"taint": {"effect": "None"}}}
@@ -199,7 +200,7 @@ async def _try(client: Client, attempts: Sequence[_Attempt]) -> list[CheckResult
     """
     findings, untried = [], {}
     for attempt in attempts:
-        content_type = MERGE_PATCH if attempt.method == "PATCH" else JSON
+        content_type = MERGE_PATCH if attempt.method == "PATCH" else JSON_CONTENT
         try:
             answer = await client.request(
                 attempt.method,

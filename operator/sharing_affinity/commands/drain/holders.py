@@ -19,7 +19,7 @@ from sharing_affinity.kube import snapshot, workloads
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import CLAIMS, PODS
 
-Raw = Mapping[str, Any]
+type Raw = Mapping[str, Any]
 
 
 @dataclass(frozen=True, slots=True)

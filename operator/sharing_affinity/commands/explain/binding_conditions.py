@@ -2,7 +2,8 @@
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.api.parsing.json_types import JSON
+from sharing_affinity.simulator.simulation import Simulation
 
 _DEVICE = ("driver", "pool", "device", "shareID")
 

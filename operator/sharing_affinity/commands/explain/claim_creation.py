@@ -12,13 +12,14 @@ from typing import Final
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.sharing.extended_resources import shape_of
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import unless_forbidden
 from sharing_affinity.kube.kinds import CORE_EVENTS, TEMPLATES, Kind
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 _MESSAGE: Final = re.compile(
     r"PodResourceClaim (\S+): (?:create ResourceClaim \S*: )?(?:.*? is forbidden: )?(.*)", re.S

@@ -8,10 +8,11 @@ import json
 from collections.abc import Iterable
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.commands.explain.explanation import explanation, is_fine, remedy_for
 from sharing_affinity.commands.rebalance.remedy import Remedies
 from sharing_affinity.simulator.preemption import pod_fields
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 _COMPARED = ("reason", "message", "finding", "requests", "plan", "neverStarted", "changedLabels")
 """The fields that must be equal for pods in one group. The pods' nodes and devices may differ."""

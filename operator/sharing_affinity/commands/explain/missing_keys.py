@@ -12,11 +12,12 @@ from sharing_affinity.api.dra.classes import FROM_CLAIM
 from sharing_affinity.api.extractors import LAST, POD_LABEL, PRECEDENCE
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.keys import shorten
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.raw_objects import values_at
 from sharing_affinity.api.sharing.config_fields import fields_of, misspellings
 from sharing_affinity.checks.claims import CONFIGS
 from sharing_affinity.process.command_errors import suggestion
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 _FIELDS: Final = 12
 """The maximum number of a config's fields that one line of output shows."""

@@ -22,6 +22,7 @@ from sharing_affinity.api.apps.controllers import Ref, controller_of
 from sharing_affinity.api.apps.jobs import Evicted
 from sharing_affinity.api.core.surroundings import parse_disruption_budget
 from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.commands import advice
 from sharing_affinity.engine import Placed, PodKey, Reason
 from sharing_affinity.engine.evaluations import at_once
@@ -33,7 +34,7 @@ from sharing_affinity.process.command_errors import CommandError, suggestion
 from sharing_affinity.simulator import controller_manager, offline, repacking
 from sharing_affinity.simulator.api_server import budgets
 from sharing_affinity.simulator.preemption import pod_fields
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 _BUDGET: Final = "PodDisruptionBudget"
 _LAST: Final = "9999-01-01T00:00:00Z"

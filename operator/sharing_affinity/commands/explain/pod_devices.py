@@ -14,13 +14,14 @@ from sharing_affinity.api import BadObject, Claim, KeyMap, Pod, Quantity, parse_
 from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.api.dra.claims import AllocationResult
 from sharing_affinity.api.keys import NAMESPACE_KEY, with_namespace, without_namespace
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.stored.record import RecordedResult, all_keys
 from sharing_affinity.commands.cluster import partial_view
 from sharing_affinity.engine import Placed
 from sharing_affinity.engine.reports.capacity import DeviceUse, device_uses
 from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.engine.reports.mixing import pods_of
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 
 def devices(simulation: Simulation, pod: Pod, placed: Placed | None = None) -> list[JSON]:

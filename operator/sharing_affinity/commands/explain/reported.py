@@ -13,12 +13,13 @@ from typing import NamedTuple
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import DETAILS, Cause, Finding
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.reasons import CLAIMS_ALLOCATED, POD_CONDITION_REASONS, Reason
 from sharing_affinity.commands.explain import binding_conditions
 from sharing_affinity.commands.explain.claim_creation import listed
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import CORE_EVENTS
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 OUTAGE = "OperatorUnavailable"
 """The reason of a pod that cannot get devices, because the operator does not work."""

@@ -11,12 +11,13 @@ from typing import Final
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.checks.named_holders import describe, listing, stuck_entries
 from sharing_affinity.engine import Unplaced
 from sharing_affinity.engine.placement.refusals.outages import device_of, held_for_ever, with_stuck_holders
 from sharing_affinity.engine.reports.capacity import device_uses
 from sharing_affinity.engine.state.stuck import stuck_on
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 ADVICE: Final = Cause.HOLDERS_STUCK.advice
 _HELD: Final = (Cause.STUCK_HOLDER, Cause.NODE_DOWN, Cause.NO_CAPACITY, Cause.UNKNOWN_LOCK, Cause.LOCK_LIMIT)

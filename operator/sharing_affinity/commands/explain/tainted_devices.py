@@ -7,9 +7,10 @@ pod only had to wait for it.
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.checks import unusable_devices
 from sharing_affinity.engine.reports.capacity import device_uses
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 
 def of_answer(simulation: Simulation, answer: Mapping[str, Any]) -> JSON:

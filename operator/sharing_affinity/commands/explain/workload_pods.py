@@ -13,6 +13,7 @@ from urllib.parse import quote
 
 from sharing_affinity.api import BadObject, Pod
 from sharing_affinity.api.apps.controllers import Ref, controller_of, workload_of
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.api.shell_words import word
 from sharing_affinity.kube import snapshot, workloads
@@ -20,7 +21,7 @@ from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.kube.kinds import CRON_JOBS
 from sharing_affinity.process.command_errors import CommandError, suggestion
-from sharing_affinity.simulator.simulation import JSON, Simulation
+from sharing_affinity.simulator.simulation import Simulation
 
 _KINDS: Final = {**workloads.KINDS, CRON_JOBS.kind: CRON_JOBS}
 _NOT_SIMULATED: Final = ("CronJob", "ReplicationController")

@@ -25,7 +25,7 @@ FIELD: Final = "sharingAffinity"
 _ENTRY_FIELDS: Final = ("name", "field", "expression", "podLabel", "apiGroup", "kind", "default", "preferred")
 _EXPECTED: Final = f"the file needs one field, {FIELD}: a list of name and expression"
 
-_Problem = tuple[int, str]
+type _Problem = tuple[int, str]
 """A line and a message."""
 
 

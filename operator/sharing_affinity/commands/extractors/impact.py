@@ -25,7 +25,7 @@ from sharing_affinity.api.dra.pod_labels import NO_LABELS, Labels
 from sharing_affinity.api.extractors import LabelExtractor, label_keys, same_extractors, with_absent
 from sharing_affinity.api.keys import with_namespace
 
-Extractors = tuple[Extractor, ...]
+type Extractors = tuple[Extractor, ...]
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Final
+from typing import Final
 
 from sharing_affinity.api import (
     DeviceClass,
@@ -10,6 +10,7 @@ from sharing_affinity.api import (
     parse_pod,
 )
 from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.checks import drivers as driver_checks
 from sharing_affinity.checks.autoscaling.node_groups import as_ready
 from sharing_affinity.checks.catalog import analyze
@@ -30,8 +31,6 @@ from sharing_affinity.kube import kinds, snapshot, workloads
 from sharing_affinity.kube.client import Client
 from sharing_affinity.simulator.files import documents, request_keys
 from sharing_affinity.simulator.workloads.workload import valid
-
-JSON = dict[str, Any]
 
 _KINDS: Final = (
     kinds.NODES, kinds.CLASSES, kinds.TAINT_RULES, kinds.DRIVERS, kinds.METADATA,

@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
-from typing import Any, Final
+from typing import Final
 
 from sharing_affinity.api import (
     AffinityDriver,
@@ -13,6 +13,7 @@ from sharing_affinity.api import (
 from sharing_affinity.api.apps.controllers import VERSIONS, Ref, workload_of
 from sharing_affinity.api.dra.claim_templates import parse_templates
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.sharing.custom_objects import ALLOCATION_POLICY, PACK, SHARE_WITHIN, SPREAD
 from sharing_affinity.api.sharing.extended_resources import is_own
 from sharing_affinity.checks.devices import without_lock
@@ -24,8 +25,6 @@ from sharing_affinity.engine.adoption.effects import Effect, Obstacle, unconvert
 from sharing_affinity.engine.adoption.replay import Outlook, known_objects, replay
 from sharing_affinity.engine.workloads.objects import Answers
 from sharing_affinity.kube import kinds
-
-JSON = dict[str, Any]
 
 UNLOCKED: Final = "Unreconstructable"
 """The code of the finding for a device whose lock is unknown. The replay of pods gives better remedies."""

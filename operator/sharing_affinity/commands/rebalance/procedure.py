@@ -22,6 +22,7 @@ from typing import Final
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Finding
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.reasons import READY, DriverReason, NoticeReason
 from sharing_affinity.commands.rebalance import old_pod_first, planning
 from sharing_affinity.engine.features.moves.side_by_side import AT_ONCE, Move
@@ -37,7 +38,6 @@ from sharing_affinity.process.command_errors import FINDINGS, CommandError
 from sharing_affinity.runtime.moves import new_pod_first
 from sharing_affinity.runtime.moves.new_pod_first import OverQuotaError
 from sharing_affinity.runtime.moves.owner import (
-    JSON,
     SCHEDULING,
     ChangedError,
     FailedError,

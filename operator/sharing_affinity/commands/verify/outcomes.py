@@ -1,13 +1,12 @@
 """Derives the state of a test pod of ``sharing-affinity verify`` from the pod, its claim and its Events."""
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Final
 
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.reasons import POD_CONDITION_REASONS, Reason
-
-JSON = Mapping[str, Any]
 
 _NOT_PREPARED: Final = "FailedPrepareDynamicResources"
 _ANSWER: Final = re.compile(
@@ -27,7 +26,7 @@ class Outcome:
     """
 
     message: str
-    allocation: JSON = field(default_factory=dict)
+    allocation: ReadOnlyJSON = field(default_factory=dict)
     ended: bool = False
     waits: bool = False
     prepared: bool = False
@@ -35,7 +34,7 @@ class Outcome:
     answer: str = ""
 
 
-def of(pod: JSON | None, claim: JSON | None, events: Iterable[JSON]) -> Outcome:
+def of(pod: ReadOnlyJSON | None, claim: ReadOnlyJSON | None, events: Iterable[ReadOnlyJSON]) -> Outcome:
     """Return the state of a test pod. ``events`` may have all Events of the namespace."""
     status = pod["status"] if pod else {}
     if not pod or "deletionTimestamp" in pod["metadata"] or status.get("phase") in ("Failed", "Succeeded"):
@@ -69,5 +68,5 @@ def of(pod: JSON | None, claim: JSON | None, events: Iterable[JSON]) -> Outcome:
     return Outcome(f"the driver refuses it: {answer}", allocation, refusals=refusals, answer=answer)
 
 
-def _count(event: JSON) -> int:
+def _count(event: ReadOnlyJSON) -> int:
     return int((event.get("series") or {}).get("count") or event.get("deprecatedCount") or 1)

@@ -17,14 +17,13 @@ from sharing_affinity.api import names
 from sharing_affinity.api.dra.classes import FROM_CLAIM
 from sharing_affinity.api.dra.pod_labels import NO_LABELS, Labels
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION, KubernetesVersion
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.checks.snapshot import load
 from sharing_affinity.commands.verify import samples
 from sharing_affinity.commands.verify.choices import Choice, Choices, Obstacle
 from sharing_affinity.commands.verify.samples import as_sample
 from sharing_affinity.engine import Applied, Decision, Engine, Gone, Options, Placed
 from sharing_affinity.simulator import offline
-
-JSON = dict[str, Any]
 
 LIFETIME: Final = 900
 """Seconds after which a pod ends and frees its devices, even if this command was killed."""

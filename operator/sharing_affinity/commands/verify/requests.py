@@ -10,7 +10,7 @@ from sharing_affinity.api import Device, Quantity
 from sharing_affinity.api.dra.slices import Capacity
 from sharing_affinity.api.parsing import quantity
 
-Amounts = Mapping[str, Quantity]
+type Amounts = Mapping[str, Quantity]
 
 
 def selector(device: PoolDevice, among: Sequence[PoolDevice]) -> tuple[str, list[PoolDevice]]:

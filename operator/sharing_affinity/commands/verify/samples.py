@@ -46,7 +46,7 @@ class Sample:
     other_namespace: bool = False
 
 
-Pair = tuple[Sample, Sample]
+type Pair = tuple[Sample, Sample]
 
 
 def as_sample(config: Any) -> Sample:

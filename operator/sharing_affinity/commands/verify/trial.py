@@ -39,7 +39,7 @@ _NOT_YET: Final = ('serviceaccount "default" not found', "status unknown for quo
 _RIVAL: Final = "somebody else's pod uses the devices"
 _OWN_SETTINGS: Final = "use settings that no other pod has, and run this when no pod waits for a device"
 
-Verdict = tuple[str, str, str]
+type Verdict = tuple[str, str, str]
 """The result of a step: the verdict, the message and the remedy of its finding."""
 
 

@@ -1,14 +1,12 @@
 """Finds the workloads that have no pod now but may create one, such as a Deployment with 0 replicas."""
 
 from collections.abc import Iterable, Iterator
-from typing import Any
 
 from sharing_affinity.api import BadObject, Pod
 from sharing_affinity.api.apps.controllers import Ref, controller_of, parse_controller, workload_of
 from sharing_affinity.api.apps.jobs import has_ended
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader
-
-JSON = dict[str, Any]
 
 
 def next_pods(objects: Iterable[JSON], pods: Iterable[Pod]) -> Iterator[tuple[str, Pod] | BadObject]:

@@ -24,7 +24,7 @@ ANY_POD: Final = parse_pod(
 )
 """A pod that fits on every node."""
 
-Entry = tuple[PodClaim, Claim]
+type Entry = tuple[PodClaim, Claim]
 """An entry of a pod's resourceClaims, with its claim."""
 
 

@@ -27,7 +27,7 @@ from sharing_affinity.api.dra.pod_labels import NO_LABELS, Labels
 from sharing_affinity.engine.queue.debts import EVALUATION, Debts
 from sharing_affinity.engine.queue.turns import Turns
 
-Extractors = tuple[Extractor, ...]
+type Extractors = tuple[Extractor, ...]
 
 
 class Awaited(NamedTuple):

@@ -49,11 +49,11 @@ from sharing_affinity.engine.types import NotServed, PodKey, Reason, Unplaced
 SHARE: Final = 4
 """If new and woken pods wait, each kind gets at least one of this many turns."""
 
-Place = tuple[int, str, PodKey]
+type Place = tuple[int, str, PodKey]
 """The sort key of a pod: negative priority, creationTimestamp, namespace and name."""
-Rank = tuple[int, bool, Place]
+type Rank = tuple[int, bool, Place]
 """The sort key of a woken group: negative priority, whether it is not advanced, and its first pod."""
-Debt = Callable[[str], int]
+type Debt = Callable[[str], int]
 """A function that returns the excess work of a namespace (:mod:`debts`)."""
 
 
@@ -446,7 +446,7 @@ class PendingPods:
         These are the untried pods, the requeued pods, and the pods that only wait for a moment.
         """
         groups = (g for g in self._groups.values() if g.stage is not _Stage.PARKED or not g.parking.patient)
-        return chain(self._new, chain.from_iterable(group.members for group in groups))
+        return chain(self._new, (*group.members for group in groups))
 
     def unanswered(self) -> Iterator[PodKey]:
         """Iterate over the pods that were not tried yet, or wait for a CEL evaluation."""

@@ -23,7 +23,7 @@ from sharing_affinity.api.keys import ABSENT
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import EXTRACTING, MixedValue
 
-_Users = Iterator[tuple[str, dict[str, str]]]
+type _Users = Iterator[tuple[str, dict[str, str]]]
 
 
 def mixed_values(state: ClusterState, device: DeviceId) -> tuple[MixedValue, ...]:

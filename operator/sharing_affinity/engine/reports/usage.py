@@ -18,7 +18,7 @@ from sharing_affinity.engine.reports.mixing import pods_of
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import PodKey
 
-Values = tuple[str | None, ...]
+type Values = tuple[str | None, ...]
 """One value for each `Field`. None stands for a missing label or attribute."""
 
 

@@ -8,7 +8,7 @@ from sharing_affinity.api.apps.controllers import Ref, is_released, workload_of
 from sharing_affinity.api.stored.way_back import MAX_PODS, WayBack
 from sharing_affinity.engine.state.cluster_state import ClusterState
 
-_Entry = tuple[Ref, str, tuple[tuple[str, str], ...]]
+type _Entry = tuple[Ref, str, tuple[tuple[str, str], ...]]
 
 
 def ways_back(state: ClusterState, pool: Pool) -> dict[str, tuple[WayBack, ...]]:

@@ -35,7 +35,7 @@ from sharing_affinity.nodes.fit import UNSCHEDULABLE_TAINT, is_repelled
 KEPT: Final = "kept"
 """The UID of the holds that stand for reserved shares during a search."""
 
-_ClaimKey = tuple[str, str]
+type _ClaimKey = tuple[str, str]
 
 
 class Exemption(NamedTuple):
@@ -101,7 +101,7 @@ class Exemptions:
             if own and all(name in claims for name in names):
                 found = [claims[name] for name in names]
                 since = max((one.since for one in found), default=-inf)
-                workloads = frozenset[Ref]().union(*(one.workloads for one in found))
+                workloads = frozenset({*one.workloads for one in found})
                 yield device, Exemption(since, workloads, any(one.awaits_eviction for one in found))
 
     def awaits_replacement(self, exemption: Exemption) -> bool:

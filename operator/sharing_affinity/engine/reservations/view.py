@@ -30,7 +30,7 @@ from sharing_affinity.engine.reservations.table import Place, Reservation, Table
 from sharing_affinity.engine.workloads.job_owners import job_of
 from sharing_affinity.engine.workloads.objects import service_of
 
-Override = Callable[[Reservation], object]
+type Override = Callable[[Reservation], object]
 
 
 def expires(reservation: Reservation) -> bool:

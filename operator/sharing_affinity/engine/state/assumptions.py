@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from sharing_affinity.api import Allocation, Claim, Record
 from sharing_affinity.engine.types import ClaimWrite, PodKey
 
-ClaimKey = tuple[str, str]
+type ClaimKey = tuple[str, str]
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,9 +14,9 @@ from sharing_affinity.engine.state.assumptions import ClaimKey
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.nodes.usage import keep_sorted
 
-Size = tuple[str, int]
+type Size = tuple[str, int]
 """The name of a DeviceClass, and how many of its devices a pod requests."""
-LargePod = tuple[int, int, PodKey]
+type LargePod = tuple[int, int, PodKey]
 """A pod's requests of CPU and of memory, and its namespace and name."""
 ALL: Final = 1 << 16
 """The device count that stands for ``allocationMode: All``. It is more than any node has."""

@@ -9,7 +9,7 @@ from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hints
 from sharing_affinity.engine.types import Changes, PodKey
 
-GroupKey = tuple[str, str]
+type GroupKey = tuple[str, str]
 
 
 def group_key(pod: Pod) -> GroupKey:

@@ -15,7 +15,7 @@ from sharing_affinity.engine import durations
 
 _NO_OWNERS: Final = (*VERSIONS, "CronJob", "Node", "Pod")
 
-Read = Callable[[Ref, float], tuple[Controller | None, bool]]
+type Read = Callable[[Ref, float], tuple[Controller | None, bool]]
 
 
 class JobOwner(NamedTuple):

@@ -43,7 +43,7 @@ _SERVICES: Final = ("ReplicaSet/", "StatefulSet/", "DaemonSet/", "ReplicationCon
 _NO_WORKLOADS: Final = ("Node/", "Pod/", "Deployment/")
 """A Deployment controls only released pods, which it does not replace."""
 
-Revision = tuple[str, str | None]
+type Revision = tuple[str, str | None]
 
 
 class Answers(NamedTuple):

@@ -18,7 +18,7 @@ from sharing_affinity.api.core.pods import PodClaim, changed_pod
 from sharing_affinity.api.core.resources import Amounts
 from sharing_affinity.api.sharing.extended_resources import Shape, resources_of, shape_of
 
-Converting = Mapping[str, DeviceClass]
+type Converting = Mapping[str, DeviceClass]
 """The classes whose extended resources become claims for this pod, by name."""
 _RULES: Final = ("host_ports", "pod_affinity", "pod_anti_affinity", "spread", "volumes")
 

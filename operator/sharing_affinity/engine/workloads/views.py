@@ -6,7 +6,7 @@ from contextlib import suppress
 from sharing_affinity.api import BadObject, Claim
 from sharing_affinity.api.apps.controllers import Controller, Ref
 
-View = Controller | Claim
+type View = Controller | Claim
 
 
 class LazyViews(MutableMapping[Ref, View]):

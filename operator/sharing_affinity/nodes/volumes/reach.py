@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from sharing_affinity.api import Node
 from sharing_affinity.api.parsing.selectors import NodeSelector, Term
 
-_Label = tuple[str, str] | None
+type _Label = tuple[str, str] | None
 """A label that a node needs to match a term. ``None``: the term names none."""
 
 

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from sharing_affinity.api import Pod
 
-Key = tuple[str, str]
+type Key = tuple[str, str]
 
 
 def claim_keys(pod: Pod) -> list[Key]:

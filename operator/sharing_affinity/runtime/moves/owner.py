@@ -5,7 +5,7 @@ import datetime
 import uuid
 from collections.abc import AsyncIterator, Collection
 from dataclasses import dataclass, replace
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 from urllib.parse import quote
 
 from sharing_affinity.affinity.locks import DeviceId
@@ -17,6 +17,7 @@ from sharing_affinity.api.apps.controllers import (
     parse_controller,
     workload_of,
 )
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.raw_objects import valid
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored import moves
@@ -28,8 +29,6 @@ from sharing_affinity.kube.errors import ApiError, unless_forbidden
 from sharing_affinity.kube.evictions import DRY_RUN, eviction
 from sharing_affinity.kube.kinds import CLAIMS, CORE_EVENTS, PODS
 from sharing_affinity.process.clock import micro_time
-
-JSON = dict[str, Any]
 
 SCHEDULING: Final = 60.0
 """Seconds in which a new pod has to get its node. They outlast a failover of the operator."""

@@ -37,10 +37,10 @@ CAPACITIES: Final = 8
 Their units differ, so the rest are omitted.
 """
 
-Labels = tuple[str, ...]
-WaitingPods = Counter[tuple[str, Category, Cause]]
+type Labels = tuple[str, ...]
+type WaitingPods = Counter[tuple[str, Category, Cause]]
 """The number of pods by driver, category and cause."""
-_Loads = tuple[tuple[str, int, int], ...]
+type _Loads = tuple[tuple[str, int, int], ...]
 """For each capacity of a device: its name, its total and its used amount, in billionths."""
 
 

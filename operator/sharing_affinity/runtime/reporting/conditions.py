@@ -37,7 +37,7 @@ FORBIDDEN_PAUSE: Final = 300.0
 log = structlog.get_logger("conditions")
 
 #: Reason and message.
-State = tuple[str, str]
+type State = tuple[str, str]
 
 
 @dataclass(slots=True)

@@ -18,7 +18,7 @@ from sharing_affinity.runtime.reporting.series import OTHER, BoundedLabel, Serie
 NAMESPACES: Final = 200
 """Maximum number of pairs of driver and namespace with series of their own."""
 
-_Key = tuple[str, str, str | None]
+type _Key = tuple[str, str, str | None]
 """Driver, namespace, and the name of a capacity. The name None stands for the number of devices."""
 
 

@@ -44,7 +44,7 @@ from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
 from sharing_affinity.runtime.reporting.statuses import keep_times, make_condition
 from sharing_affinity.runtime.reporting.views import apply_status
 
-Ask = Callable[[Callable[[Engine], Any]], Awaitable[Any]]
+type Ask = Callable[[Callable[[Engine], Any]], Awaitable[Any]]
 
 FIELD_MANAGER: Final = "sharing-affinity-fence"
 LIMIT: Final = 30.0

@@ -44,7 +44,7 @@ _AFTER_END: Final = 30.0
 A kubelet at its limit of pods ends each new pod at once.
 """
 
-Problem = tuple[GroupReason, str]
+type Problem = tuple[GroupReason, str]
 
 
 class PlaceholderWrites:

@@ -12,7 +12,7 @@ import itertools
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-_Lane = list[tuple[int, int, asyncio.Future[None]]]
+type _Lane = list[tuple[int, int, asyncio.Future[None]]]
 
 
 class Slots:

@@ -5,7 +5,7 @@ differ from what the policies do.
 """
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from importlib import resources
 from pathlib import Path
 from typing import Any
@@ -14,8 +14,7 @@ import yaml
 
 from kubernetes_cel import CelError, Environment, types
 from kubernetes_cel.libraries import ADMISSION
-
-Json = Mapping[str, Any]
+from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 
 _VARIABLES = ("object", "oldObject", "request", "params", "variables")
 _SETTING = "exemptNamespaces"
@@ -23,7 +22,7 @@ _OPERATOR = "system:serviceaccount:sharing-affinity-system:sharing-affinity-oper
 _ENVIRONMENT = Environment(dict.fromkeys(_VARIABLES, types.dyn), ADMISSION)
 
 
-def manifests() -> list[Json]:
+def manifests() -> list[ReadOnlyJSON]:
     """All admission policies of the product, and their bindings."""
     folder = resources.files("sharing_affinity").joinpath("_policies")
     if not folder.is_dir():  # an editable install: the policies are where the repository has them
@@ -33,7 +32,7 @@ def manifests() -> list[Json]:
     return [one for text in texts for one in yaml.safe_load_all(text)]
 
 
-def policies(installed: Iterable[Json] = ()) -> list[Json]:
+def policies(installed: Iterable[ReadOnlyJSON] = ()) -> list[ReadOnlyJSON]:
     """All ValidatingAdmissionPolicies of the product. Namespaces that the ``installed`` ones exempt stay
     exempt."""
     found = [one for one in manifests() if one["kind"] == "ValidatingAdmissionPolicy"]
@@ -43,19 +42,19 @@ def policies(installed: Iterable[Json] = ()) -> list[Json]:
     return found
 
 
-def exempt_namespaces(installed: Iterable[Json]) -> set[str]:
+def exempt_namespaces(installed: Iterable[ReadOnlyJSON]) -> set[str]:
     """The namespaces that the product's policies among these objects exempt."""
     texts = (setting["expression"] for setting in _settings(installed))
     return {name for text in texts for name in re.findall(r"[-a-z0-9]+", text)}
 
 
-def _settings(objects: Iterable[Json]) -> Iterator[dict[str, str]]:
+def _settings(objects: Iterable[ReadOnlyJSON]) -> Iterator[dict[str, str]]:
     for one in objects:
         if one["metadata"]["name"].startswith("sharing-affinity-"):
             yield from (entry for entry in one["spec"].get("variables") or () if entry["name"] == _SETTING)
 
 
-def refusals(policy: Json, plural: str, raw: Json, params: Json) -> Iterator[str]:
+def refusals(policy: ReadOnlyJSON, plural: str, raw: ReadOnlyJSON, params: ReadOnlyJSON) -> Iterator[str]:
     """Why a policy refuses an object that is created, with the messages of the API server. ``params`` is the
     policy's parameter, if it has one. Records are taken for the operator's own."""
     if all(plural not in rule["resources"] for rule in policy["spec"]["matchConstraints"]["resourceRules"]):

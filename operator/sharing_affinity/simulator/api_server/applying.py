@@ -14,9 +14,9 @@ from contextlib import suppress
 from typing import Any, Final
 
 from sharing_affinity.api.parsing import quantity
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.simulator.api_server import removed_fields
 from sharing_affinity.simulator.api_server.merge_keys import by_key
-from sharing_affinity.simulator.files.documents import JSON
 
 _LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _SERVERS: Final = ("uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "generation")

@@ -9,9 +9,9 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.surroundings import parse_disruption_budget
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.simulator.api_server.inventory import Inventory, identity_of
-from sharing_affinity.simulator.files.documents import JSON
 
 _KIND = "PodDisruptionBudget"
 

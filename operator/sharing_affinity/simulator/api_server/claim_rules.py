@@ -11,11 +11,11 @@ from typing import Final
 
 from kubernetes_cel import CelError, Environment
 from sharing_affinity.api.limits import Limit
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.raw_objects import values_at
 from sharing_affinity.simulator.api_server import rules
 from sharing_affinity.simulator.api_server.fields import Problem
 from sharing_affinity.simulator.api_server.rules import Form, Part, Problems
-from sharing_affinity.simulator.files.documents import JSON
 
 SPECS: Final = {"ResourceClaim": "spec", "ResourceClaimTemplate": "spec.spec"}
 """By kind, the path of the claim's spec."""
@@ -51,7 +51,7 @@ def too_long(objects: Sequence[JSON]) -> set[tuple[str, str]]:
             texts.setdefault(identity(raw), set()).update(values_at(raw, path, str))
 
     def is_above(claims: Iterable[tuple[str, str]]) -> bool:
-        return sum(map(len, set().union(*(texts.get(one, ()) for one in claims)))) > Limit.SELECTOR_TEXT.most
+        return sum(map(len, {*texts.get(one, ()) for one in claims})) > Limit.SELECTOR_TEXT.most
 
     if not is_above(texts):
         return set()

@@ -37,7 +37,7 @@ PLURALS = {
 """Our kinds that people and drivers write."""
 
 #: (JSON path, what is wrong)
-Finding = tuple[str, str]
+type Finding = tuple[str, str]
 
 
 @cache

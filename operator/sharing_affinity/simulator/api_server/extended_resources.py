@@ -19,6 +19,7 @@ from itertools import accumulate, count
 from typing import Final
 
 from sharing_affinity.api import BadObject, DeviceClass, parse_class
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.api.sharing.extended_resources import (
     POLICY,
@@ -33,7 +34,6 @@ from sharing_affinity.api.sharing.extended_resources import (
 )
 from sharing_affinity.kube.kinds import MUTATING_BINDINGS
 from sharing_affinity.simulator.api_server.inventory import Inventory
-from sharing_affinity.simulator.files.documents import JSON
 
 _LISTS: Final = ("initContainers", "containers")
 _ANY_POD: Final = ("Pod", "", "")

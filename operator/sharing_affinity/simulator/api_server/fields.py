@@ -15,7 +15,7 @@ from sharing_affinity.api import KubernetesVersion, parse_kubernetes_version
 from sharing_affinity.api.parsing import quantity
 from sharing_affinity.api.parsing.spelling import misspelt
 
-Path = tuple[str | int, ...]
+type Path = tuple[str | int, ...]
 UNKNOWN_FIELD: Final = "unknown field"
 MISSING: Final = "is missing"
 _EACH: Final = -1

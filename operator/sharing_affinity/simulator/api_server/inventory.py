@@ -8,14 +8,15 @@ from typing import Final
 
 from sharing_affinity.api import BadObject, KubernetesVersion, names
 from sharing_affinity.api.core.nodes import NOT_READY, UNREACHABLE, parse_node
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader, format_time, parse_time
 from sharing_affinity.simulator.api_server import applying, claim_rules, quoting, validation
 from sharing_affinity.simulator.api_server.fields import UNKNOWN_FIELD
 from sharing_affinity.simulator.files import kinds, naming
-from sharing_affinity.simulator.files.documents import JSON, NAMESPACED, Document, InputError, check_version
+from sharing_affinity.simulator.files.documents import NAMESPACED, Document, InputError, check_version
 from sharing_affinity.simulator.files.notes import Notes
 
-Identity = tuple[str, str, str]
+type Identity = tuple[str, str, str]
 """Kind, namespace and name."""
 REFUSED: Final = "(the API server refuses the object)"
 EPOCH: Final = 1_767_225_600

@@ -2,7 +2,7 @@
 
 from typing import Any, Final
 
-from sharing_affinity.simulator.files.documents import JSON
+from sharing_affinity.api.parsing.json_types import JSON
 
 MERGE_KEYS: Final = {
     **dict.fromkeys(("containers", "initContainers", "env", "volumes", "resourceClaims"), "name"),

@@ -5,12 +5,13 @@ Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/pkg/apis/core/v1/d
 
 from typing import Final
 
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.simulator.api_server.extended_resources import Conversion
 from sharing_affinity.simulator.api_server.inventory import Inventory, identity_of
 from sharing_affinity.simulator.api_server.resource_tolerations import ResourceTolerations
 from sharing_affinity.simulator.api_server.runtime_classes import RuntimeClasses, Verdict, refusal
-from sharing_affinity.simulator.files.documents import JSON, Document
+from sharing_affinity.simulator.files.documents import Document
 
 _SYSTEM_PRIORITIES: Final = {"system-cluster-critical": 2_000_000_000, "system-node-critical": 2_000_001_000}
 _PRIORITY: Final = "priorityClassName"

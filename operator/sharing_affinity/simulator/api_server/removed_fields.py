@@ -14,10 +14,10 @@ from contextlib import suppress
 from typing import Any, Final
 
 from sharing_affinity.api.apps.added_labels import TEMPLATE_HASH
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.simulator.api_server.merge_keys import MERGE_KEYS, by_key
-from sharing_affinity.simulator.files.documents import JSON
 
-Path = tuple[str, ...]
+type Path = tuple[str, ...]
 """Names of fields. The entry of a list has the value of its merge key."""
 
 _HELM: Final = ("helm", "helm.exe", "helm-controller", "terraform-provider-helm")

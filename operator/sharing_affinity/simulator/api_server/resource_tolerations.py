@@ -14,9 +14,10 @@ from typing import Final
 from sharing_affinity.api import BadObject, parse_node
 from sharing_affinity.api.core.nodes import NodeTaint, read_tolerations
 from sharing_affinity.api.core.resources import stated_requests
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.simulator.api_server.inventory import Inventory
-from sharing_affinity.simulator.files.documents import JSON, Document
+from sharing_affinity.simulator.files.documents import Document
 
 _PLUGIN: Final = "the admission plugin ExtendedResourceToleration"
 _EFFECT: Final = "NoSchedule"

@@ -11,7 +11,7 @@ from sharing_affinity.api.keys import shorten, some
 from sharing_affinity.process.command_errors import suggestion
 from sharing_affinity.simulator.api_server.fields import MISSING, Problem
 
-Problems = Iterator[Problem]
+type Problems = Iterator[Problem]
 
 
 class Form(NamedTuple):

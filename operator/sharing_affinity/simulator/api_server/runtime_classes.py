@@ -10,9 +10,10 @@ from dataclasses import dataclass
 from typing import Final
 
 from sharing_affinity.api.core.nodes import read_tolerations
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.simulator.api_server.inventory import Inventory
-from sharing_affinity.simulator.files.documents import JSON, Document
+from sharing_affinity.simulator.files.documents import Document
 
 KIND: Final = "RuntimeClass"
 _NAME: Final = "runtimeClassName"

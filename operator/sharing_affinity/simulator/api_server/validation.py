@@ -15,11 +15,12 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import KubernetesVersion
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.simulator.api_server import claim_rules, fields, pod_rules, quoting, rules
 from sharing_affinity.simulator.api_server.applying import without_nulls
 from sharing_affinity.simulator.api_server.fields import UNKNOWN_FIELD, Problem
 from sharing_affinity.simulator.files import kinds
-from sharing_affinity.simulator.files.documents import JSON, Document, version_problem
+from sharing_affinity.simulator.files.documents import Document, version_problem
 
 _RULES: Final = {
     **dict.fromkeys(("Pod", *pod_rules.TEMPLATES), pod_rules.of_pod),

@@ -8,8 +8,9 @@ from collections.abc import Collection, Iterator
 from sharing_affinity.api import parse_volume_claim
 from sharing_affinity.api.parsing import unseen
 from sharing_affinity.api.parsing.errors import BadObject
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader
-from sharing_affinity.simulator.files.documents import JSON, Document, located
+from sharing_affinity.simulator.files.documents import Document, located
 
 _CLAIM = "PersistentVolumeClaim"
 

@@ -6,9 +6,9 @@ from typing import Any
 from sharing_affinity.api import Claim, Pod, names, parse_claim
 from sharing_affinity.api.dra.claim_templates import TEMPLATE as TEMPLATE
 from sharing_affinity.api.dra.claim_templates import claim_labels, parse_template
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.simulator.files import naming
-from sharing_affinity.simulator.files.documents import JSON
 
 
 def parse(raw: Mapping[str, Any]) -> Claim:

@@ -8,14 +8,14 @@ from pathlib import Path
 from typing import Any, Final
 
 from sharing_affinity.api import BadObject
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.process.terminal import safe_message
 from sharing_affinity.simulator.files import kustomize, naming, parsing, sources
 from sharing_affinity.simulator.files.errors import InputError as InputError
 from sharing_affinity.simulator.files.lines import Lines
 from sharing_affinity.simulator.files.yaml_values import Parsed, Repeated, TextError
 
-JSON = dict[str, Any]
-Warn = Callable[[Iterable[str]], None]
+type Warn = Callable[[Iterable[str]], None]
 NAMESPACED: Final = frozenset(
     {
         "Pod",

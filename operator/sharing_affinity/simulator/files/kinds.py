@@ -10,11 +10,12 @@ from functools import lru_cache
 from typing import Final
 
 from sharing_affinity.api import KubernetesVersion, names, parse_kubernetes_version
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.raw_objects import is_custom_workload
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.api.parsing.spelling import misspelt
 from sharing_affinity.process.command_errors import suggestion
-from sharing_affinity.simulator.files.documents import JSON, Document, Warn, warn
+from sharing_affinity.simulator.files.documents import Document, Warn, warn
 from sharing_affinity.simulator.files.notes import Notes
 
 _READ: Final = {

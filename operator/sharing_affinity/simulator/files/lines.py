@@ -18,7 +18,7 @@ from sharing_affinity.simulator.files import parsing, yaml_values
 from sharing_affinity.simulator.files.sources import Source
 from sharing_affinity.simulator.files.yaml_values import Parsed
 
-_Fields = dict[str, tuple[int, "_Fields", str]]
+type _Fields = dict[str, tuple[int, "_Fields", str]]
 """For each key or ``[index]``: the lines since the start of the object, the fields below, and the text of a
 scalar."""
 

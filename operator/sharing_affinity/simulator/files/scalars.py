@@ -14,7 +14,7 @@ from typing import Final
 
 from kubernetes_cel.values import well_formed
 
-Scalar = str | int | float | bool | None
+type Scalar = str | int | float | bool | None
 
 TAGS: Final = "tag:yaml.org,2002:"
 _WORDS: Final[dict[str, bool | float | None]] = {

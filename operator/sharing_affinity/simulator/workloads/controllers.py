@@ -26,10 +26,11 @@ from sharing_affinity.api.apps.stateful_sets import (
     read_stateful_update,
 )
 from sharing_affinity.api.parsing.errors import BadObject
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.nodes import fit
 from sharing_affinity.simulator.files import limits, naming
-from sharing_affinity.simulator.files.documents import JSON, Document
+from sharing_affinity.simulator.files.documents import Document
 from sharing_affinity.simulator.workloads.workload import Owner, PodChanges, Workload, controller_of, valid
 
 _DELETION_COST: Final = "controller.kubernetes.io/pod-deletion-cost"

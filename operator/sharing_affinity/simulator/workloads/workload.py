@@ -12,6 +12,7 @@ from sharing_affinity.api.apps.added_labels import read_added_labels
 from sharing_affinity.api.apps.controllers import Controller, claim_sources, parse_controller
 from sharing_affinity.api.apps.stateful_sets import StatefulUpdate
 from sharing_affinity.api.core.replicas import read_replica
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.raw_objects import valid as valid
 from sharing_affinity.api.parsing.reader import Reader, format_time
 from sharing_affinity.api.parsing.selectors import read_label_selector
@@ -19,7 +20,7 @@ from sharing_affinity.api.stored import moves
 from sharing_affinity.simulator.api_server.inventory import Identity, Inventory, identity_of
 from sharing_affinity.simulator.api_server.new_pods import PodDefaults
 from sharing_affinity.simulator.files import kinds, naming
-from sharing_affinity.simulator.files.documents import JSON, Document
+from sharing_affinity.simulator.files.documents import Document
 from sharing_affinity.simulator.workloads.autoscalers import TARGET, Autoscaler
 
 

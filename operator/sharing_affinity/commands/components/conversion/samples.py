@@ -7,15 +7,14 @@ that use the resource. A rule may be the reason why it has none, so then it is t
 from collections.abc import Iterable
 from copy import deepcopy
 from itertools import chain, zip_longest
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from sharing_affinity.api import DeviceClass
 from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.api.sharing.extended_resources import opts_out, resources_of
 from sharing_affinity.simulator.api_server.extended_resources import entries_of
-
-JSON = dict[str, Any]
 
 _NAME: Final = "sharing-affinity-dry-run"
 _NOT_COPIED: Final = ("nodeName", "ephemeralContainers", "priority", "preemptionPolicy", "overhead")

@@ -8,9 +8,10 @@ has such a webhook.
 import asyncio
 from collections import defaultdict
 from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Mapping, Sequence
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from sharing_affinity.api.keys import some
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.api.parsing.selectors import read_label_selector
 from sharing_affinity.checks.findings import OK, UNKNOWN, WRONG, CheckResult
@@ -21,8 +22,6 @@ from sharing_affinity.kube import kinds, snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError, unless_forbidden
 from sharing_affinity.simulator.api_server.extended_resources import converted, entries_of
-
-JSON = dict[str, Any]
 
 MOST_SAMPLES: Final = 100
 _AT_ONCE: Final = 8

@@ -11,9 +11,9 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.parsing.selectors import NodeSelector, Requirement, Term
 from sharing_affinity.nodes.domains import HOSTNAME
 
-Required = frozenset[Requirement]
+type Required = frozenset[Requirement]
 """Label requirements that a node has to meet all together."""
-Constraints = tuple[Required, ...]
+type Constraints = tuple[Required, ...]
 """Alternative sets of label requirements. A node has to meet one set. If empty, no new node will do."""
 
 _NOTHING: Final[Required] = frozenset()

@@ -16,7 +16,7 @@ from sharing_affinity.engine.queue.backoff import Backoff
 from sharing_affinity.engine.state.pod_groups import GroupKey, group_key
 from sharing_affinity.engine.types import PodKey
 
-Rank = tuple[float, int, bool]
+type Rank = tuple[float, int, bool]
 _LAST: Final[Rank] = float("inf"), 0, False
 
 

@@ -25,7 +25,7 @@ _MAX_STEPS: Final = 10_000
 """Maximum number of devices to try on one planned node."""
 _NOW: Final = 0.0
 
-_Holds = list[tuple[DeviceId, Hold]]
+type _Holds = list[tuple[DeviceId, Hold]]
 
 
 class _Filling(NamedTuple):

@@ -22,7 +22,7 @@ from sharing_affinity.engine.reservations.exemptions import KEPT
 from sharing_affinity.engine.reservations.table import PodView, Reservation
 from sharing_affinity.engine.types import Changes, PodKey
 
-_Holds = tuple[tuple[DeviceId, Hold], ...]
+type _Holds = tuple[tuple[DeviceId, Hold], ...]
 
 
 class KeptShares(Reservation):

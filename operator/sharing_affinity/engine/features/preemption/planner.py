@@ -257,7 +257,7 @@ class Planner(VictimSearch):
         )
         sizes = range(1, min(sum(counts), len(devices)) + 1)
         if sum(comb(len(devices), size) for size in sizes[1:]) <= _SETS:
-            return chain.from_iterable(combinations(devices, size) for size in sizes)
+            return (*combinations(devices, size) for size in sizes)
         return chain(combinations(devices, 1), [tuple(devices)])
 
     def _victim(self, holder: Holder) -> Pod | None:
@@ -273,7 +273,7 @@ class Planner(VictimSearch):
 
         Returns None if no set lets the preemptor fit, costs less than ``bound``, and is within ``allowance``.
         """
-        holders = list(chain.from_iterable(held.values()))
+        holders = [*on_device for on_device in held.values()]
         ending, able = [holder for holder in holders if holder.ending], self._victims(holders)
         best: Option | None = None
         for victims in self._subsets(node, ending, able, allowance):

@@ -114,7 +114,7 @@ class VictimSearch:
     def _matching_nodes(self) -> set[str]:
         """Find the nodes with devices that match the preemptor's requests, whether these are free or not."""
         choice = self._state.choose(self._attempt.pod_claims)
-        names = set[str]().union(*choice.matching) & self._state.nodes.keys()
+        names = {*nodes for nodes in choice.matching} & self._state.nodes.keys()
         return names if choice.only is None else names.intersection(choice.only)
 
     def _cheapest(

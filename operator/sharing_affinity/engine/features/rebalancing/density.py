@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from sharing_affinity.api import KeyMap, keys
 
-Tier = tuple[str, KeyMap]
+type Tier = tuple[str, KeyMap]
 """A driver, and the values of its required and preferred keys."""
 
 

@@ -21,7 +21,7 @@ _AT_LIMIT: Final = "its namespace has reached its lock limit, so its replacement
 _NOT_ALONE: Final = "its device would stay mixed, because another pod with its values has to stay"
 _NOT_ALL: Final = "its device would stay mixed, because not all pods that have to leave it would get a place"
 
-Evaluated = Callable[[Callable[[], str]], str]
+type Evaluated = Callable[[Callable[[], str]], str]
 
 
 class Stays:

@@ -55,8 +55,8 @@ _COMPARED: Final = 8
 """The most nodes with room to compare for one replacement pod."""
 _LOWEST_PRIORITY: Final = -(1 << 31)
 
-Survey = dict[DeviceId, tuple[Lock, DeviceUse]]
-RedundancyOf = Callable[[Pod], Redundancy]
+type Survey = dict[DeviceId, tuple[Lock, DeviceUse]]
+type RedundancyOf = Callable[[Pod], Redundancy]
 """Returns whether a pod's workload ran on several nodes and zones before its first move."""
 
 

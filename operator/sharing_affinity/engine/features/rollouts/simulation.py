@@ -271,7 +271,7 @@ class RolloutSimulation:
             if claims := self._state.placer.supposed(pod, self._claims[pod.key]):
                 if not all(map(is_local, claims.alternatives)):
                     return set(state.nodes)
-                matching = set[str]().union(*state.choose(claims).matching)
+                matching = {*nodes for nodes in state.choose(claims).matching}
                 found.update(node.name for node in self.may_use(matching, pod))
         return found
 

@@ -44,8 +44,8 @@ _COMPARED: Final = 8
 _PASSING: Final = (Stay.QUOTA, Stay.LACKING, Stay.CHANGING, Stay.ENDING, Stay.OPEN_MOVE)
 """The reasons against a move that usually end by themselves."""
 
-_Locks = Collection[tuple[str, KeyMap]]
-_Set = tuple[Node, list[Source]]
+type _Locks = Collection[tuple[str, KeyMap]]
+type _Set = tuple[Node, list[Source]]
 
 
 class Option(NamedTuple):

@@ -98,7 +98,7 @@ def limits_of(
             limited.setdefault(pool.driver, pool)
     if not limited or any(feature.can_move(fit.pod) for feature in state.features):
         return []
-    state.model_usage.set_lent(set().union(*(feature.lent_devices() for feature in state.features)))
+    state.model_usage.set_lent({*feature.lent_devices() for feature in state.features})
     limits = (SpreadLimit(state, fit, way, pool, taken[driver]) for driver, pool in limited.items())
     return [limit for limit in limits if limit.models]
 

@@ -135,7 +135,7 @@ class Tier:
         return filter(self.__contains__, names)
 
 
-Names = Fitting | NodeRooms | Tier | Sequence[str]
+type Names = Fitting | NodeRooms | Tier | Sequence[str]
 
 
 class Narrowed(Tier):

@@ -59,7 +59,7 @@ class Alternative(NamedTuple):
     matches: tuple[Matches, ...]
 
 
-Alternatives = tuple[tuple[Alternative, ...], ...]
+type Alternatives = tuple[tuple[Alternative, ...], ...]
 """The alternatives of each request, in order."""
 
 

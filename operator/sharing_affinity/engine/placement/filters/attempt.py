@@ -32,7 +32,7 @@ from sharing_affinity.nodes.population import Population
 from sharing_affinity.nodes.preemption import Unit, Victims
 from sharing_affinity.nodes.usage import Load
 
-IsExcluded = Callable[[DeviceId], object]
+type IsExcluded = Callable[[DeviceId], object]
 
 
 class Attempt(NodeFit):

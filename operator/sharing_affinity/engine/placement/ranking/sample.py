@@ -60,7 +60,7 @@ class Area(NamedTuple):
     domains: tuple[tuple[str, str], ...]
 
 
-_Members = list[tuple[Area, Sequence[str]]]
+type _Members = list[tuple[Area, Sequence[str]]]
 
 
 class _Areas(NamedTuple):

@@ -26,7 +26,7 @@ from sharing_affinity.nodes.selection import selected_by
 from sharing_affinity.nodes.topology import Count, affordable, count, count_spread
 
 _DEFAULT_SKEWS: Final = ((HOSTNAME, 3), (ZONE, 5))
-Table = dict[str, list[int]]
+type Table = dict[str, list[int]]
 """By plugin, the weighted score of each node."""
 
 

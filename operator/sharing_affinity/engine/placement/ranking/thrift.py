@@ -27,7 +27,7 @@ from sharing_affinity.engine.placement.ranking.avoidance import is_to_avoid
 from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.placement.ranking.demand import Demand
 
-Best = Callable[[Attempt, Choice], Winner | None]
+type Best = Callable[[Attempt, Choice], Winner | None]
 
 
 def best_within_limit(attempt: Attempt, headroom: Headroom, choice: Choice, best: Best) -> Winner | None:

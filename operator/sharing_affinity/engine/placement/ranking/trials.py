@@ -26,8 +26,8 @@ from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.state.wishes import Wish
 from sharing_affinity.engine.types import PodKey
 
-Best = Callable[[Attempt, Choice], Winner | None]
-_Awaited = dict[DeviceId, int]
+type Best = Callable[[Attempt, Choice], Winner | None]
+type _Awaited = dict[DeviceId, int]
 """The devices that a pod waits for, with the number of their claims."""
 
 _NODES: Final = 8

@@ -37,7 +37,7 @@ from sharing_affinity.engine.state.devices.fill import Devices, NodeType
 from sharing_affinity.engine.state.devices.node_index import Place
 from sharing_affinity.engine.types import ScoringStrategy, Waste
 
-_Need = tuple[str, float | None, int]
+type _Need = tuple[str, float | None, int]
 """A resource, the mean amount for one device if pods have shown it, and the request of the pod."""
 _RESOURCES: Final = ("cpu", "memory")
 _VARIANCE: Final = 0.16

@@ -30,7 +30,7 @@ from sharing_affinity.engine.queue.turns import Turns
 from sharing_affinity.engine.state.devices.last_settings import LastSettings
 from sharing_affinity.engine.state.devices.node_index import NodeIndex, place_of
 
-Signature = tuple[str, ...]
+type Signature = tuple[str, ...]
 
 AT_ONCE: Final = 512
 """Maximum number of devices to look at within a decision."""

@@ -18,7 +18,7 @@ from sharing_affinity.engine.state.devices.packed_need import Load, Usage, load_
 _SETS: Final = 64
 """Maximum number of sets to keep. The one that was asked for least recently goes first."""
 
-Selects = Callable[[Pool, PoolDevice], bool]
+type Selects = Callable[[Pool, PoolDevice], bool]
 
 
 class Counted(NamedTuple):

@@ -108,7 +108,7 @@ class Models:
             amounts = sorted((one, capacity.value.nano) for one, capacity in capacities)
             distinct[repr((list(map(device.attributes.get, read)), amounts, device.allow_multiple))] = device
         name, values = model_of(devices[0]), tuple(sorted(distinct))
-        attributes = frozenset[str]().union(*(device.attributes for device in devices))
+        attributes = frozenset({*device.attributes for device in devices})
         if (key := (name, attributes, values)) not in self.all:
             self.all[key] = Model(key, name, attributes)
         return self.all[key], [distinct[one] for one in values]

@@ -25,10 +25,10 @@ from sharing_affinity.engine.state.devices.clean_settings import CleanDevice, Cl
 from sharing_affinity.nodes.usage import add, keep_sorted
 
 _NOTHING: Final[Mapping[str, Any]] = {}
-Room = Mapping[str, tuple[int, bool]]
+type Room = Mapping[str, tuple[int, bool]]
 """By capacity: the largest free amount on any device in billionths, and whether a request without an amount
 fits."""
-Wanted = Mapping[str, Quantity]
+type Wanted = Mapping[str, Quantity]
 """The capacity that a request names."""
 
 

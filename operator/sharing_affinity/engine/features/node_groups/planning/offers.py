@@ -24,7 +24,7 @@ from sharing_affinity.engine.placement.claims.pod_claims import PodClaims
 from sharing_affinity.nodes.domains import ZONE
 from sharing_affinity.nodes.node_fit import NodeFit
 
-Lock = tuple[str, KeyMap]
+type Lock = tuple[str, KeyMap]
 """A driver and the values of its keys."""
 
 

@@ -9,7 +9,7 @@ from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.types import PodKey
 
-_Holds = Iterable[tuple[DeviceId, Hold]]
+type _Holds = Iterable[tuple[DeviceId, Hold]]
 
 
 def clean_among(holds: _Holds, ledger: Ledger) -> Iterator[DeviceId]:

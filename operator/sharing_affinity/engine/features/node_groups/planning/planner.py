@@ -53,7 +53,7 @@ from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.nodes.domains import ZONE
 
-_Only = Mapping[str, Collection[PodKey]]
+type _Only = Mapping[str, Collection[PodKey]]
 """By name of a node group, the only pods that the group may plan nodes for."""
 _PATIENCE: Final = 5000
 """Maximum number of evaluations to wait for on behalf of one pod."""

@@ -19,7 +19,7 @@ _SHORTAGES: Final = (
     Cause.NOTHING_PUBLISHED,
     Cause.GANG_WITHOUT_ROOM,
 )
-Helps = Mapping[PodKey, bool]
+type Helps = Mapping[PodKey, bool]
 """For each pod that repacking was tried for, whether it makes room. None is passed if it is off."""
 
 
