@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, override
 
 import yaml
 
@@ -379,6 +379,7 @@ def sharing(stage: Stage) -> None:
 class _Blocks(yaml.SafeDumper):
     """Writes a text of several lines as a block, as kubectl does."""
 
+    @override
     def represent_scalar(self, tag: str, value: Any, style: str | None = None) -> yaml.ScalarNode:
         return super().represent_scalar(tag, value, "|" if "\n" in value else style)
 

@@ -13,7 +13,7 @@ import subprocess
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, override
 
 from e2e import dockerhost, interrupts, kindprogram, paths, processes, versions
 from e2e.api import ApiClient
@@ -122,11 +122,13 @@ class KindBackend(CurrentBackend):
         self._name = name
         self._names = nodes
 
+    @override
     def kill(self, component: str, patience: float) -> None:
         container, unit = self._place(component)
         script, name = (KILL_UNIT, unit) if unit else (KILL_STATIC_POD, STATIC_PODS[component])
         _shell(container, script, name, "TERM" if patience else "KILL")
 
+    @override
     def start(self, component: str) -> None:
         container, unit = self._place(component)
         if unit:
@@ -135,6 +137,7 @@ class KindBackend(CurrentBackend):
             _shell(container, f"mv /etc/kubernetes/{STATIC_PODS[component]}.yaml /etc/kubernetes/manifests/")
         _shell(container, f"timeout 120 sh -c 'until {SERVES[unit or component]}; do sleep 0.2; done'")
 
+    @override
     def reboot(self, node: str, wipe_cdi: bool) -> None:
         """A container's /run, where CDI files are, is always empty after its start."""
         cluster = attach(self._name)
@@ -144,24 +147,29 @@ class KindBackend(CurrentBackend):
         _run("docker", "start", node)
         wait_for(f"a new status of {node}", lambda: _heartbeat(cluster, node) not in (before, None))
 
+    @override
     def kill_pod(self, pod: str) -> str | None:
         for node in self._names:
             if pids := _shell(node, processes.KILL_POD, pod).split():
                 return f"docker exec {node} kill -9 {' '.join(pids)}"
         return None
 
+    @override
     def logs(self, component: str) -> str:
         container, unit = self._place(component)
         if unit:
             return _shell(container, f"journalctl --no-pager --unit={unit}")
         return _shell(container, f"cat /var/log/containers/{STATIC_PODS[component]}-*.log")
 
+    @override
     def save_logs(self, folder: Path) -> None:
         _save_logs(self._name, folder)
 
+    @override
     def load(self, archive: Path) -> None:
         _kind("load", "image-archive", str(archive), f"--name={kind_name(self._name)}")
 
+    @override
     def down(self) -> None:
         down(self._name)
 

@@ -12,6 +12,7 @@ import tempfile
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import override
 
 from e2e import cgroups, hostprograms, paths
 from e2e.errors import FAILURES, ClusterError
@@ -27,6 +28,7 @@ class Missing:
     what: str
     answer: str
 
+    @override
     def __str__(self) -> str:
         return f"{self.what}: {self.answer}"
 

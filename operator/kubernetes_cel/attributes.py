@@ -7,7 +7,7 @@ qualifier that is used. A branch of a ternary, and an index that is itself an at
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, override
 
 from kubernetes_cel.errors import CostLimitExceeded, EvaluationError, no_such_overload
 from kubernetes_cel.runtime import Code, Run
@@ -158,6 +158,7 @@ class Qualified(Attribute):
 
     qualifiers: list[Qualifier] = field(default_factory=list, init=False)
 
+    @override
     def add(self, qualifier: Qualifier) -> None:
         self.qualifiers.append(qualifier)
 
@@ -174,6 +175,7 @@ class Variable(Qualified):
         plain = all(type(q.key) is str and not q.optional and not q.present for q in self.qualifiers)
         return keys if plain else None
 
+    @override
     def resolver(self) -> Code:
         keys = self._plain_keys()
         if keys is not None:
@@ -189,6 +191,7 @@ class Variable(Qualified):
 
         return resolve
 
+    @override
     def code(self) -> Code:
         keys = self._plain_keys()
         return super().code() if keys is None else _field_code(self.name, keys, lead=1)
@@ -204,6 +207,7 @@ class Hidden(Qualified):
 
     name: str
 
+    @override
     def resolver(self) -> Code:
         name, qualifiers = self.name, self.qualifiers
 
@@ -223,6 +227,7 @@ class Local(Qualified):
 
     slot: int
 
+    @override
     def resolver(self) -> Code:
         slot, qualifiers = self.slot, self.qualifiers
 
@@ -234,6 +239,7 @@ class Local(Qualified):
 
         return resolve
 
+    @override
     def code(self) -> Code:
         keys = [q.key for q in self.qualifiers]
         if any(type(q.key) is not str or q.optional or q.present for q in self.qualifiers):
@@ -252,6 +258,7 @@ class Binding(Qualified):
     slot: int
     init: Code
 
+    @override
     def resolver(self) -> Code:
         slot, init, qualifiers = self.slot, self.init, self.qualifiers
 
@@ -276,6 +283,7 @@ class Relative(Qualified):
 
     operand: Code
 
+    @override
     def resolver(self) -> Code:
         operand, qualifiers = self.operand, self.qualifiers
         if not qualifiers:
@@ -295,10 +303,12 @@ class Ternary(Attribute):
     yes: Attribute
     no: Attribute
 
+    @override
     def add(self, qualifier: Qualifier) -> None:
         self.yes.add(qualifier)
         self.no.add(qualifier)
 
+    @override
     def resolver(self) -> Code:
         condition, yes, no = self.condition, self.yes.resolver(), self.no.resolver()
 
@@ -312,6 +322,7 @@ class Ternary(Attribute):
 
         return choose
 
+    @override
     def code(self) -> Code:
         return self.resolver()
 
@@ -322,14 +333,17 @@ class Presence(Attribute):
 
     attribute: Attribute
 
+    @override
     def add(self, qualifier: Qualifier) -> None:
         qualifier.present = True
         self.attribute.add(qualifier)
 
+    @override
     def resolver(self) -> Code:
         # In a branch or index, upstream returns an optional for an optional chain.
         return self.attribute.resolver()
 
+    @override
     def code(self) -> Code:
         attribute = self.attribute
         if isinstance(attribute, Variable):

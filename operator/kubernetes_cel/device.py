@@ -6,7 +6,7 @@ domains, so a missing name is always a missing key of the inner map.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 from kubernetes_cel import types
 from kubernetes_cel.costs import Node, Range
@@ -133,21 +133,26 @@ class _PartlyKnown(MapView):
     def __init__(self, values: Mapping[str, Any]) -> None:
         self._values = values
 
+    @override
     def find(self, key: Any) -> Any:
         value = self._values.get(key, MISSING) if type(key) is str else MISSING
         if type(value) is _Unusable:
             raise EvaluationError(value.problem)
         return value
 
+    @override
     def contains(self, key: Any) -> bool:
         return type(key) is str and key in self._values
 
+    @override
     def keys(self) -> Iterator[Any]:
         return iter(self._values)
 
+    @override
     def items(self) -> Iterable[tuple[Any, Any]]:
         return ((key, self.find(key)) for key in self._values)
 
+    @override
     def __len__(self) -> int:
         return len(self._values)
 
@@ -163,6 +168,7 @@ class OnlyDriver(MapView):
     def __init__(self, driver: str) -> None:
         self.driver = driver
 
+    @override
     def find(self, key: Any) -> Any:
         if key == "driver":
             return self.driver

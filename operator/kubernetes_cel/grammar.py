@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterator
 from importlib.util import find_spec, module_from_spec, spec_from_file_location
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, override
 
 import lark
 from lark import Token, Tree
@@ -194,6 +194,7 @@ class KubernetesParser(CELParser):
             maybe_placeholders=False,
         )
 
+    @override
     def parse(self, text: str) -> Tree[Token]:
         """The syntax tree. Safe in threads: a parse keeps its state to itself."""
         return self._lark.parse(text)

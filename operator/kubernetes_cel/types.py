@@ -5,6 +5,7 @@ types and type parameters. The rules are those of the CEL language definition (g
 """
 
 from collections.abc import Callable, Iterator
+from typing import override
 
 DYN, ANY, ERROR, TYPE_PARAM = "dyn", "any", "error", "type_param"
 NULL, BOOL, INT, UINT, DOUBLE, STRING, BYTES = "null", "bool", "int", "uint", "double", "string", "bytes"
@@ -39,15 +40,19 @@ class Type:
         self.generic: bool = kind == TYPE_PARAM or any(p.generic for p in params)
         self.text: str = f"{kind} {name}({','.join([p.text for p in params])})"
 
+    @override
     def __eq__(self, other: object) -> bool:
         return self is other or (isinstance(other, Type) and self.text == other.text)
 
+    @override
     def __hash__(self) -> int:
         return hash(self.text)
 
+    @override
     def __repr__(self) -> str:
         return f"Type({self.text})"
 
+    @override
     def __str__(self) -> str:
         """As upstream prints declared types: `list(string)`, `google.protobuf.Timestamp`, `<T>`."""
         return _written(self, lambda t: f"<{t.name}>" if t.kind == TYPE_PARAM else None)

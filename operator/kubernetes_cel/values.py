@@ -19,7 +19,7 @@ Values are never changed once an expression can see them.
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar, Final, override
 
 from kubernetes_cel import types
 from kubernetes_cel.errors import EvaluationAborted, EvaluationError, no_such_overload
@@ -45,6 +45,7 @@ class Uint(int):
 
     __slots__ = ()
 
+    @override
     def __repr__(self) -> str:
         return f"{int(self)}u"
 
@@ -54,6 +55,7 @@ class Missing:
 
     __slots__ = ()
 
+    @override
     def __repr__(self) -> str:
         return "MISSING"
 
@@ -83,6 +85,7 @@ class Optional:
             return False
         return not self.has_value or equal(self.value, other.value)
 
+    @override
     def __repr__(self) -> str:
         return f"optional.of({self.value!r})" if self.has_value else "optional.none()"
 
@@ -131,6 +134,7 @@ class Empty:
         """There is nothing to differ in."""
         return other is self
 
+    @override
     def __repr__(self) -> str:
         return "google.protobuf.Empty{}"
 
@@ -151,6 +155,7 @@ class ListView(Sequence[Any]):
         self.right = right
         self._length = size_of_list(left) + size_of_list(right)
 
+    @override
     def __len__(self) -> int:
         return self.length
 
@@ -166,6 +171,7 @@ class ListView(Sequence[Any]):
         """The number of elements, whatever it is."""
         return self._length
 
+    @override
     def __getitem__(self, index: Any) -> Any:
         here: Sequence[Any] = self
         while type(here) is ListView:
@@ -177,6 +183,7 @@ class ListView(Sequence[Any]):
                 here = here.right
         return here[index]
 
+    @override
     def __iter__(self) -> Iterator[Any]:
         todo: list[Sequence[Any]] = [self]
         visited = 0
@@ -191,6 +198,7 @@ class ListView(Sequence[Any]):
                     raise too_large()
                 yield from part
 
+    @override
     def __repr__(self) -> str:
         return f"ListView(length={self._length})"
 
@@ -238,6 +246,7 @@ class MapView:
     def __len__(self) -> int:
         raise NotImplementedError
 
+    @override
     def __repr__(self) -> str:
         return f"{{{', '.join(f'{k!r}: {v!r}' for k, v in self.items())}}}"
 
@@ -275,6 +284,7 @@ class TypedMap(MapView):
         """Add an entry, while the map is being built."""
         self._entries[_tagged(key)] = (key, value)
 
+    @override
     def find(self, key: Any) -> Any:
         kind = type(key)
         entries = self._entries
@@ -294,9 +304,11 @@ class TypedMap(MapView):
                 hit = entries.get((Uint, int(key)))
         return MISSING if hit is None else hit[1]
 
+    @override
     def items(self) -> Iterable[tuple[Any, Any]]:
         return self._entries.values()
 
+    @override
     def __len__(self) -> int:
         return len(self._entries)
 
@@ -312,15 +324,19 @@ class DefaultMap(MapView):
     def __init__(self, values: Mapping[str, Any]) -> None:
         self._values = dict(values)
 
+    @override
     def find(self, key: Any) -> Any:
         return self._values.get(key, {}) if type(key) is str else {}
 
+    @override
     def contains(self, key: Any) -> bool:
         return type(key) is str and key in self._values
 
+    @override
     def items(self) -> Iterable[tuple[Any, Any]]:
         return self._values.items()
 
+    @override
     def __len__(self) -> int:
         return len(self._values)
 

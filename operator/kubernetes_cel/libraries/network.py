@@ -7,7 +7,7 @@ written with: `cidr("10.1.2.3/8")` is not `cidr("10.0.0.0/8")` until `masked()`.
 import re
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Interface, IPv6Address, IPv6Interface, ip_interface
-from typing import Any, ClassVar
+from typing import Any, ClassVar, override
 
 from kubernetes_cel import costs, types
 from kubernetes_cel.costs import NOMINAL
@@ -38,6 +38,7 @@ class IP:
         """Bytes."""
         return self.address.max_prefixlen // 8
 
+    @override
     def __str__(self) -> str:
         return str(self.address)
 
@@ -64,6 +65,7 @@ class CIDR:
         """Bytes of the prefix."""
         return -(-self.prefix // 8)
 
+    @override
     def __str__(self) -> str:
         return str(self.written)
 

@@ -7,7 +7,7 @@ kept here as well.
 
 import re
 from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any, ClassVar, override
 
 from kubernetes_cel import costs, types
 from kubernetes_cel.costs import NOMINAL
@@ -78,6 +78,7 @@ class Quantity:
             raise no_such_overload()
         return self.compare(other) == 0
 
+    @override
     def __str__(self) -> str:
         return self.text or self._canonical()
 

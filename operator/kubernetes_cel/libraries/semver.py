@@ -2,7 +2,7 @@
 
 import re
 from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any, ClassVar, override
 
 from kubernetes_cel import costs, types
 from kubernetes_cel.costs import NOMINAL
@@ -48,6 +48,7 @@ class Semver:
             raise no_such_overload()
         return self.compare(other) == 0
 
+    @override
     def __str__(self) -> str:
         text = f"{self.major}.{self.minor}.{self.patch}"
         if self.pre:

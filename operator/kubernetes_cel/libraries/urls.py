@@ -6,7 +6,7 @@ a fragment. Texts are walked as UTF-8 bytes.
 
 import re
 from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any, ClassVar, override
 from urllib.parse import unquote_to_bytes
 
 from kubernetes_cel import costs, types
@@ -284,6 +284,7 @@ class URL:
             values.setdefault(_decoded(name), []).append(_decoded(decoded))
         return values
 
+    @override
     def __str__(self) -> str:
         if self._text is None:
             self._text = _decoded(self._bytes())
@@ -316,6 +317,7 @@ class URL:
             out += b"#" + (raw if valid else _escape(parts.fragment, _PLAIN_IN_FRAGMENT))
         return out
 
+    @override
     def __repr__(self) -> str:
         return f"URL({self})"
 

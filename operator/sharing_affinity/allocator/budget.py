@@ -5,7 +5,7 @@ Each node has steps of its own, which no other search can use up. Longer searche
 Search limits count steps, not time, so answers do not depend on the machine.
 """
 
-from typing import Final
+from typing import Final, override
 
 from sharing_affinity.affinity.locks import Ledger
 from sharing_affinity.allocator.model import Problem, Solution
@@ -46,6 +46,7 @@ class Budget:
 class TrialBudget(Budget):
     """For a pod that is only tried within the decision on another one, which must not wait for it."""
 
+    @override
     def search(self, problem: Problem, ledger: Ledger) -> Solution | None:
         left = max(_TRIAL_STEPS - self.tried, 0) // step_weight(problem)
         return super().search(problem._replace(max_steps=min(problem.max_steps, left)), ledger)

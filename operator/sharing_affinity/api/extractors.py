@@ -21,7 +21,7 @@ import sys
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
-from typing import Any, Final
+from typing import Any, Final, override
 
 from sharing_affinity.api import names
 from sharing_affinity.api.keys import ABSENT
@@ -92,6 +92,7 @@ class FieldExtractor(Extractor):
 
     field: str = ""
 
+    @override
     def as_json(self) -> dict[str, Any]:
         return dict(
             (FIELD, self.field) if name == "expression" else (name, value)
@@ -105,6 +106,7 @@ class LabelExtractor(Extractor):
 
     label: str = ""
 
+    @override
     def reads(self, parameters: Mapping[str, Any]) -> bool:
         return False
 
@@ -115,6 +117,7 @@ class LabelExtractor(Extractor):
             return self.default or ABSENT
         return value or self.default
 
+    @override
     def as_json(self) -> dict[str, Any]:
         return dict(
             (POD_LABEL, self.label) if name == "expression" else (name, value)

@@ -14,7 +14,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, StrEnum
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, override
 
 from sharing_affinity.api import shell_words
 from sharing_affinity.api.keys import cut, shorten
@@ -1028,6 +1028,7 @@ class Finding:
     situation: Finding | None = None
     """The finding whose text is a part of this one."""
 
+    @override
     def __str__(self) -> str:
         return (self.variant or self.cause).text.format(**dict(self.names))
 

@@ -38,7 +38,7 @@ These work wherever the API server stores the field:
 import re
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, override
 
 _VERSION: Final = re.compile(r"v?([0-9]{1,4})\.([0-9]{1,4})(?:\.[0-9]+)?(?:\+|[-+][0-9A-Za-z._+-]+)?")
 
@@ -49,6 +49,7 @@ class KubernetesVersion(NamedTuple):
     major: int
     minor: int
 
+    @override
     def __str__(self) -> str:
         return f"{self.major}.{self.minor}"
 

@@ -7,7 +7,7 @@ claim that has its devices.
 from collections.abc import Iterator, Sequence
 from enum import Enum
 from operator import gt
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, override
 
 from sharing_affinity.api.core.affinity import NO_PREFERENCES
 from sharing_affinity.api.core.pods import Pod
@@ -48,6 +48,7 @@ class Excess(NamedTuple):
             return f"claims {some(self.claims)} together have"
         return f"claim {self.claims[0]} has" if self.claims else "the pod has"
 
+    @override
     def __str__(self) -> str:
         counted = f"{self.amount:,} {self.limit.counts}"
         return f"{self.subject} {counted}, and the limit for one pod is {self.limit.most:,}"

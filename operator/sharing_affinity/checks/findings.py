@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, override
 
 from sharing_affinity.api import AffinityDriver, names
 from sharing_affinity.api.apps.controllers import Ref
@@ -47,6 +47,7 @@ class CheckResult:
         """The code as the end of a line, for looking it up."""
         return f" [{self.code}]" if self.code else ""
 
+    @override
     def __str__(self) -> str:
         if self.where:
             return f"{self.where}: {self.sentence}{self.tag}"

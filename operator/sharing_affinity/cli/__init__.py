@@ -24,7 +24,7 @@ import pkgutil
 import sys
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
-from typing import Any, NoReturn, Protocol, cast
+from typing import Any, NoReturn, Protocol, cast, override
 
 lazy from argcomplete import autocomplete
 
@@ -60,9 +60,11 @@ class Subcommand(Protocol):
 class Parser(BooleanParser):
     """The parser of a command. It suggests the nearest choice for a misspelt one."""
 
+    @override
     def format_help(self, formatter: argparse.HelpFormatter | None = None) -> str:
         return _help.of_command(self)
 
+    @override
     def _check_value(self, action: argparse.Action, value: Any) -> None:
         if action.choices is not None and value not in action.choices:
             choices = list(map(str, action.choices))
@@ -78,6 +80,7 @@ class Parser(BooleanParser):
         hint = suggestion(words[0].partition("=")[0], list(self._option_string_actions))
         self.error(f"unknown argument {' '.join(words)}{hint}")
 
+    @override
     def error(self, message: str) -> NoReturn:
         self.exit(BAD_INPUT, f"{self.prog}: {message}\nFor help run '{self.prog} --help'.\n")
 
@@ -99,11 +102,13 @@ class _Program(Parser):
     def command(self, name: str) -> Parser:
         return self._commands.choices[name]
 
+    @override
     def format_help(self, formatter: argparse.HelpFormatter | None = None) -> str:
         return _help.overview(self, self.summaries)
 
 
 class _Version(argparse.Action):
+    @override
     def __call__(self, parser: argparse.ArgumentParser, *_: object) -> NoReturn:
         print(f"sharing-affinity {__version__}")
         parser.exit()

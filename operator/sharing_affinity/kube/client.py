@@ -15,7 +15,7 @@ import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
 from email.utils import mktime_tz, parsedate_tz
 from functools import lru_cache
-from typing import Any, Final
+from typing import Any, Final, override
 
 import aiohttp
 
@@ -296,11 +296,13 @@ class CommandClient(Client):
     A command holds no Lease, so it repeats writes like reads.
     """
 
+    @override
     async def exchange(self, method: str, path: str, data: bytes | None = None, **options: Any) -> bytes:
         """See `Client.exchange`. The deadline applies to each attempt, and starts after the login."""
         await self.login.credentials()
         return await super().exchange(method, path, data, **options)
 
+    @override
     def _repeats(self, method: str, error: ApiError, within: float | None) -> bool:
         is_busy = error.retry_after is not None and (error.status == THROTTLED or error.status >= 500)
         return is_busy or super()._repeats(method, error, within)

@@ -5,7 +5,7 @@ import ssl
 import tempfile
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, override
 
 LIFETIME: Final = 600.0
 _CERTIFICATE: Final = re.compile(r"-----BEGIN CERTIFICATE-----[\w+/=\s]+-----END CERTIFICATE-----", re.ASCII)
@@ -24,9 +24,11 @@ class _Context(ssl.SSLContext):
 
     server_name = ""
 
+    @override
     def wrap_bio(self, *args: Any, **options: Any) -> ssl.SSLObject:
         return super().wrap_bio(*args, **self._named(options))
 
+    @override
     def wrap_socket(self, *args: Any, **options: Any) -> ssl.SSLSocket:
         return super().wrap_socket(*args, **self._named(options))
 

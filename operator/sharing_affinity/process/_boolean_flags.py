@@ -6,7 +6,7 @@ argparse has flags that need a value and flags that refuse one. Standard library
 import argparse
 import sys
 from itertools import zip_longest
-from typing import Any, Final
+from typing import Any, Final, override
 
 _VALUES: Final = {"true": True, "false": False}
 
@@ -34,6 +34,7 @@ class BooleanParser(argparse.ArgumentParser):
         super().__init__(**options)
         self.color = False  # `terminal.escaped_output` would print the codes of colours as text
 
+    @override
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
         given = list(sys.argv[1:] if args is None else args)
         words: list[str] = []

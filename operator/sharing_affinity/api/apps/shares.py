@@ -1,7 +1,7 @@
 """Fields such as ``maxUnavailable``, which hold a number or a percentage."""
 
 import re
-from typing import NamedTuple
+from typing import NamedTuple, override
 
 from sharing_affinity.api.parsing.reader import Reader
 
@@ -10,6 +10,7 @@ class Share(NamedTuple):
     number: int
     is_percentage: bool = False
 
+    @override
     def __str__(self) -> str:
         return f"{self.number}%" if self.is_percentage else str(self.number)
 

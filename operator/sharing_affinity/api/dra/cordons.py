@@ -5,7 +5,7 @@ NoExecute, because Kubernetes would then delete pods without regard to their Pod
 """
 
 from hashlib import sha256
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, override
 
 from sharing_affinity.api import names
 from sharing_affinity.api.dra.taints import Taint, TaintRule
@@ -20,6 +20,7 @@ class DeviceName(NamedTuple):
     pool: str
     device: str
 
+    @override
     def __str__(self) -> str:
         return f"{self.pool}/{self.device}"
 

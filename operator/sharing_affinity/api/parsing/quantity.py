@@ -11,7 +11,7 @@ import re
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import lru_cache
-from typing import Final
+from typing import Final, override
 
 INT64_MAX: Final = 2**63 - 1
 NANO: Final = 10**9
@@ -43,9 +43,11 @@ class Quantity:
     nano: int
     form: Format = DECIMAL_SI
 
+    @override
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Quantity) and self.nano == other.nano
 
+    @override
     def __hash__(self) -> int:
         return hash(self.nano)
 
@@ -87,6 +89,7 @@ class Quantity:
         scaled, rest = divmod(self.nano, NANO // 1000)
         return None if rest or abs(scaled) > INT64_MAX else scaled
 
+    @override
     def __str__(self) -> str:
         return canonical(self)
 

@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import reduce
 from operator import getitem
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 from sharing_affinity.affinity.unread import leaves
 from sharing_affinity.api import Extractor
@@ -31,6 +31,7 @@ class Setting(NamedTuple):
     is_read: bool
     is_ignored: bool
 
+    @override
     def __str__(self) -> str:
         return ".".join(self.path)
 

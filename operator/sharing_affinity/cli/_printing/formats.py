@@ -3,7 +3,7 @@
 import json
 import sys
 from itertools import islice
-from typing import Any
+from typing import Any, override
 
 lazy import yaml
 
@@ -16,6 +16,7 @@ def as_text(content: Any, form: str, one_line: bool = False) -> str:
     class Dumper(yaml.SafeDumper):
         """Also escapes U+0085, the only control character that PyYAML would write unchanged."""
 
+        @override
         def represent_scalar(self, tag: str, value: Any, style: str | None = None) -> yaml.ScalarNode:
             return super().represent_scalar(tag, value, '"' if "\x85" in value else style)
 

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, override
 
 from sharing_affinity.api import Claim, names, parse_pod
 from sharing_affinity.api.apps.controllers import controller_of, parse_controller
@@ -34,6 +34,7 @@ class User:
     terminating: bool
     index_failures: int = 0
 
+    @override
     def __str__(self) -> str:
         return f"pod {self.namespace}/{self.name}"
 
@@ -48,6 +49,7 @@ class Holder:
     injected: bool = False
     """Whether a webhook has created the claim for the only pod that uses the claim."""
 
+    @override
     def __str__(self) -> str:
         return f"claim {self.claim.meta.namespace}/{self.claim.meta.name}"
 

@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from typing import override
 
 from kubernetes_cel import Environment
 from sharing_affinity.affinity import extraction, pools
@@ -48,6 +49,7 @@ class LintFinding:
     message: str
     code: str = _OF_ONE_OBJECT
 
+    @override
     def __str__(self) -> str:
         path = f" {self.path}" if self.path else ""
         tag = self.rule if self.code == _OF_ONE_OBJECT else self.code

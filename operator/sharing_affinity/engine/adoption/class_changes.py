@@ -12,6 +12,7 @@ Both rounds also run with the unchanged classes. A failure that occurs there too
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
+from typing import override
 
 from sharing_affinity.api import Claim, DeviceClass, Pod
 from sharing_affinity.api.findings import Cause
@@ -82,6 +83,7 @@ def _undone(inventory: Inventory, before: Mapping[str, DeviceClass]) -> Inventor
 class _ClassReplay(Replay):
     classes: Collection[str] = ()
 
+    @override
     def effects(self) -> Iterator[Effect]:
         yield from self._converting_classes()
         running = []
@@ -96,9 +98,11 @@ class _ClassReplay(Replay):
         specs = (spec for claim in claims for request in claim.requests for _, spec in request.alternatives())
         return sorted({spec.device_class for spec in specs if spec.device_class in self.classes})
 
+    @override
     def _is_concerned(self, claim: Claim) -> bool:
         return bool(self._classes_of([claim]))
 
+    @override
     def _on_empty_devices(self, claim: Claim, decision: Decision) -> Iterator[Obstacle]:
         classes = some(self._classes_of([claim]))
         reaches = ([self._trial.reach(spec) for _, spec in r.alternatives()] for r in claim.requests)

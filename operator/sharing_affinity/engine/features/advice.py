@@ -5,6 +5,7 @@ Only commands use this module. Their users may read the pods, so the texts name 
 
 from collections import Counter
 from collections.abc import Collection, Iterable
+from typing import override
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
@@ -83,6 +84,7 @@ def _budget_against_moves(admission: Admission, attempt: Attempt) -> Finding | N
 
 
 class _AnyMoves(Repacker):
+    @override
     def is_allowed(self, pods: Collection[Pod], own: Plan | None = None) -> bool:
         return True
 
@@ -201,6 +203,7 @@ def _spread_out(attempt: Attempt, state: Handle, planner: Planner, repacker: Rep
 
 
 class _Unlimited(Allowance):
+    @override
     def of(self, pod: Pod) -> list[DisruptionBudget]:
         return []
 

@@ -8,7 +8,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Quantity
@@ -34,6 +34,7 @@ class Field(NamedTuple):
     source: Source
     name: str = ""
 
+    @override
     def __str__(self) -> str:
         return f"{self.source}:{self.name}" if self.name else str(self.source)
 

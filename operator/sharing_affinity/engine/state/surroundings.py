@@ -1,6 +1,7 @@
 """Tracks the objects that relate pods to each other: namespaces, Services, budgets and PriorityClasses."""
 
 from collections.abc import Mapping
+from typing import override
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.surroundings import (
@@ -66,12 +67,14 @@ class Budgets(Selecting[DisruptionBudget]):
         """Return the budgets that the Eviction API applies to a pod."""
         return [*self.of(pod), *self._whole.get(pod.meta.namespace, {}).values()]
 
+    @override
     def apply(self, view: DisruptionBudget, now: float) -> Changes:
         changes = super().apply(view, now)
         if view.selects_all:
             self._whole.setdefault(view.meta.namespace, {})[view.meta.name] = view
         return changes
 
+    @override
     def remove(self, key: tuple[str, str], now: float) -> Changes:
         if self._whole.get(key[0], {}).pop(key[1], None) and not self._whole[key[0]]:
             del self._whole[key[0]]

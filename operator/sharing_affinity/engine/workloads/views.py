@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator, MutableMapping
 from contextlib import suppress
+from typing import override
 
 from sharing_affinity.api import BadObject, Claim
 from sharing_affinity.api.apps.controllers import Controller, Ref
@@ -20,21 +21,26 @@ class LazyViews(MutableMapping[Ref, View]):
         """Add an object that ``parse`` reads when it is first needed. An invalid object counts as absent."""
         self._deferred[ref] = parse
 
+    @override
     def __getitem__(self, ref: Ref) -> View:
         self._parse(ref)
         return self._parsed[ref]
 
+    @override
     def __setitem__(self, ref: Ref, view: View) -> None:
         self._deferred.pop(ref, None)
         self._parsed[ref] = view
 
+    @override
     def __delitem__(self, ref: Ref) -> None:
         self._parse(ref)
         del self._parsed[ref]
 
+    @override
     def __iter__(self) -> Iterator[Ref]:
         return iter(self._all())
 
+    @override
     def __len__(self) -> int:
         return len(self._all())
 

@@ -16,7 +16,7 @@ import logging
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
-from typing import Any, Final
+from typing import Any, Final, override
 
 import aiohttp
 import kopf
@@ -201,9 +201,11 @@ class DriverHandlers(Handlers):
     def __init__(self, replica: Replica) -> None:
         super().__init__(replica, DRIVERS)
 
+    @override
     def _wanted(self) -> bool:
         return super()._wanted() and self._replica.rules_fence()
 
+    @override
     async def _handle(self, login: Login) -> None:
         async with Client(login, role=self._wanted) as client:
             controller, rules = self._replica.controller, self._replica.feed(TAINT_RULES).kind
@@ -234,6 +236,7 @@ class NodeGroupHandlers(Handlers):
     def __init__(self, replica: Replica) -> None:
         super().__init__(replica, NODE_GROUPS)
 
+    @override
     async def _handle(self, login: Login) -> None:
         def follow(name: str, uid: str) -> None:
             with contextlib.suppress(RuntimeError):  # the operator has stopped, and its loop is closed

@@ -11,7 +11,7 @@ import asyncio
 from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, override
 
 import structlog
 
@@ -45,13 +45,16 @@ log = structlog.get_logger("moves")
 class _OwnerForOperator(Owner):
     """Sends the requests of a move with the operator's rights."""
 
+    @override
     async def evict(self, pod: Pod, resource_version: str) -> None:
         body = {"preconditions": {"uid": pod.meta.uid, "resourceVersion": resource_version}}
         await self.client.request("DELETE", PODS.item(*pod.key), body=body)
 
+    @override
     async def try_eviction(self, pod: Pod) -> None:
         """Do nothing, because the engine has checked the budget."""
 
+    @override
     async def claims_lack_quota(self, new: Collection[Pod]) -> bool:
         """Check whether a claim of a new pod is overdue. The operator may not read Events to learn why."""
         lacking = (pod for pod in new if not all(entry.claim or entry.not_needed for entry in pod.claims))

@@ -15,7 +15,7 @@ The lease is checked by the local clock before each write (`writer`). That is no
 
 import asyncio
 from collections.abc import Callable, Sequence
-from typing import Any, Protocol
+from typing import Any, Protocol, override
 
 from sharing_affinity.kube import wire
 from sharing_affinity.kube.client import Client
@@ -57,6 +57,7 @@ class ClaimsClient(Client):
         super().__init__(login)
         self._lease, self._feeds, self._failed, self._clock = lease, feeds, failed, clock
 
+    @override
     async def request(self, method: str, path: str, **options: Any) -> Any:
         """Send an API request, and return the decoded response.
 
@@ -73,6 +74,7 @@ class ClaimsClient(Client):
                 self._failed.set_exception(RestoredError(sign))
         return answer
 
+    @override
     async def exchange(self, method: str, path: str, data: bytes | None = None, **options: Any) -> bytes:
         """Send an API request and return the response body, unless it is a write that is not safe now.
 

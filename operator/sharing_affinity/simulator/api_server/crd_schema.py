@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from functools import cache, cached_property
 from importlib import resources
 from pathlib import Path
-from typing import Any
+from typing import Any, override
 
 import yaml
 
@@ -177,5 +177,6 @@ def _places(field: str, schema: Mapping[str, Any], path: str = "") -> Iterator[s
 
 
 class _WithoutRules(SchemaChecker):
+    @override
     def _rules(self, value: Any, schema: Mapping[str, Any], path: str) -> Iterator[Finding]:
         return iter(())

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from math import inf
+from typing import override
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
@@ -32,12 +33,14 @@ class NodeGroups(Feature):
         self._placeholders: dict[PodKey, Pod] = {}
         self.route = Route(parse_node_group, weakly(self._apply), weakly(self._remove))
 
+    @override
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
         if pod is not None and is_placeholder(pod):
             self._placeholders[pod.key] = pod
         elif before is not None:
             self._placeholders.pop(before.key, None)
 
+    @override
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
         """Check whether a node group for the DeviceClass of these pending pods is getting a node.
 
@@ -52,6 +55,7 @@ class NodeGroups(Feature):
             if group.device_classes & classes
         )
 
+    @override
     def released_nodes(self) -> Iterator[str]:
         """Yield the nodes that still have holders, but that their group lets the autoscaler remove.
 

@@ -8,6 +8,7 @@ CPU and memory are not reserved.
 
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import override
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Pod
@@ -36,12 +37,15 @@ class KeptShares(Reservation):
         self.owner, self.priority = Ref("Pod", *preemptor.key), preemptor.priority
         self.devices = tuple(dict.fromkeys(device for device, _ in holds))
 
+    @override
     def finding(self) -> Finding:
         return awaited_by(self.owner)
 
+    @override
     def counts_for(self, view: PodView) -> bool:
         return self._rank < rank(view.pod)
 
+    @override
     def shares(self, view: PodView, device: DeviceId) -> Sequence[Hold]:
         """Return the capacity of a device that is reserved against a pod further back in the queue.
 

@@ -6,6 +6,7 @@ With `--lock-preemption=off`, the feature runs only if a new leader finds stored
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import replace
 from math import inf
+from typing import override
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.surroundings import DisruptionBudget
@@ -34,6 +35,7 @@ from sharing_affinity.engine.workloads.objects import family_of
 
 
 class _Recovered(Allowance):
+    @override
     def of(self, pod: Pod) -> list[DisruptionBudget]:
         return [budget for budget in super().of(pod) if not budget.recovers]
 
@@ -44,12 +46,15 @@ class Preemption(Feature):
         self.admission = Admission(self.plans, giving_way)
         self._supervisor = Supervisor(self.admission, Execution)
 
+    @override
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:
         return self.plans.follow(before, pod, now)
 
+    @override
     def new_leader(self, now: float) -> None:
         self._state.note(self.plans.take_over(now))
 
+    @override
     def cache_key(self, pod: Pod) -> Hashable:
         """Return the facts about a pod that must be equal for two pods to share a cached refusal.
 
@@ -68,10 +73,12 @@ class Preemption(Feature):
         options = self._state.options
         return options.repack or closes_any_device(options) or bool(self._state.priority_classes)
 
+    @override
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         plan = None if refusal.stall else self.plans.by_pod.get(pod.key)
         return replace(refusal, outlook=outlook(self._state, plan, now)) if plan else refusal
 
+    @override
     def post_filter(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         if not self._may_plan():
             return refusal
@@ -80,6 +87,7 @@ class Preemption(Feature):
         hints = refusal.hints | {plan_ended(self._state.likeness(pod.key))}
         return replace(refusal, hints=hints, retry_at=retry_at if retry_at < inf else None)
 
+    @override
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
         """Check whether other pods are being evicted for these pending pods, or may be evicted later.
 
@@ -107,13 +115,16 @@ class Preemption(Feature):
 
         return bool(self.admission.attempt(pod.key, now, has_victims))
 
+    @override
     def assumed(self, pod: Pod, now: float) -> None:
         self.plans.services.placed(pod, now)
 
+    @override
     def spare_time(self, now: float, more: Callable[[], bool]) -> None:
         while self.admission.busy and more() and (changes := self.admission.step(now)) is not None:
             self._state.note(changes)
 
+    @override
     def is_busy(self) -> bool:
         return self.admission.busy or self._supervisor.busy
 

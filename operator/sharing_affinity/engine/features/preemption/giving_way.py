@@ -22,7 +22,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from math import inf
-from typing import Final
+from typing import Final, override
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, KeyMap, Pod
@@ -73,12 +73,15 @@ class Precedence(Reservation):
         self.owner, self.priority = Ref("Pod", *self.preemptor.key), self.preemptor.priority
         self.devices = self.option.devices if self.option else ()
 
+    @override
     def finding(self) -> Finding:
         return awaited_by(self.owner)
 
+    @override
     def closes(self, view: PodView, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         return self.counts_for(view)
 
+    @override
     def counts_for(self, view: PodView) -> bool:
         return view.pod.priority < self.priority
 
@@ -96,15 +99,18 @@ class GivingWay(Feature):
 
     # --- searching ---
 
+    @override
     def cache_key(self, pod: Pod) -> Hashable:
         return pod.key if pod.key in self.by_pod or pod.key in self._cool_downs.kept else None
 
+    @override
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         found = self.by_pod.get(pod.key)
         if found is None or not (found.option and self._remaining(found)):
             return refusal
         return replace(refusal, outlook=_outlook(found.option))
 
+    @override
     def post_filter(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         with suppress(NotReady):  # the pod has its next turn when its cool-down could end
             if self._cool_downs.keep_place(pod, now):
@@ -119,6 +125,7 @@ class GivingWay(Feature):
             self._queued[pod.key] = {}, {}
             heapq.heappush(self._order, rank(pod))
 
+    @override
     def claim_deallocating(self, claim: Claim, now: float) -> None:
         state, uid = self._state, claim.meta.uid
         if is_only_guard(claim.reserved_for) and claim.record and claim.record.released_from is not None:
@@ -132,6 +139,7 @@ class GivingWay(Feature):
             if others and all(c and c in state.revocable for c in map(state.claims.get, others)):
                 state.note(Changes(frozenset({hints.unlocked(device[0])})))  # for a higher priority
 
+    @override
     def spare_time(self, now: float, more: Callable[[], bool]) -> None:
         self._cool_downs.follow(now)
         self._review(now)
@@ -181,6 +189,7 @@ class GivingWay(Feature):
         is_paused = key in self._later and self._backoff[key].failures < TRIES
         return key in self.by_pod or key in self._cool_downs.kept or is_paused
 
+    @override
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
         return any(pod.key in self.by_pod for pod in pods)
 
@@ -274,10 +283,12 @@ class GivingWay(Feature):
         if retry_at is not None and precedence.devices:
             self._later[key] = retry_at
 
+    @override
     def assumed(self, pod: Pod, now: float) -> None:
         self._cool_downs.unreserve(pod.key)
         self._end(pod.key)
 
+    @override
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
         if before is None or not (self.by_pod or self._backoff or self._later):
             return
@@ -288,11 +299,13 @@ class GivingWay(Feature):
         self._backoff.pop(before.key, None)
         self._later.pop(before.key, None)
 
+    @override
     def new_leader(self, now: float) -> None:
         self._cool_downs.follow(now)
         for key in list(self.by_pod):
             self._end(key)
 
+    @override
     def is_busy(self) -> bool:
         return bool(self._order or self.by_pod or self._later)
 

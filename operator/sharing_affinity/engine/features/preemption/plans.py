@@ -30,7 +30,7 @@ only waits.
 import weakref
 from collections.abc import Collection, Hashable, Mapping
 from dataclasses import dataclass, field
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import KeyMap, Pod
@@ -120,9 +120,11 @@ class Plan(Reservation):
             self.progress_at = min(now, self.progress_at + now - self.paused_at)
         self.problem = problem
 
+    @override
     def finding(self) -> Finding:
         return awaited_by(self.owner)
 
+    @override
     def closes(self, view: PodView, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         state, pod = self.plans.state, view.pod
         if pod.key == self.pod or self.yields(pod) or state.is_served(self.preemptor):
@@ -157,6 +159,7 @@ class Plan(Reservation):
         found.discard(None)
         return bool(found) and owners.of(pod, now).ref in found
 
+    @override
     def counts_for(self, view: PodView) -> bool:
         outranks = bool(self.victims) and self.priority >= view.pod.priority
         return (

@@ -6,7 +6,7 @@ The operator repacks for at most 8 waiting pods at a time, and continues after a
 """
 
 from dataclasses import replace
-from typing import Final
+from typing import Final, override
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import workload_of
@@ -55,21 +55,26 @@ class RepackAdmission(Admission):
         """The pods that were queued when the last survey began. That survey is recent enough for them."""
 
     @property
+    @override
     def busy(self) -> bool:
         return super().busy or self._has_read()
 
     def _has_read(self) -> bool:
         return bool(self._reading) and self._reads != self._state.workload_objects.revision
 
+    @override
     def is_planning_for(self, key: PodKey) -> bool:
         return super().is_planning_for(key) or key in self._reading
 
+    @override
     def next_chance(self, pod: Pod, now: float) -> float:
         return min(super().next_chance(pod, now), now + durations.REPACK_RETRY)
 
+    @override
     def may_escalate(self, pod: Pod, now: float) -> bool:
         return self.may_disrupt(pod, now)
 
+    @override
     def step(self, now: float) -> Changes | None:
         state = self._state
         if self._has_read():
@@ -99,6 +104,7 @@ class RepackAdmission(Admission):
                 if key in state.pending:  # also after an error: the plan for new nodes waits for this answer
                     self.plans.helps.setdefault(key, False)
 
+    @override
     def _option(self, attempt: Attempt, planner: Planner, closes: bool, evicts: bool = True) -> Option | None:
         repacks = self.may_disrupt(attempt.pod, attempt.now) and len(self.plans.active) < REPACKINGS
         option, coming = self._repacking(attempt, planner) if repacks else (None, False)
@@ -154,6 +160,7 @@ class RepackAdmission(Admission):
             self._surveying = steps, revision, pods
         raise UnfinishedError
 
+    @override
     def _plan_of(self, attempt: Attempt, option: Option) -> Plan:
         state = self._state
         pods = {move.mover.pod.owner_uid: move.mover.pod for move in option.moves}
@@ -167,6 +174,7 @@ class RepackAdmission(Admission):
             plan.moves = option.moves
         return plan
 
+    @override
     def _planned(self, pod: Pod, serving: list[Plan]) -> None:
         """Record whether repacking will free a device for the pod. Requests for new nodes depend on that."""
         helps = any(isinstance(plan, RepackPlan) for plan in serving)

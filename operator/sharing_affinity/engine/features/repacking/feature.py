@@ -4,6 +4,7 @@ from collections.abc import Hashable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from typing import override
 
 from sharing_affinity.api import Pod
 from sharing_affinity.engine import durations
@@ -33,6 +34,7 @@ class Repacking(Preemption):
         self.admission = RepackAdmission(self.plans, giving_way)
         self._supervisor = Supervisor(self.admission, _execution)
 
+    @override
     def new_leader(self, now: float) -> None:
         """Restore the stored plans, and reserve their moves' destinations before other pods take them."""
         super().new_leader(now)
@@ -44,6 +46,7 @@ class Repacking(Preemption):
                     ask = partial(self._state.placer.attempt, plan.pod, now, simulate, soon=True)
                     final_answer(ask, self._state.evaluations.run)
 
+    @override
     def cache_key(self, pod: Pod) -> Hashable:
         """Return the key that must be equal for two pods to share a cached refusal.
 
@@ -52,6 +55,7 @@ class Repacking(Preemption):
         has_place = self.plans.active and View(self._state.reservations, pod, 0.0).own_places()
         return pod.key if has_place else super().cache_key(pod)
 
+    @override
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
         """Check whether other pods are being moved or evicted for these pending pods, or may be later.
 
@@ -60,10 +64,12 @@ class Repacking(Preemption):
         is_planning = is_new and any(self.admission.is_planning_for(pod.key) for pod in pods)
         return is_planning or super().is_at_work_for(pods, is_new, now)
 
+    @override
     def described(self) -> tuple[Preempting, ...]:
         repacking = {plan.pod for plan in self.plans.active}
         return tuple(replace(one, repacks=one.pod in repacking) for one in super().described())
 
+    @override
     def review(self, now: float) -> Review:
         plans = self.plans
         for plan in plans.active:

@@ -12,7 +12,7 @@ repacking would preempt it, although preemption may be off.
 from collections.abc import Sequence
 from functools import partial
 from math import inf
-from typing import Final
+from typing import Final, override
 
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.apps.controllers import workload_of
@@ -46,18 +46,23 @@ class Moving(Execution):
         order = plan.content.victims
         self._victims = sorted(live_victims(self._state, plan), key=lambda pod: order.index(pod.meta.uid))
 
+    @override
     def is_allowed(self) -> bool:
         return True
 
+    @override
     def to_evict_now(self, victims: list[Pod]) -> list[Pod]:
         return victims
 
+    @override
     def evicted_together(self, victims: list[Pod]) -> list[Pod]:
         return victims[:1]
 
+    @override
     def check_interval(self) -> float:
         return durations.PLAN_REQUEST_RETRY
 
+    @override
     def follow(self) -> None:
         """Restart the plan's deadlines after a move, and requeue the pending pods that are affected."""
         plan, state = self._plan, self._state
@@ -70,13 +75,16 @@ class Moving(Execution):
             plan.wake()
             state.note(plan.places_freed() if plan.owes() else plan.opened())
 
+    @override
     def places(self) -> Sequence[Place]:
         return [Place(mover.pod, node, holds) for mover, node, holds in self._plan.open()]
 
+    @override
     def why_stalled(self) -> str:
         lacks = "has not become ready" if self.phase is Phase.STARTING else "is missing, or has no node"
         return f"a replacement {lacks}" if self.phase in (Phase.ENDING, Phase.OWED, Phase.STARTING) else ""
 
+    @override
     def overdue(self) -> Ending | None:
         options, waited = self._state.options, self._now - self._plan.progress_at
         if self.phase is Phase.DUE:
@@ -84,6 +92,7 @@ class Moving(Execution):
         min_ready = max(replicas.min_ready for replicas in self._plan.workloads())
         return Ending.STALLED if waited >= self._plan.grace + min_ready + options.reopen_after else None
 
+    @override
     def is_stranded(self) -> bool:
         """Check whether a replacement pod has had no room in two checks of the plan.
 
@@ -92,6 +101,7 @@ class Moving(Execution):
         waits = self._plan.problem == NO_ROOM or (self._plan.problem and self.phase is Phase.OWED)
         return bool(waits and self._now > self._plan.paused_at and self._plan.unplaced())
 
+    @override
     def next_victims(self) -> list[Pod]:
         """Return the next pod to evict for a repacking plan, as a list of at most one.
 
@@ -109,6 +119,7 @@ class Moving(Execution):
             return []
         return self._victims[:1]
 
+    @override
     def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
         """Simulate the plan again, and return the outcome, or a text that says why no pod may move now.
 

@@ -14,6 +14,7 @@ import weakref
 from collections.abc import Collection, Hashable, Sequence
 from dataclasses import dataclass, field
 from math import inf
+from typing import override
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Pod
@@ -112,11 +113,13 @@ class RepackPlan(Plan):
         """Check whether the preemptor is already allocated one of the plan's devices."""
         return any(device in self.devices for device in self.plans.state.devices_of(self.preemptor))
 
+    @override
     def owes(self) -> bool:
         return self.content.has_failed or (
             bool(self.sent_at > NEVER or self.owed()) and not self.has_devices()
         )
 
+    @override
     def closes(self, view: PodView, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         if view.pod.key == self.pod:
             return self.phase(view.now) is not Phase.DONE
@@ -124,18 +127,22 @@ class RepackPlan(Plan):
             return self.goes_on() or not self.replaces(view.pod)
         return super().closes(view, device, keys)
 
+    @override
     def finding(self) -> Finding:
         returns = "the replacement of a moved pod may return to it"
         return Cause.KEPT_OUT(values=returns) if self.content.has_failed else super().finding()
 
+    @override
     def progress(self, victims: int) -> Finding:
         return Cause.AWAITS_MOVES(devices=device_names(self), victims=victims)
 
+    @override
     def reopening(self) -> str:
         if self.owes():
             return f"{super().reopening()}, first to the replacement of a moved pod"
         return super().reopening()
 
+    @override
     def opened(self) -> Changes:
         return self.places_freed() | super().opened()
 
@@ -146,6 +153,7 @@ class RepackPlan(Plan):
         )
         return Changes(frozenset().union(*hints))
 
+    @override
     def note_eviction(self, pod: Pod, now: float) -> str:
         super().note_eviction(pod, now)
         self.plans.past.note(pod.meta.namespace, now)
@@ -174,12 +182,15 @@ class MovedWorkload(Reservation):
         self._plan: RepackPlan = weakref.proxy(plan)
         self.owner, self.devices = workload, plan.devices
 
+    @override
     def finding(self) -> Finding:
         return Cause.KEPT_FOR_SUCCESSORS(values=f"a pod of {self.owner} returns to it if its move fails")
 
+    @override
     def counts_for(self, view: PodView) -> bool:
         return view.workload != self.owner and self._is_owed()
 
+    @override
     def is_active(self, now: float, cache: dict[Hashable, bool]) -> bool:
         return self._is_owed() or bool(self._open())
 
@@ -190,6 +201,7 @@ class MovedWorkload(Reservation):
         moves = (move for move in self._plan.open() if workload_of(move.mover.pod) == self.owner)
         return [Place(mover.pod, node, holds) for mover, node, holds in moves]
 
+    @override
     def places(self, pod: Pod | None) -> Sequence[Place]:
         """List the reserved places that ``pod`` must not take.
 
@@ -201,6 +213,7 @@ class MovedWorkload(Reservation):
         places = self._open()
         return [*places, *(Place(one.pod, plan.content.node) for one in places if plan.content.has_failed)]
 
+    @override
     def place_for(self, pod: Pod) -> tuple[Sequence[Destination], bool] | None:
         """Return the places reserved for a replacement pod, and whether the pod may go nowhere else.
 
@@ -231,21 +244,25 @@ class RepackPlans(Plans):
         self.moved = self.freed = 0
         """The numbers of evicted pods, and of devices that preemptors have got, since the last review."""
 
+    @override
     def new(self, preemptor: Pod, content: StoredPlan, now: float) -> Plan:
         if not (content.victims and content.replicas):
             return super().new(preemptor, content, now)
         origins = frozenset(content.devices).union(*(self.past.origins.get(v, ()) for v in content.victims))
         return RepackPlan(weakref.proxy(self), preemptor, content, now, origins=origins)
 
+    @override
     def begin(self, plan: Plan) -> Changes:
         if isinstance(plan, RepackPlan):
             self.active.append(plan)
             plan.reserve()  # learns the names of the controllers while their pods exist
         return super().begin(plan)
 
+    @override
     def _outlasts_preemptor(self, content: StoredPlan) -> bool:
         return bool(content.replicas)
 
+    @override
     def _wind_up(self, plan: Plan, now: float) -> Changes:
         if isinstance(plan, RepackPlan):
             plan.content = plan.content._replace(evicted=True)
@@ -273,6 +290,7 @@ class RepackPlans(Plans):
             changes |= self._remove(self.returning.pop(plan.preemptor.meta.uid))
         return changes
 
+    @override
     def _remove(self, plan: Plan) -> Changes:
         if not isinstance(plan, RepackPlan):
             return super()._remove(plan)
@@ -281,6 +299,7 @@ class RepackPlans(Plans):
             self.state.reservations.remove(reservation)
         return super()._remove(plan) | Changes(room_left(plan.content.node) | {plan_ended(plan.like)})
 
+    @override
     def follow(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:
         self.revision += 1
         if self.helps and before is not None and (pod is None or pod.node_name):

@@ -5,6 +5,7 @@ They are a higher maxUnavailable, more clean devices, higher lock limits, and li
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from typing import override
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Ref
@@ -23,11 +24,13 @@ class MoreUnavailable(Adjustment):
     def __init__(self) -> None:
         self.numbers: dict[Ref, int] = {}
 
+    @override
     def begin(self, simulation: RolloutSimulation, parts: Sequence[SimulatedRollout]) -> None:
         for part in parts:
             if part.rollout.workload in self.numbers:
                 self._set(part, self.numbers[part.rollout.workload])
 
+    @override
     def grow(self, simulation: RolloutSimulation, stopped: Sequence[SimulatedRollout]) -> bool:
         if not (parts := [part for part in stopped if part.old]):
             return False
@@ -61,14 +64,17 @@ class MoreDevices(Adjustment):
     def locked(self) -> int:
         return max(self._locked, self._supply.held_by(self._pending_pod.meta.namespace))
 
+    @override
     def begin(self, simulation: RolloutSimulation, parts: Sequence[SimulatedRollout]) -> None:
         self._locked, self._pods, self._supply = self.locked, 0, self._clean.with_rivals()
         self._supply.most = self._most
 
+    @override
     def grow(self, simulation: RolloutSimulation, stopped: Sequence[SimulatedRollout]) -> bool:
         self._supply.most = self._most = self._most + 1
         return any(self._clean.need_of(part.pending_pod) for part in stopped)
 
+    @override
     def place(self, part: SimulatedRollout) -> bool:
         if not self._supply.take(part.pending_pod):
             return False
@@ -83,6 +89,7 @@ class HigherLimits(Adjustment):
     def __init__(self, limits: Mapping[str, int]) -> None:
         self._limits = limits
 
+    @override
     def begin(self, simulation: RolloutSimulation, parts: Sequence[SimulatedRollout]) -> None:
         simulation.limit(self._limits)
 
@@ -98,12 +105,14 @@ class NoCordon(Adjustment):
         self._parts: Sequence[SimulatedRollout] = ()
         self._left: list[int] = []
 
+    @override
     def begin(self, simulation: RolloutSimulation, parts: Sequence[SimulatedRollout]) -> None:
         simulation.uncordoned, self._parts = self.uncordoned, parts
         self._left = [len(pods) for pods in self._rivals]
         if any(self.uncordoned):
             self._serve_rivals(simulation)
 
+    @override
     def grow(self, simulation: RolloutSimulation, stopped: Sequence[SimulatedRollout]) -> bool:
         if not any(simulation.uncordon_for(part.pending_pod) for part in stopped):
             return False

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Hashable
 from dataclasses import replace
 from math import inf
+from typing import override
 
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.engine import durations
@@ -24,6 +25,7 @@ class Rollouts(Feature):
         self.costs = Costs(state)
         self._job_owners, self._watching_since = state.workload_objects.job_owners, inf
 
+    @override
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
         if now < self._watching_since:
             self._watching_since = now
@@ -33,14 +35,17 @@ class Rollouts(Feature):
         self.costs.follow(before, pod)
         self.stalls.follow(before, pod, now)
 
+    @override
     def claim_deallocating(self, claim: Claim, now: float) -> None:
         self.restarts.deallocating(claim, now)
 
+    @override
     def new_leader(self, now: float) -> None:
         if is_new := now < self._watching_since + durations.TAKEOVER_AFTER_START:
             self.restarts.catch_up(now)
         self._backlog.begin(self.restarts.by_workload, now, is_new=is_new)
 
+    @override
     def cache_key(self, pod: Pod) -> Hashable:
         """Return a key that must be equal for two pods to share a cached refusal, or None if none is needed.
 
@@ -52,17 +57,21 @@ class Rollouts(Feature):
         rolls = self.stalls.is_concerned(workload)
         return workload if rolls or workload in self.restarts.by_workload else None
 
+    @override
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         return replace(refusal, stall=stall) if (stall := self.stalls.known(pod)) else refusal
 
+    @override
     def post_filter(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         self.stalls.offer(pod, now)
         return refusal
 
+    @override
     def spare_time(self, now: float, more: Callable[[], bool]) -> None:
         self._backlog.sort(now)
         self.restarts.sweep(now)
         self.stalls.review(now, more)
 
+    @override
     def is_busy(self) -> bool:
         return self.stalls.busy or bool(self._backlog.unsorted)

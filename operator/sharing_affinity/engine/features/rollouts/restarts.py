@@ -25,7 +25,7 @@ import weakref
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
-from typing import NamedTuple
+from typing import NamedTuple, override
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Claim, KeyMap, Pod
@@ -85,11 +85,13 @@ class KeptDevice(Reservation):
         self.job_pod = pod if job_of(pod) else None
         """The first of the old pods, if they belong to Jobs."""
 
+    @override
     def awaits_job_of(self, pod: Pod, now: float) -> bool:
         if self.job_pod is None or self.owner.kind == "Job":
             return False
         return self._state.workload_objects.job_owners.of(pod, now).ref == self.owner
 
+    @override
     def until(self) -> float:
         idle = self.progress.until + durations.RESTART_RESERVATION + self.progress.min_ready
         return min(idle, self.left_at + durations.MAX_RESTART_RESERVATION)
@@ -117,6 +119,7 @@ class KeptDevice(Reservation):
         will_end = all(pod.ends_by_itself for pod in self._state.pods_on(self.devices[0]))
         return bool(will_end and self._state.ledger.occupancy(self.devices[0]).holds)
 
+    @override
     def finding(self) -> Finding:
         return Cause.KEPT_FOR_SUCCESSORS(values=f"{self.owner} is restarting")
 
@@ -127,6 +130,7 @@ class KeptDevice(Reservation):
         plans = [one.victims for one in here if one.victims]
         return {uid: one for uid, one in self.left.items() if all(one.pod_uid not in v for v in plans)}
 
+    @override
     def is_active(self, now: float, cache: dict[Hashable, bool]) -> bool:
         if self.is_over(now) or not self._without_victims():
             return False
@@ -153,6 +157,7 @@ class KeptDevice(Reservation):
     def _outranks(self, view: PodView) -> bool:
         return self.owner != view.workload and self.priority >= view.pod.priority
 
+    @override
     def closes(self, view: PodView, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         holders = {hold.uid for hold in view.table.ledger.occupancy(device).holds}
         leaving = (one.left for one in _kept_on(view.table, device))
@@ -163,6 +168,7 @@ class KeptDevice(Reservation):
         has_other_keys = any(hold.keys not in keys for share in self.left.values() for hold in share.holds)
         return own.priority < self.priority and not holders and has_other_keys
 
+    @override
     def shares(self, view: PodView, device: DeviceId) -> Sequence[Hold]:
         ledger = view.table.ledger
         if not (occupancy := ledger.occupancy(device)).holds or self.priority < view.pod.priority:
@@ -177,6 +183,7 @@ class KeptDevice(Reservation):
         pods = (pod for pod in self._state.users_of((hold.namespace, hold.claim)) if not pod.node_name)
         return any(service_of(pod) == self.owner or self.awaits_job_of(pod, now) for pod in pods)
 
+    @override
     def counts_for(self, view: PodView) -> bool:
         """Check whether this reserved device counts against the lock limit for the pod of ``view``.
 

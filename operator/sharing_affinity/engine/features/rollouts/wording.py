@@ -1,7 +1,7 @@
 """The texts of remedies. The manual has a table of them."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, override
 
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.names import DELETE_BY_DEVICE_ANNOTATION
@@ -20,6 +20,7 @@ class Remedy(NamedTuple):
     text: str
     down: int = 0
 
+    @override
     def __str__(self) -> str:
         return f"{self.text} (up to {self.down} replica(s) down)" if self.down else self.text
 

@@ -1,6 +1,7 @@
 """The reservation of devices whose pods are being moved away for pending pods."""
 
 from collections.abc import Collection, Hashable, Sequence
+from typing import override
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Pod
@@ -30,9 +31,11 @@ class Emptying(Reservation):
         self.redundancy: dict[str, Redundancy] = {}
         """By the UID of a controller, the redundancy of its pods before the first of them left."""
 
+    @override
     def finding(self) -> Finding:
         return Cause.KEPT_OUT(values="its pods move to other devices")
 
+    @override
     def closes(self, view: PodView, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         if view.pod.key in self.waiting:
             return False

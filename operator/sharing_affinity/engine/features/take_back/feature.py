@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from enum import Enum, auto
 from math import inf
-from typing import Final
+from typing import Final, override
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
@@ -90,15 +90,19 @@ class TakeBack(Feature):
 
     # --- which pods can move ---
 
+    @override
     def can_move(self, pod: Pod) -> bool:
         return self._lent.can_move(pod)
 
+    @override
     def is_reading_for(self, pod: Pod, now: float) -> bool:
         return self._lent.is_reading_for(pod, now)
 
+    @override
     def lent_devices(self) -> Collection[DeviceId]:
         return self._lent.devices()
 
+    @override
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
         if self.is_active:
             self._lent.follow(before, pod, now)
@@ -114,9 +118,11 @@ class TakeBack(Feature):
             if all(pod.meta.deleting or pod.finished for pod in self._state.pods_on(device)):
                 self._freed += 1
 
+    @override
     def claim_deallocating(self, claim: Claim, now: float) -> None:
         self._lent.changed_devices(self._state.ledger.devices_of(claim.meta.uid))
 
+    @override
     def new_leader(self, now: float) -> None:
         self._lent.forget_all()
         self._planning, self._due_at = None, -inf
@@ -124,11 +130,13 @@ class TakeBack(Feature):
 
     # --- the pending pods ---
 
+    @override
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         if not self._outlooks:
             return refusal
         return replace(refusal, outlook=self._finding(pod, refusal) or refusal.outlook)
 
+    @override
     def post_filter(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         if not (self.is_active and may_get_moves(self._state, pod)):
             return refusal
@@ -153,9 +161,11 @@ class TakeBack(Feature):
         drivers = {device.driver for node in refusal.diagnosis.nodes for device in node.devices}
         return Cause.PODS_CANNOT_MOVE() if drivers & self._pinned else None
 
+    @override
     def moves_pods_for(self, key: PodKey) -> bool:
         return bool(self._outlooks) and self._outlooks.get(self._state.likeness(key)) in _HOPEFUL
 
+    @override
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
         return any(self.moves_pods_for(pod.key) for pod in pods)
 
@@ -168,6 +178,7 @@ class TakeBack(Feature):
         devices = ["/".join(device[1:]) for one in emptyings for device in one.devices]
         return Cause.THESE_PODS_MOVE(pods=some(pods), devices=some(devices))
 
+    @override
     def assumed(self, pod: Pod, now: float) -> None:
         if not self.is_active:
             return
@@ -180,6 +191,7 @@ class TakeBack(Feature):
 
     # --- planning ---
 
+    @override
     def is_busy(self) -> bool:
         return self._planning is not None or _Outlook.NOT_PLANNED in self._outlooks.values()
 
@@ -187,6 +199,7 @@ class TakeBack(Feature):
         """Make the next plan without a pause. For simulations, in which time stands still."""
         self._due_at = -inf
 
+    @override
     def spare_time(self, now: float, more: Callable[[], bool]) -> None:
         self._now = now
         if self._planning is None:

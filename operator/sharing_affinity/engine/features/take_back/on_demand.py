@@ -12,6 +12,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Sequence
 from contextlib import suppress
 from functools import partial
+from typing import override
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Abort, NodeError
@@ -120,6 +121,7 @@ class _Rule(Limits):
         super().__init__(state)
         self._may_move, self.moved = may_move, moved
 
+    @override
     def is_left_alone(self, pod: Pod, now: float) -> bool:
         return pod.key in self.moved or not self._may_move(pod)
 
@@ -149,14 +151,17 @@ class _WholePlanner(Planner):
             self._options = Options(*known)
         return [move._replace(serves=pod.key) for move in self._moves] if self._has_arrived else None
 
+    @override
     def _arrive(self, like: Hashable, pods: Sequence[Pod], node: Node | None = None) -> bool:
         self._has_arrived = super()._arrive(like, pods, node)
         return self._has_arrived
 
+    @override
     def _begin(self, step: Step, group: Group, pods: Sequence[Pod]) -> None:
         self._progress.closed.update(step.option.devices)
         self._progress.filled.update(device for move in step.moves for device in move.destination.devices)
 
+    @override
     def _move(self, pod: Pod, emptied: Collection[DeviceId], world: WhatIf) -> Move | None:
         """Also record the move, until ``world`` undoes it."""
         if (move := super()._move(pod, emptied, world)) is not None:

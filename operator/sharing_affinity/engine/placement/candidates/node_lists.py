@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from heapq import merge
 from itertools import chain, compress, filterfalse, repeat
 from operator import ne
-from typing import Final
+from typing import Final, override
 
 from sharing_affinity.allocator.sieve import Sieve
 from sharing_affinity.engine.state.devices.node_index import NodeRooms, Wanted
@@ -147,6 +147,7 @@ class Narrowed(Tier):
         super().__init__(tier.lists, tier.only)
         self.sieve, self._passes = tier.sieve, passes
 
+    @override
     def __contains__(self, name: str) -> bool:
         return super().__contains__(name) and self._passes(name)
 

@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from functools import cached_property
 from math import inf
+from typing import override
 
 from sharing_affinity.affinity.locks import DeviceId, Ledger
 from sharing_affinity.allocator import NodeError, Problem, Solution
@@ -270,6 +271,7 @@ class Attempt(NodeFit):
 class LiveAttempt(Attempt):
     """A planner's placement attempt. It refuses down nodes, even if the pod tolerates their taints."""
 
+    @override
     def fixed(self, node: Node) -> Finding | None:
         if self.is_barred is not None and self.is_barred(node):
             return Cause.NODE_AFFINITY()

@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Hashable, Mapping
 from contextlib import suppress
 from functools import cached_property
 from itertools import filterfalse, islice
-from typing import Any, Final
+from typing import Any, Final, override
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Candidate, Solution, capacity, device_use
@@ -152,6 +152,7 @@ class IdleDemand(Demand):
         self._pods, self._chosen = pods, chosen
 
     @cached_property
+    @override
     def _pending(self) -> dict[Reach, dict[Any, int]]:
         wishes, pool = self._state.wishes, self._chosen.candidate.pool
 
@@ -166,6 +167,7 @@ class IdleDemand(Demand):
                     found[reach][keys(setting)] += count
         return found
 
+    @override
     def _taken(self, solution: Solution) -> list[Chosen]:
         chosen = {one.candidate.id: one for one in device_use.holding(solution.results)}
         return [one for device, one in chosen.items() if not self._state.ledger.occupancy(device).holds]

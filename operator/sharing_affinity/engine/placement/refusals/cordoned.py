@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import islice
-from typing import Final
+from typing import Final, override
 
 from sharing_affinity.allocator import Abort, Candidate, Leaf, Problem, Solution
 from sharing_affinity.api import Node
@@ -59,6 +59,7 @@ def _of_devices(attempt: Attempt, node: Node, verdict: NodeVerdict) -> Finding |
 
 
 class _WithoutCordons(LiveAttempt):
+    @override
     def _solve(self, node: Node, problem: Problem) -> Solution | None:
         requests = tuple(tuple(tuple(map(_opened, ways)) for ways in claim) for claim in problem.requests)
         return super()._solve(node, problem._replace(requests=requests))

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 from operator import itemgetter
-from typing import Any, Final
+from typing import Any, Final, override
 
 from sharing_affinity.affinity.locks import Ledger, LockState, Occupancy
 from sharing_affinity.affinity.pools import ExtractorSet, Pool, PoolDevice
@@ -115,6 +115,7 @@ class NodeRooms:
     def among(self, names: Iterable[str]) -> Iterator[str]:
         return filter(self._rooms.__contains__, names)
 
+    @override
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, NodeRooms) or self._names != other._names:
             return False

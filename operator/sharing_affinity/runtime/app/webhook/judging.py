@@ -11,7 +11,7 @@ removed.
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, override
 
 from kubernetes_cel import CompileError, Environment
 from sharing_affinity.affinity import pools
@@ -35,6 +35,7 @@ class FieldError:
     value: str | None
     detail: str
 
+    @override
     def __str__(self) -> str:
         value = "" if self.value is None else f" {json.dumps(self.value, ensure_ascii=False)}:"
         return f"{self.path}: {self.problem}:{value} {self.detail}"
