@@ -12,6 +12,7 @@ from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.shell_words import word
 from sharing_affinity.engine import Engine, PodKey, Unplaced
+from sharing_affinity.engine.extension_points import Resort
 from sharing_affinity.engine.features.drains import Drain
 from sharing_affinity.engine.features.node_groups.group_nodes import own_pools
 from sharing_affinity.engine.features.node_groups.scale_up import NewNode
@@ -51,7 +52,8 @@ def shortages(engine: Engine) -> list[Shortage]:
     state, found = engine.handle, []
     for group, pods in refused_groups(engine):
         if group.category is Category.SHORTAGE:
-            is_served = state.awaits_moves(group.pod) or any(map(state.reservations.awaits_victims, pods))
+            has_help = state.help_before(Resort.PREEMPTION, group.pod) is not None
+            is_served = has_help or any(map(state.reservations.awaits_victims, pods))
             found.append(Shortage(group.driver, pods, is_served))
     return found
 

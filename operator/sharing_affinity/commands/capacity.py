@@ -55,13 +55,13 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
         if pod.key not in served_by_operator
     ]
     # Nodes and drains are only for the pods that still wait after `rebalance`.
-    with engine.handle.what_if() as world:
+    with engine.handle.scenario() as world:
         remedy = Remedies(simulation).best(world) if refused else None
         unserved = [pod for pod in unserved if not (remedy and pod.key in remedy.served)]
         plan = at_once(engine.node_planner.plan(now))
-        search = DrainSearch(engine.preemption.plans, now, repacking=False).run_for(unserved)
+        search = DrainSearch(engine.handle, now, repacking=False).run_for(unserved)
     served = Counter(plan.served.values())
-    repacking = DrainSearch(engine.preemption.plans, now, repacking=True).run()
+    repacking = DrainSearch(engine.handle, now, repacking=True).run()
     names = (
         {driver for driver, _ in affinity_pools(engine.state)}
         | {group.driver for group in waiting}

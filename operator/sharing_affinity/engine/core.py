@@ -7,6 +7,7 @@ placements, and reports how each write ended: confirm, forget, reject or doubt.
 functions of :mod:`reports`, and its ``handle`` to planners.
 """
 
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -24,9 +25,9 @@ from sharing_affinity.engine.features.advice import advice
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.kept_nodes import KeptNodes
 from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
+from sharing_affinity.engine.features.plans.repack_admission import RepackAdmission
 from sharing_affinity.engine.features.preemption.feature import Preemption
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
-from sharing_affinity.engine.features.repacking.feature import Repacking
 from sharing_affinity.engine.features.rollouts.feature import Rollouts
 from sharing_affinity.engine.features.take_back.feature import TakeBack
 from sharing_affinity.engine.follow_ups import FollowUps
@@ -76,15 +77,16 @@ class Engine:
         self.handle = handle = Handle(self.state, self.placer, self._evaluations)
         self.rollouts, self.node_groups = Rollouts(handle), NodeGroups(handle)
         self._giving_way = GivingWay(handle)
-        self.preemption = (Repacking if options.repack else Preemption)(handle, self._giving_way)
+        self.preemption = Preemption(handle, self._giving_way)
         self.state.switch(self.rollouts, on=True)
         self.state.switch(self._giving_way, on=True)
-        self.take_back = TakeBack(handle)
+        self.take_back = TakeBack(handle, RepackAdmission(self.preemption.admission))
+        if options.move_pods:
+            self.state.lender = weakref.proxy(self.take_back.lent)
         self.state.switch(self.take_back, on=options.move_pods)
         self.state.switch(self.preemption, on=makes_plans(options))
         self.state.routes[NODE_GROUP_KIND] = self.node_groups.route
-        helps = self.preemption.plans.helps if isinstance(self.preemption, Repacking) else None
-        self.node_planner = NodePlanner(handle, self.node_groups, helps)
+        self.node_planner = NodePlanner(handle, self.node_groups)
         self.kept_nodes = KeptNodes(handle, self.node_groups)
         self._deallocations = Deallocations(self.state, self.placer.misfit)
         self._note = self.state.note

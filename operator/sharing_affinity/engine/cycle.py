@@ -47,7 +47,7 @@ class SchedulingCycle:
         state, key = self._state, turn.pod
         if state.groups.needed(state.pods[key]):
             return self._take_for_gang(turn, now, new_uuid)
-        if any(feature.is_reading_for(state.pods[key], now) for feature in state.features):
+        if state.lender.is_reading_for(state.pods[key], now):
             return self._end(turn, Unplaced(Reason.WAITING, retry_at=now + durations.READ_RECHECK), key, now)
         like = likeness(state, key), *[feature.cache_key(state.pods[key]) for feature in state.features]
         # The lock limit can depend on the workload, and so can the way back to a mixed device.

@@ -6,14 +6,56 @@ pods off devices only by reservations, so that scheduling, preemption and `expla
 """
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
+from enum import Enum, IntEnum, auto
+from typing import ClassVar
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.engine.types import Changes, PodKey, Unplaced
 
 
+class Resort(IntEnum):
+    """The order of help for an unschedulable pod. A resort waits while an earlier one may serve the pod."""
+
+    UNBOUND_PODS = auto()
+    """Pods of lower priority that have no node yet lose their devices."""
+    MOVES = auto()
+    """Replicas move together: first without downtime, and then by evictions."""
+    PREEMPTION = auto()
+    """Pods of lower priority are evicted. If that is not possible, devices are closed."""
+    NEW_NODES = auto()
+
+
+class Help(Enum):
+    """What a feature does for an unschedulable pod."""
+
+    SEARCHING = auto()
+    """The answer comes in a moment, without a new attempt for the pod."""
+    COMING = auto()
+    """The pod may soon get devices. If that fails, the feature requeues the pod."""
+
+
+class Lender:
+    """Lends idle devices to pods that can be moved away later. This class lends none."""
+
+    def can_move(self, pod: Pod) -> bool:
+        """Check whether a pod could be moved away later, if another pod needs its device."""
+        return False
+
+    def devices(self) -> Collection[DeviceId]:
+        """Return the devices in use whose pods could all be moved away."""
+        return ()
+
+    def is_reading_for(self, pod: Pod, now: float) -> bool:
+        """Check whether a pod's first attempt should wait a moment, until `can_move` knows the answer."""
+        return False
+
+
 class Feature:
     """The base class of a plugin. A plugin overrides the extension points that it needs."""
+
+    resort: ClassVar[Resort] = Resort.NEW_NODES
+    """The place of the feature in the order of help."""
 
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> Changes | None:
         """Handle a watch event of a pod, also on a replica that is not the leader. May requeue pods.
@@ -35,10 +77,6 @@ class Feature:
         """
         return None
 
-    def is_reading_for(self, pod: Pod, now: float) -> bool:
-        """Check whether a pod's first attempt should wait a moment, while an object is read for it."""
-        return False
-
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         """Add to the message of an unschedulable pod. `explain` calls this too, so it must change nothing."""
         return refusal
@@ -54,17 +92,9 @@ class Feature:
         """
         return False
 
-    def moves_pods_for(self, key: PodKey) -> bool:
-        """Check whether moves without downtime may soon serve an unschedulable pod. Other help then waits."""
-        return False
-
-    def can_move(self, pod: Pod) -> bool:
-        """Check whether the feature could move a pod away later, if another pod needs its device."""
-        return False
-
-    def lent_devices(self) -> Collection[DeviceId]:
-        """Return the devices in use whose pods the feature could all move away."""
-        return ()
+    def help_for(self, key: PodKey) -> Help | None:
+        """Say whether later resorts have to wait for this feature. Only `Handle.help_before` asks."""
+        return None
 
     def released_nodes(self) -> Iterable[str]:
         """Name the nodes that an autoscaler may remove although they have holders."""

@@ -4,7 +4,7 @@ A feature reads the cluster here, and assigns to nothing. It has an effect only 
 reservations, and by the requests at the end of `Handle`. So the core can be read without the features.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Protocol
 
@@ -12,21 +12,22 @@ from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import Claim, DeviceClass, Node, Pod
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.reasons import NoticeReason
-from sharing_affinity.engine.evaluations import Evaluations, catch_up
+from sharing_affinity.engine.evaluations import Evaluations, at_once, catch_up, until_ready
+from sharing_affinity.engine.extension_points import Help, Resort
 from sharing_affinity.engine.placement.candidates.headroom import limit_on
 from sharing_affinity.engine.placement.candidates.node_order import choose
 from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.filters.ordinary import for_resources
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.relocation import Relocation, evictable_pods, find_loose_locks, may_own, mover_of
+from sharing_affinity.engine.relocation import evictable_pods, find_loose_locks, may_own, mover_of
 from sharing_affinity.engine.reports.capacity import device_uses
 from sharing_affinity.engine.reports.mixing import mixed_values
+from sharing_affinity.engine.scenario import Scenario
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.lasting import outlast
 from sharing_affinity.engine.state.revocable import RevocableClaims
 from sharing_affinity.engine.state.stuck import is_stuck, stuck_on, stuck_users
 from sharing_affinity.engine.state.unstartable_devices import starts_no_pod
-from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import Notice, NotServed, Options, PodKey, PoolId, Unplaced
 
 
@@ -91,9 +92,10 @@ class Handle:
 
         # Dry runs
         self.placer, self.choose = placer, partial(choose, state, placer.reader)
-        self.what_if, self.soon, self.without_nodes = partial(WhatIf, state), state.soon, state.without_nodes
+        self.scenario = partial(Scenario, state, placer)
+        self.soon, self.without_nodes = state.soon, state.without_nodes
         self.evaluations, self.catch_up = evaluations, partial(catch_up, state)
-        self.relocation, self.mover_of = partial(Relocation, state, placer), partial(mover_of, state)
+        self.mover_of = partial(mover_of, state)
         self.evictable_pods, self.may_own = partial(evictable_pods, state), partial(may_own, state)
         self.loose_locks, self.device_uses = partial(find_loose_locks, state), partial(device_uses, state)
 
@@ -122,9 +124,17 @@ class Handle:
         """Check whether any feature is making room for one of these unschedulable pods."""
         return any(feature.is_at_work_for(pods, is_new, now) for feature in self._state.features)
 
-    def awaits_moves(self, key: PodKey) -> bool:
-        """Check whether moves without downtime may soon serve an unschedulable pod."""
-        return key in self.pending and any(feature.moves_pods_for(key) for feature in self._state.features)
+    def help_before(self, resort: Resort, key: PodKey) -> Help | None:
+        """Return what the resorts before this one do for an unschedulable pod. None: nothing."""
+        if key not in self.pending:
+            return None
+        earlier = (feature for feature in self._state.features if feature.resort < resort)
+        found = (feature.help_for(key) for feature in sorted(earlier, key=lambda feature: feature.resort))
+        return next(filter(None, found), None)
+
+    def evaluated[T](self, ask: Callable[[], T]) -> T:
+        """Return the result of ``ask``, and repeat the call until its CEL expressions are evaluated."""
+        return at_once(until_ready(ask, partial(self.evaluations.run, 1000)))
 
     def activate(self, key: PodKey) -> None:
         """Move a pod to the active queue without a back-off, if it is still pending."""

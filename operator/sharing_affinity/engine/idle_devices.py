@@ -24,11 +24,11 @@ from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.placement.ranking.least_used import LeastUsed
 from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
-from sharing_affinity.engine.relocation import Mover, Relocation
+from sharing_affinity.engine.relocation import Mover
 from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, device_uses
+from sharing_affinity.engine.scenario import Scenario
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.devices.device_index import TooManySignatures
-from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import PodKey
 
 _WORKLOADS: Final = 100
@@ -121,10 +121,9 @@ def _reasons_of(
 
     Returns None if the pod would take an idle device, or cannot be placed with the known objects.
     """
-    with suppress(Abort, NodeError, TooManySignatures), WhatIf(state) as world:
-        relocation = Relocation(state, placer, world, now, state.soon(now))
-        relocation.leave([mover])
-        attempt = relocation.attempt(mover, lambda _: False)
+    with suppress(Abort, NodeError, TooManySignatures), Scenario(state, placer) as world:
+        world.leave(*mover)
+        attempt = world.attempt(mover, now)
         choice = partial(choose, state, placer.reader)
         if attempt is None or not (winner := best_fitting(attempt, choice(attempt.pod_claims))):
             return None

@@ -1,4 +1,4 @@
-"""Simulates moving pods off their devices, for drains and for repacking.
+"""Finds the pods that could leave their devices, and the devices whose pods may fit elsewhere.
 
 A move is simulated only for a pod whose replacement would be alike (`Workloads.replacement`). It leaves with
 the claims that it owns, and is placed again.
@@ -8,24 +8,16 @@ dry run would show all that admission changes, but needs the right to create any
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.engine.evaluations import Steps, catch_up
-from sharing_affinity.engine.placement.filters.attempt import Attempt, IsExcluded, LiveAttempt
-from sharing_affinity.engine.placement.filters.ordinary import for_resources, tentative_holds
-from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.placement.ranking.contest import Winner
+from sharing_affinity.engine.evaluations import Steps
+from sharing_affinity.engine.placement.filters.ordinary import for_resources
 from sharing_affinity.engine.reports.capacity import DeviceUse, Use, by_lock, device_uses, surplus, tally
-from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.engine.workloads.successors import as_pending
-
-type Placing = Callable[[Attempt], Winner | None]
 
 
 class Mover(NamedTuple):
@@ -128,54 +120,3 @@ def mover_of(state: ClusterState, pod: Pod) -> Mover:
         claimed = {claim.meta.name for claim in for_resources(state, pod, node)}
         pod = replace(pod, requests={name: n for name, n in pod.requests.items() if name not in claimed})
     return Mover(pod, tuple(claim for claim in state.claims_of(pod) if may_own(state, pod, claim)))
-
-
-class Relocation:
-    """Simulates moves of pods. All changes are made in ``world``, which can undo them.
-
-    Reservations are evaluated at the time ``now``, and everything else at the time ``soon``.
-    """
-
-    def __init__(self, state: ClusterState, placer: Placer, world: WhatIf, now: float, soon: float) -> None:
-        self.state, self._placer, self._world, self._now, self._soon = state, placer, world, now, soon
-
-    def replace(
-        self, mover: Mover, place: Placing, is_excluded: IsExcluded, priority: int | None = None
-    ) -> NewPlace | None:
-        """Simulate that a pod ends, and that its replacement starts where ``place`` chooses.
-
-        Returns the new place, or None if the replacement fits nowhere. Raises `Abort` and `NotReady`. A
-        simulation that does other things in between can call `leave`, `attempt` and `arrive` itself.
-        """
-        self.leave([mover])
-        attempt = self.attempt(mover, is_excluded, priority)
-        winner = attempt and place(attempt)
-        return self.arrive(mover, attempt, winner) if attempt and winner else None
-
-    def leave(self, movers: Iterable[Mover]) -> set[DeviceId]:
-        """Simulate that these pods end. Returns the devices that they had."""
-        return {device for mover in movers for device in self._world.leave(*mover)}
-
-    def attempt(self, mover: Mover, is_excluded: IsExcluded, priority: int | None = None) -> Attempt | None:
-        """Begin a scheduling attempt for the replacement of a pod that has left its node in the simulation.
-
-        It may get no ``is_excluded`` device. Against reservations, ``priority`` counts instead of the pod's
-        own. Returns None if the operator would not place the pod. Raises `NotReady`.
-        """
-        pod, reader = as_pending(mover.pod), self._placer.reader
-        catch_up(self.state, list(reader.signatures(mover.claims)), pod.meta.namespace)
-        if (pod_claims := self._placer.supposed(pod, mover.claims)) is None:
-            return None
-        ranked = pod if priority is None else replace(pod, priority=priority)
-        view = View(self.state.reservations, ranked, self._now)
-        self._world.keep_room(view.places)
-        return LiveAttempt(self.state, reader, pod_claims, self._soon, view, is_excluded)
-
-    def arrive(self, mover: Mover, attempt: Attempt, winner: Winner) -> NewPlace:
-        pod_claims, node = attempt.pod_claims, winner.node.name
-        holds = list(tentative_holds(pod_claims.ours, winner.solution))
-        ordinary = (
-            list(tentative_holds(pod_claims.others, attempt.ordinary[node])) if pod_claims.others else []
-        )
-        self._world.arrive(attempt.pod, node, mover.claims, holds + ordinary)
-        return NewPlace(mover, node, tuple(holds))

@@ -50,10 +50,6 @@ class LockPreemption(StrEnum):
     EVICT = "evict"
 
 
-_AS_REPACK: Any = sentinel("_AS_REPACK")
-"""Stands for a `move_pods` that was not given. An explicit False differs: 0.7.0 repacks without moves."""
-
-
 @dataclass(frozen=True, slots=True)
 class Options:
     """Settings, with the operator's defaults."""
@@ -111,19 +107,19 @@ class Options:
     spread_devices: int = 3
     """Default spreading locks no further device for replicas that are on this many nodes, or that pending
     pods need. 0: only `clean_reserve` limits it."""
-    move_pods: bool = _AS_REPACK
-    """Move replicas together for a waiting pod, new pod first, if their driver has the policy `Spread`.
-
-    If it is not given, it is on only with ``repack``.
-    """
+    move_pods: bool = False
+    """Move replicas together for a waiting pod, new pod first, if their driver has the policy `Spread`."""
     repack: bool = False
-    """Do so for all drivers, and also move the replicas that have to end before their replacement starts."""
+    """Do so for all drivers, and also move the replicas that have to end before their replacement starts.
+
+    This turns ``move_pods`` on.
+    """
     repack_moves: int = 20
     """The most pods of one namespace that are evicted for moves within an hour."""
 
     def __post_init__(self) -> None:
-        if self.move_pods is _AS_REPACK:
-            object.__setattr__(self, "move_pods", self.repack)
+        if self.repack:
+            object.__setattr__(self, "move_pods", True)
 
 
 def makes_plans(options: Options) -> bool:

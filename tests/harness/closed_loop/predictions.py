@@ -136,7 +136,7 @@ def of_drains(cluster):
 
 def _first_drain(cluster):
     """Play the first drain in a copy. Returns the nodes that it names, and those of the replacements."""
-    drains = DrainSearch(cluster.engine.preemption.plans, cluster.now, repacking=False).run().drains
+    drains = DrainSearch(cluster.engine.handle, cluster.now, repacking=False).run().drains
     if not drains:
         return [], []
     drain, played = drains[0], cluster.fork(autoscaling=False)
@@ -221,11 +221,11 @@ def of_questions(cluster):
             at_once(engine.node_planner.plan(now)),
             [
                 (one.device.id, one.moves)
-                for one in DrainSearch(engine.preemption.plans, now, repacking=False).run().drains
+                for one in DrainSearch(engine.handle, now, repacking=False).run().drains
             ],
             [
                 (one.device.id, one.moves)
-                for one in DrainSearch(engine.preemption.plans, now, repacking=True).run().drains
+                for one in DrainSearch(engine.handle, now, repacking=True).run().drains
             ],
             engine.deallocations(now),
         )

@@ -1,5 +1,6 @@
 """What happens before and during a move costs no workload a replica."""
 
+from functools import partial
 from random import Random
 
 import pytest
@@ -10,11 +11,11 @@ from harness.closed_loop.situations import ANCHOR, WAITER, WEB, done, outcome, p
 from harness.closed_loop.workloads import Ask, Want
 
 from sharing_affinity.engine import Applied, Engine
-from sharing_affinity.engine.features.repacking import admission
-from sharing_affinity.engine.features.repacking.moving import Moving
-from sharing_affinity.engine.features.repacking.phases import Phase
-from sharing_affinity.engine.features.repacking.planner import RepackPlanner
-from sharing_affinity.engine.features.repacking.repacker import Repacker
+from sharing_affinity.engine.features.plans.phases import Phase
+from sharing_affinity.engine.features.plans.repack_execution import RepackExecution
+from sharing_affinity.engine.features.room_planner.planner import RoomPlanner
+from sharing_affinity.engine.features.take_back import feature as take_back
+from sharing_affinity.engine.features.take_back.lent_devices import LentDevices
 from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.engine.types import Evict
 from sharing_affinity.runtime.plan_turns import PlanTurns
@@ -36,8 +37,12 @@ def refuse_all(cluster):
         cluster.extract()
 
 
+def plan_one_step(cluster):
+    cluster.engine.plan(cluster.now, partial(next, iter([True]), False))
+
+
 def phases(engine, now):
-    return [phase for one in engine.preemption.plans.active if (phase := one.phase(now)) is not Phase.DONE]
+    return [phase for one in engine.preemption.plans.repacking if (phase := one.phase(now)) is not Phase.DONE]
 
 
 @controllers
@@ -290,7 +295,7 @@ def test_a_pod_keeps_its_place_in_the_queue_while_workloads_are_read():
     cluster.deploy(Ask("second", (Want("x"),)))
     refuse_all(cluster)
     cluster.engine.take_back.spare_time(cluster.now, lambda: True)
-    cluster.engine.plan(cluster.now, iter((True, False)).__next__)
+    plan_one_step(cluster)
     assert cluster.read()
     cluster.run()
     assert outcome(cluster) == (1, ["second"])
@@ -335,13 +340,13 @@ def test_a_restarted_engine_computes_the_same_phase_of_a_move_after_every_event(
 
 
 def test_the_search_for_devices_to_empty_can_pause_and_still_finds_the_move(monkeypatch):
-    cluster, looked, candidates = pair(), [], Repacker._candidates
-    monkeypatch.setattr(admission, "SURVEY_STEP", 1)
-    monkeypatch.setattr(Repacker, "_candidates", lambda *given: looked.append(1) or candidates(*given))
+    cluster, looked, candidates = pair(), [], LentDevices.can_start_first
+    monkeypatch.setattr(take_back, "_SURVEY_STEP", 1)
+    monkeypatch.setattr(LentDevices, "can_start_first", lambda *given: looked.append(1) or candidates(*given))
     cluster.deploy(WAITER._replace(priority=100))
     refuse_all(cluster)
     while not looked:
-        cluster.engine.plan(cluster.now, iter((True, False)).__next__)
+        plan_one_step(cluster)
     assert (len(looked), cluster.engine.state.has_busy_feature()) == (1, True)
     cluster.run()
     assert outcome(cluster) == (1, [])
@@ -355,7 +360,7 @@ def test_an_internal_error_ends_the_repacking_plan_and_the_replica_still_returns
     cluster = pair(controller="StatefulSet", grace=25)
     start(cluster, WAITER._replace(controller="Deployment"))
     cluster.cordon(TARGET)
-    monkeypatch.setattr(Moving, "simulate_moves", broken)
+    monkeypatch.setattr(RepackExecution, "simulate_moves", broken)
     cluster.fail_over()
     (error,) = PlanTurns(lambda: 0.0).take(cluster.engine, cluster.now).errors
     assert (type(error), cluster.engine.preemption.described()) == (KeyError, ())
@@ -367,8 +372,8 @@ def test_an_internal_error_in_the_search_for_devices_to_empty_is_raised_only_onc
     cluster, turns = pair(), PlanTurns(lambda: 0.0)
     cluster.deploy(WAITER)
     refuse_all(cluster)
-    monkeypatch.setattr(admission, "SURVEY_STEP", 1)
-    monkeypatch.setattr(Repacker, "_candidates", broken)
+    monkeypatch.setattr(take_back, "_SURVEY_STEP", 1)
+    monkeypatch.setattr(LentDevices, "can_start_first", broken)
     assert [len(turns.take(cluster.engine, cluster.now + n).errors) for n in range(2)] == [1, 0]
 
 
@@ -377,6 +382,6 @@ def test_an_internal_error_in_planning_skips_the_pod_until_its_next_attempt(monk
     cluster.deploy(WAITER)
     refuse_all(cluster)
     with monkeypatch.context() as patch:
-        patch.setattr(RepackPlanner, "to_repack", broken)
+        patch.setattr(RoomPlanner, "for_pending", broken)
         assert [len(turns.take(cluster.engine, cluster.now + n).errors) for n in range(2)] == [1, 0]
     assert outcome(cluster) == (1, [])

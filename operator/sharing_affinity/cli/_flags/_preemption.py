@@ -81,6 +81,4 @@ def options(args: argparse.Namespace) -> dict[str, Any]:
         given["lock_preemption"] = LockPreemption(args.lock_preemption)
     if given.get("move_pods") is False:
         given["repack"] = False
-    elif given.get("repack"):
-        given["move_pods"] = True  # also over the settings of a leader
     return given

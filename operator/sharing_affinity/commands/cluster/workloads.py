@@ -6,7 +6,7 @@ from sharing_affinity.api.apps.controllers import Ref, controller_of
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.sharing.extended_resources import shape_of
 from sharing_affinity.engine.evaluations import at_once
-from sharing_affinity.engine.features.take_back.survey import survey_steps
+from sharing_affinity.engine.features.room_planner.survey import survey_steps
 from sharing_affinity.engine.relocation import loose_among
 from sharing_affinity.engine.reports.capacity import device_uses
 from sharing_affinity.engine.reports.lock_table import affinity_pools
@@ -32,7 +32,7 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
     if any(pod.claims for pod in simulation.pods.values()):
         # The operator or `rebalance` may move only some pods of a device. A plan needs their workloads.
         drivers = {driver for driver, _ in affinity_pools(engine.state)}
-        survey = at_once(survey_steps(engine.handle, lambda _: True, drivers))
+        survey = at_once(survey_steps(engine.handle, drivers, lambda _: True))
         devices += (source.id for source in survey.sources)
     holds = (
         hold for device in dict.fromkeys(devices) for hold in engine.handle.ledger.occupancy(device).holds

@@ -269,7 +269,7 @@ class _NodeDrain:
             p for one in advice.shortages(engine) if not one.is_served for p in one.pods
         )
         pods = [pod for pod in short if pod.key in waiting]
-        drains = DrainSearch(engine.preemption.plans, now, repacking=False).run_for(pods).drains
+        drains = DrainSearch(engine.handle, now, repacking=False).run_for(pods).drains
         plan = at_once(engine.node_planner.plan(now))
         # Pods that wait already would take a part of the new nodes of the same kind.
         needed = {new.origin for new in plan.new_nodes if not waiting.isdisjoint(new.pods)}

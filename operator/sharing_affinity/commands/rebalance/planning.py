@@ -6,12 +6,11 @@ from typing import Any, Final
 
 from sharing_affinity.api import BadObject, Pod
 from sharing_affinity.commands.cluster.reader import ClusterReader
-from sharing_affinity.commands.rebalance.remedy import on_demand
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.adoption import idle_workloads
 from sharing_affinity.engine.features.moves.side_by_side import AT_ONCE, Move
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
-from sharing_affinity.engine.features.rebalancing.planner import Planner, RebalancePlan
+from sharing_affinity.engine.features.rebalancing.planner import RebalancePlan, RebalancePlanner
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.reports.capacity import device_uses
 from sharing_affinity.engine.reports.lock_table import affinity_pools
@@ -26,18 +25,17 @@ from sharing_affinity.simulator.simulation import Simulation
 _MAY_BE_IDLE: Final = (CRON_JOBS, *(workloads.KINDS[kind] for kind in ("Job", "Deployment", "StatefulSet")))
 
 
-def planner_for(simulation: Simulation, scope: Scope) -> Planner:
+def planner_for(simulation: Simulation, scope: Scope) -> RebalancePlanner:
     """Simulate the placement of the pending pods that fit, and return a planner for ``rebalance``'s moves."""
     foresight.check_stored(simulation)
     offline.settle(simulation)
     return planner_of(simulation.engine, simulation.now, scope)
 
 
-def planner_of(engine: Engine, now: float, scope: Scope) -> Planner:
+def planner_of(engine: Engine, now: float, scope: Scope) -> RebalancePlanner:
     """Return a planner for moves of running pods. Decide on the pending pods before calling this."""
     waiting = [group.pod for group in waiting_pods(engine.state) if group.category is Category.SHORTAGE]
-    candidates = Candidates(engine.handle, now, scope)
-    return Planner(engine.handle, candidates, scope, waiting, on_demand(engine, candidates, scope).serve)
+    return RebalancePlanner(engine.handle, Candidates(engine.handle, now, scope), waiting)
 
 
 class Plans:

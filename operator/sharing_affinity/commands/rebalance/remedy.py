@@ -10,26 +10,16 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.api.core.local_data import LocalData
 from sharing_affinity.commands.cluster import partial_view
-from sharing_affinity.engine import Engine, PodKey
-from sharing_affinity.engine.features.moves.movers import Movers
+from sharing_affinity.engine import PodKey
 from sharing_affinity.engine.features.moves.side_by_side import Relief
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
+from sharing_affinity.engine.features.rebalancing.policy import on_demand
 from sharing_affinity.engine.features.rebalancing.scope import Scope
-from sharing_affinity.engine.features.take_back.on_demand import OnDemand
-from sharing_affinity.engine.reports.lock_table import affinity_pools
-from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.scenario import Scenario
 from sharing_affinity.simulator.simulation import Simulation
 
 MUST_SEE: Final = frozenset({"Node", "PodDisruptionBudget", "Service", partial_view.SETTINGS})
 """The kinds without which no move can be planned."""
-
-
-def on_demand(engine: Engine, candidates: Candidates, scope: Scope) -> OnDemand:
-    """Return the planner of the moves for pending pods, with the rules of ``rebalance``."""
-    drivers = {driver for driver, _ in affinity_pools(engine.state) if scope.driver in ("", driver)}
-    # Its own, because the planner stops once a workload is missing that these movers have asked for.
-    movers = Movers(engine.handle, candidates.now, deletes_empty_dirs=scope.deletes_empty_dirs)
-    return OnDemand(engine.handle, movers, drivers, candidates.may_start_first, candidates.might_start_first)
 
 
 class Remedy(NamedTuple):
@@ -65,7 +55,7 @@ class Remedies:
             return self._plain
         return self._with_empty_dirs if key in self._with_empty_dirs.served else None
 
-    def best(self, world: WhatIf) -> Remedy:
+    def best(self, world: Scenario) -> Remedy:
         """Return the run that serves the most pods, and simulate its moves for them in ``world``."""
         best = max(self._plain, self._with_empty_dirs, key=lambda remedy: len(remedy.served))
         if best.served:
@@ -86,7 +76,7 @@ class Remedies:
     def _remedy(self, *, deletes_empty_dirs: bool) -> Remedy:
         relief = Relief()
         if MUST_SEE.isdisjoint(self._simulation.unseen):
-            with self._simulation.engine.handle.what_if() as world:
+            with self._simulation.engine.handle.scenario() as world:
                 relief = self._simulate(world, deletes_empty_dirs=deletes_empty_dirs)
         open_moves = self._count_open_moves()
         served = [*relief.fitting, *relief.served] if open_moves else relief.served
@@ -99,7 +89,7 @@ class Remedies:
             return 0
         return sum(map(len, state.workload_objects.open_moves.released.values()))
 
-    def _simulate(self, world: WhatIf, *, deletes_empty_dirs: bool) -> Relief:
+    def _simulate(self, world: Scenario, *, deletes_empty_dirs: bool) -> Relief:
         engine, scope = self._simulation.engine, Scope(deletes_empty_dirs=deletes_empty_dirs)
         candidates = Candidates(engine.handle, self._simulation.now, scope)
-        return on_demand(engine, candidates, scope).serve(world, inf)
+        return on_demand(engine.handle, candidates).serve(world, inf)

@@ -4,7 +4,7 @@ Only commands use this module. Their users may read the pods, so the texts name 
 """
 
 from collections import Counter
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from typing import override
 
 from sharing_affinity.affinity.locks import DeviceId
@@ -15,20 +15,25 @@ from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.moves import overlap
 from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.moves.movers import Movers
-from sharing_affinity.engine.features.preemption.admission import Admission
-from sharing_affinity.engine.features.preemption.holders import allowance_beside, holders_of
-from sharing_affinity.engine.features.preemption.outcome import is_served_soon
-from sharing_affinity.engine.features.preemption.outlook import stay_held
+from sharing_affinity.engine.features.moves.side_by_side import Move
+from sharing_affinity.engine.features.plans.admission import Admission
+from sharing_affinity.engine.features.plans.coming_room import is_room_coming
+from sharing_affinity.engine.features.plans.holders import allowance_beside, holders_of
+from sharing_affinity.engine.features.plans.outcome import is_served_soon
+from sharing_affinity.engine.features.plans.outlook import stay_held
+from sharing_affinity.engine.features.plans.repack_admission import RepackAdmission
 from sharing_affinity.engine.features.preemption.planner import Planner
-from sharing_affinity.engine.features.preemption.plans import Plan
-from sharing_affinity.engine.features.preemption.victims import NODES, Option
-from sharing_affinity.engine.features.repacking.coming_room import is_room_coming
-from sharing_affinity.engine.features.repacking.planner import RepackPlanner
-from sharing_affinity.engine.features.repacking.repacker import Repacker
+from sharing_affinity.engine.features.preemption.searches import limits_of
+from sharing_affinity.engine.features.preemption.victims import Option
+from sharing_affinity.engine.features.room_planner.on_demand import OnDemand
+from sharing_affinity.engine.features.room_planner.planner import may_get_moves
+from sharing_affinity.engine.features.take_back.limits import Limits
+from sharing_affinity.engine.features.take_back.policy import OperatorPolicy
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.relocation import Lock
 from sharing_affinity.engine.reports.capacity import DeviceUse
+from sharing_affinity.engine.scenario import locks_of
 from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.types import LockPreemption, NodeVerdict, Options, closes_any_device
 from sharing_affinity.engine.workloads.reader import Stay
@@ -65,28 +70,40 @@ def _group_against_evictions(state: Handle, preemptor: Pod, devices: Collection[
     return Cause.GROUP_IN_THE_WAY(devices=names, group=group, pods=count).lasts(state.outlast(pods))
 
 
-def _budget_against_moves(admission: Admission, attempt: Attempt) -> Finding | None:
-    """Find a PodDisruptionBudget that forbids the moves that would free a device for a pending pod.
-
-    Raises `Abort` and `NotReady`.
-    """
-    repacker = _AnyMoves(admission.plans, attempt.now)
-    if (wished := _planner(admission, attempt, NODES).to_repack(repacker, repacker.survey())) is None:
-        return None
-    allowance = allowance_beside(admission.plans, None)
-    # Pods move one after the other, so a budget has to allow only one eviction.
-    if (budget := next(filter(None, (allowance.obstacle([pod]) for pod in wished.victims)), None)) is None:
-        return None
-    return Cause.BUDGET_IN_THE_WAY(
-        situation=Cause.COULD_REPACK(device="/".join(wished.devices[0][1:]), victims=len(wished.moves)),
-        budget=f"PodDisruptionBudget {budget.meta.namespace}/{budget.meta.name}",
-    ).lasts(admission.plans.state.outlast(wished.victims))
-
-
-class _AnyMoves(Repacker):
+class _WithoutBudgets(OperatorPolicy):
     @override
-    def is_allowed(self, pods: Collection[Pod], own: Plan | None = None) -> bool:
+    def is_guarded(self, pod: Pod) -> bool:
+        return False
+
+    @override
+    def may_be_evicted(self, pods: Collection[Pod]) -> bool:
         return True
+
+
+def _moves_for(admission: Admission, attempt: Attempt, policy: type[OperatorPolicy]) -> list[Move] | None:
+    """Return the moves that `--repack` would make for a pending pod. Empty: the pod gets room without any.
+
+    Raises `NotReady`.
+    """
+    state = admission.plans.state
+    rules = policy(state, Movers(state, attempt.now), Limits(state), RepackAdmission(admission), evicts=True)
+    return OnDemand(rules, {driver for driver, _ in locks_of(attempt)}).for_pod(attempt.pod)
+
+
+def _could_repack(moves: Sequence[Move]) -> Finding:
+    return Cause.COULD_REPACK(device="/".join(moves[-1].source[0][1:]), victims=len(moves))
+
+
+def _budget_against_moves(admission: Admission, attempt: Attempt) -> Finding | None:
+    """Find a PodDisruptionBudget that forbids the moves that would free a device for a pending pod."""
+    moves = _moves_for(admission, attempt, _WithoutBudgets) or []
+    allowance, pods = allowance_beside(admission.plans, None), [move.pod for move in moves]
+    # Pods move one after the other, so a budget has to allow only one eviction.
+    if (budget := next(filter(None, (allowance.obstacle([pod]) for pod in pods)), None)) is None:
+        return None
+    name = f"PodDisruptionBudget {budget.meta.namespace}/{budget.meta.name}"
+    guarded = Cause.BUDGET_IN_THE_WAY(situation=_could_repack(moves), budget=name)
+    return guarded.lasts(admission.plans.state.outlast(pods))
 
 
 def advice(admission: Admission, attempt: Attempt) -> Finding | None:
@@ -98,21 +115,18 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     cools_down = state.revocable.cool_downs(attempt.pod_claims.ours)
     if cools_down and is_served_soon(state, pod, attempt.now):
         return None
-    may_close, repacker = admission.may_close(attempt), Repacker(plans, attempt.now)
+    may_close = admission.may_close(attempt)
     if (own := plans.by_pod.get(pod.key)) is not None and own.content.replicas:
         return None
-    mode, planner = state.options.lock_preemption, _planner(admission, attempt, 1)  # any plan shows enough
+    mode = state.options.lock_preemption
+    planner = Planner(plans, attempt, limits_of(admission, attempt.now, 1))  # any plan shows enough
     closing = planner.to_close() if may_close else None
     if closing and pod.key not in plans.by_pod and admission.displaced(pod, closing.devices) is None:
         return Cause.SHARE_CLOSED()
-    repacking = None
-    if may_close and admission.may_disrupt(pod, attempt.now):
-        repacking = _planner(admission, attempt, NODES).to_repack(repacker, repacker.survey())
-        if repacking is not None and is_room_coming(state, attempt, repacker.workloads, attempt.now):
-            return None
-    if repacking is not None:
-        moves = len(repacking.moves)
-        return None if state.options.repack else Cause.COULD_REPACK(device=_first(repacking), victims=moves)
+    may_move = may_get_moves(state, pod) and "PodDisruptionBudget" not in state.population.storage.unseen
+    if may_move and (moves := _moves_for(admission, attempt, OperatorPolicy)):
+        is_coming = is_room_coming(state, attempt, state.workloads(), attempt.now)
+        return None if state.options.repack or is_coming else _could_repack(moves)
     if may_close and admission.may_evict(pod, attempt.now):
         if (evicting := planner.to_evict(allowance_beside(plans, None))) and evicting.victims:
             return _keeping_off(evicting) if mode != LockPreemption.EVICT else None
@@ -124,13 +138,12 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
         devices = own.content.devices if own else closing.devices if closing else ()
         if mode == LockPreemption.EVICT and (group := _group_against_evictions(state, pod, devices)):
             return group
-    repacks = state.options.repack and may_close and admission.may_disrupt(pod, attempt.now)
-    if repacks and (forbidden := _budget_against_moves(admission, attempt)):
+    if state.options.repack and may_move and (forbidden := _budget_against_moves(admission, attempt)):
         return forbidden
     if pod.meta.uid in plans.evicted and not state.reservations.awaits_victims(pod):
         return Cause.EVICTED_IN_VAIN()
     expects_moves = closing and (state.options.repack or pod.key not in plans.by_pod)
-    if expects_moves and (spread := _spread_out(attempt, state, planner, repacker)):
+    if expects_moves and (spread := _spread_out(attempt, state, planner)):
         return spread
     is_closed = closes_any_device(state.options) or pod.key in plans.by_pod
     if not closing or is_closed or _is_one_exclusive(state, closing.devices):
@@ -155,11 +168,7 @@ def _is_one_exclusive(state: Handle, devices: Collection[DeviceId]) -> bool:
     return any(not device.allow_multiple and not device.counters for device in entries)
 
 
-def _planner(admission: Admission, attempt: Attempt, nodes: int) -> RepackPlanner:
-    return RepackPlanner(admission.plans, attempt, admission.scope(attempt.now, nodes))
-
-
-def _spread_out(attempt: Attempt, state: Handle, planner: Planner, repacker: Repacker) -> Finding | None:
+def _spread_out(attempt: Attempt, state: Handle, planner: Planner) -> Finding | None:
     """Return a finding with the number of devices that replicas could free by sharing fewer devices.
 
     Only the devices that the pending pod could use count. The finding also has the most common reason why a
@@ -189,7 +198,7 @@ def _spread_out(attempt: Attempt, state: Handle, planner: Planner, repacker: Rep
         guards = (
             f"PodDisruptionBudget {one.meta.namespace}/{one.meta.name} allows no eviction" for one in budgets
         )
-        objection = next(groups, None) or repacker.movers.objection(pods)
+        objection = next(groups, None) or Movers(state, attempt.now).objection(pods)
         if objection is not Stay.EMPTY_DIR:
             return objection or next(guards, None)
         # --delete-emptydir-data overcomes this objection, so also name what else keeps the pod.

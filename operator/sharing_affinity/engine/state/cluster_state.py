@@ -43,7 +43,7 @@ from sharing_affinity.api.dra.claims import parse_held_claim
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.stored.way_back import read_ways_back
 from sharing_affinity.engine import hints
-from sharing_affinity.engine.extension_points import Feature
+from sharing_affinity.engine.extension_points import Feature, Lender
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.reservations.exemptions import Exemptions
 from sharing_affinity.engine.reservations.table import Table
@@ -215,6 +215,7 @@ class ClusterState:
         )
         self.features: list[Feature] = []
         """The features that are on, as weak proxies."""
+        self.lender = Lender()
         self.awaited_classes: dict[str, Finding] = {}
         """The DeviceClasses whose devices are not published yet, each with the finding to report to its
         pods."""

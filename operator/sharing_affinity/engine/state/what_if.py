@@ -7,6 +7,7 @@ copied. The changes requeue no pod. No event may be observed before they are und
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
+from typing import Self
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Claim, Pod
@@ -34,7 +35,7 @@ class WhatIf:
         self._state = state
         self._undo: list[Callable[[], object]] = []
 
-    def __enter__(self) -> WhatIf:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

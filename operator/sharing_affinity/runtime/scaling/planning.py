@@ -45,7 +45,7 @@ def queue_revision(engine: Engine) -> int:
 
     A change means that new nodes have to be planned soon.
     """
-    return engine.state.pending.revision + engine.preemption.admission.revision
+    return engine.state.pending.revision
 
 
 class Planning:

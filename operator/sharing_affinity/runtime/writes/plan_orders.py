@@ -1,4 +1,4 @@
-"""Sends the requests that :mod:`sharing_affinity.engine.features.preemption.supervisor` asks for.
+"""Sends the requests that :mod:`sharing_affinity.engine.features.plans.supervisor` asks for.
 
 A failed request is not repeated here: the engine asks again. A pod is only ever evicted, never deleted, so
 the API server enforces its PodDisruptionBudget.

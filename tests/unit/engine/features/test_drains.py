@@ -19,7 +19,7 @@ def cluster(*raws, nodes="abcd", devices=("eth1",), **options):
 def suggested(world):
     """The moves by device. The search must leave the engine as it was."""
     before = memory.fingerprint(world.engine), classes_and_pools(world.engine.state)
-    found = DrainSearch(world.engine.preemption.plans, world.now, repacking=False).run()
+    found = DrainSearch(world.engine.handle, world.now, repacking=False).run()
     assert (memory.fingerprint(world.engine), classes_and_pools(world.engine.state)) == before
     return {"/".join(d.device.id[1:]): {m.pod[1]: m.node for m in d.moves} for d in found.drains}
 
@@ -102,14 +102,14 @@ def test_no_drain_is_suggested_if_a_replacement_would_lock_a_clean_device():
 @pytest.mark.parametrize("limit", ["DRAINS", "DEVICES", "DECISIONS"])
 def test_drain_search_is_marked_incomplete_when_it_stops_at_a_limit(monkeypatch, limit):
     world = cluster(*(raw for n in "abcd" for raw in holder(n, "A" if n < "c" else "B", f"{n}/eth1")))
-    whole = DrainSearch(world.engine.preemption.plans, world.now, repacking=False).run()
+    whole = DrainSearch(world.engine.handle, world.now, repacking=False).run()
     monkeypatch.setattr(drains, limit, 1)
-    part = DrainSearch(world.engine.preemption.plans, world.now, repacking=False).run()
+    part = DrainSearch(world.engine.handle, world.now, repacking=False).run()
     assert (len(whole.drains), whole.complete, len(part.drains), part.complete) == (2, True, 1, False)
 
 
 def test_drain_simulation_places_higher_priority_replacements_first():
     pods = [*holder("a1", "A", "a/eth1", "4"), *holder("a2", "A", "a/eth1", "4", priority=10)]
     world = cluster(*BIG, *pods, nodes="ab")
-    (drain,) = DrainSearch(world.engine.preemption.plans, world.now, repacking=False).run().drains
+    (drain,) = DrainSearch(world.engine.handle, world.now, repacking=False).run().drains
     assert [move.pod[1] for move in drain.moves] == ["a2", "a1"]

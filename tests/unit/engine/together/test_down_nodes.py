@@ -198,9 +198,9 @@ def test_a_plan_ends_at_once_if_the_node_of_its_victim_goes_down(spec):
 def test_no_drain_or_move_sends_pods_to_a_down_node(repacking):
     pods = [raw for name in "ab" for raw in holder(name, "A", f"{name}/eth1", **TOLERANT)]
     world = World(o.device_class(), *o.equipped("a", "eth1"), *o.equipped("b", "eth1"), *pods, scoring=True)
-    assert DrainSearch(world.engine.preemption.plans, world.now, repacking=repacking).run().drains
+    assert DrainSearch(world.engine.handle, world.now, repacking=repacking).run().drains
     set_taints(world, "b", taints())
-    assert not DrainSearch(world.engine.preemption.plans, world.now, repacking=repacking).run().drains
+    assert not DrainSearch(world.engine.handle, world.now, repacking=repacking).run().drains
 
 
 @pytest.mark.parametrize("first", ["the node", "the pod"])

@@ -137,7 +137,7 @@ def test_no_drain_or_move_is_suggested_for_a_device_with_a_stuck_pod(repacking):
     world = World(o.device_class(), *o.equipped("a", "eth1"), *o.equipped("b", "eth1"), *pods, scoring=True)
     for overdue, pool in ((0, "a"), (300, "b")):
         hang(world, "old", overdue)
-        found = DrainSearch(world.engine.preemption.plans, world.now, repacking=repacking).run().drains
+        found = DrainSearch(world.engine.handle, world.now, repacking=repacking).run().drains
         assert [drain.device.id[1] for drain in found] == [pool]
 
 

@@ -67,20 +67,6 @@ def redundancy_before_move(state: Handle, released: Pod) -> Redundancy:
     return Redundancy(len(nodes) > 1, len({_ZONES.group_of(node) for node in nodes}) > 1)
 
 
-def would_end_on_one_node(state: Handle, leaving: Collection[Pod], nodes: Collection[str]) -> bool:
-    """Check whether a workload would shrink from two nodes to one if the ``leaving`` pods moved.
-
-    The pods share one device, and can only go to ``nodes``. This is a quick check that needs no device
-    search.
-    """
-    for pod in {pod.owner: pod for pod in leaving}.values():
-        by_node = _replicas(state, pod).by_node
-        staying = by_node.get(pod.node_name, 0) - sum(one.owner == pod.owner for one in leaving)
-        if len(by_node) == 2 and not staying and by_node.keys() - {pod.node_name} >= set(nodes):
-            return True
-    return False
-
-
 def _replicas(state: Handle, pod: Pod) -> Headcount:
     selection = Selection((Namespaces((pod.meta.namespace,)),), (), pod.controller, ending=False)
     return state.population.census.headcount(selection)

@@ -10,7 +10,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.engine.features.moves.overlap import deployment_of
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.scenario import Scenario
 from sharing_affinity.engine.types import PodKey
 
 AT_ONCE: Final = 25
@@ -49,7 +49,7 @@ class Relief:
     """Whether the next pod needs more moves than the caller allows."""
 
 
-def startable(state: Handle, moves: Iterable[Move], start: Callable[[Move, WhatIf], bool]) -> list[Move]:
+def startable(state: Handle, moves: Iterable[Move], start: Callable[[Move, Scenario], bool]) -> list[Move]:
     """Select the planned moves that can all start now, before any old pod has ended.
 
     Such a move starts its new pod first, is within maxSurge, and goes to no device that an earlier move
@@ -60,7 +60,7 @@ def startable(state: Handle, moves: Iterable[Move], start: Callable[[Move, WhatI
     begun: Counter[str] = Counter()
     postponed: set[str] = set()
     sources: set[DeviceId] = set()
-    with state.what_if() as world:
+    with state.scenario() as world:
         for move in moves:
             owner, deployment = move.pod.owner_uid, deployment_of(state, move.pod)
             may_surge = move.overlaps and deployment is not None and begun[owner] < deployment.max_surge

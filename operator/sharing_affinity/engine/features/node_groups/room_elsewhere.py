@@ -24,7 +24,7 @@ from sharing_affinity.engine.evaluations import Steps, until_ready
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
-from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.scenario import Scenario
 from sharing_affinity.nodes.topology import looks_beyond_host
 
 _NODES: Final = 50
@@ -73,15 +73,14 @@ class _Replicas:
                 return True
         return False
 
-    def _attempt(self, world: WhatIf) -> Attempt | None:
-        relocation = self._state.relocation(world, self._now, self._now)
-        attempt = relocation.attempt(self._state.mover_of(self._pod), self._is_unreliable)
+    def _attempt(self, world: Scenario) -> Attempt | None:
+        attempt = world.attempt(self._state.mover_of(self._pod), self._now, self._is_unreliable)
         if attempt is None or attempt.headroom is not None or attempt.pod_claims.allocated:
             return None
         return None if looks_beyond_host(attempt.pod, attempt.neighbours) else attempt
 
     def _nodes(self, stays: Callable[[str], bool]) -> list[str]:
-        with self._state.what_if() as world:
+        with self._state.scenario() as world:
             attempt = self._attempt(world)
             tiers = self._state.choose(attempt.pod_claims).tiers(pack=True) if attempt else ()
             return list(islice(filter(stays, dict.fromkeys(name for name, _ in tiers)), _NODES))
@@ -93,7 +92,7 @@ class _Replicas:
         """
         state, places, contested = self._state, list[bool](), set[DeviceId]()
         lock = [hold.keys for hold in _holds(state, self._pod)]
-        with state.what_if() as world:
+        with state.scenario() as world:
             if (node := state.nodes.get(name)) is None or (first := self._attempt(world)) is None:
                 return []
             world.count(self._pod, "")

@@ -14,7 +14,7 @@ from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Finding
-from sharing_affinity.engine.features.preemption.plans import awaited_by, rank
+from sharing_affinity.engine.features.plans.plan import awaited_by, rank
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds

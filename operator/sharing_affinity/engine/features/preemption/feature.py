@@ -5,23 +5,26 @@ With `--lock-preemption=off`, the feature runs only if a new leader finds stored
 
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import replace
+from functools import partial
 from math import inf
 from typing import override
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.surroundings import DisruptionBudget
-from sharing_affinity.engine.extension_points import Feature
+from sharing_affinity.engine.extension_points import Feature, Resort
 from sharing_affinity.engine.features.moves.budgets import Allowance
-from sharing_affinity.engine.features.preemption.admission import Admission
+from sharing_affinity.engine.features.plans.admission import Admission
+from sharing_affinity.engine.features.plans.outlook import describe, outlook
+from sharing_affinity.engine.features.plans.supervisor import Supervisor
+from sharing_affinity.engine.features.plans.table import Plans
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
-from sharing_affinity.engine.features.preemption.outlook import describe, outlook
 from sharing_affinity.engine.features.preemption.planner import Planner, SearchLimits
-from sharing_affinity.engine.features.preemption.plans import Plans
-from sharing_affinity.engine.features.preemption.supervisor import Execution, Supervisor
+from sharing_affinity.engine.features.preemption.searches import Searches
 from sharing_affinity.engine.features.preemption.victims import NODES
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.hints import plan_ended
 from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.types import (
     Changes,
     LockPreemption,
@@ -41,10 +44,13 @@ class _Recovered(Allowance):
 
 
 class Preemption(Feature):
+    resort = Resort.PREEMPTION
+
     def __init__(self, state: Handle, giving_way: GivingWay) -> None:
         self._state, self.plans = state, Plans(state)
-        self.admission = Admission(self.plans, giving_way)
-        self._supervisor = Supervisor(self.admission, Execution)
+        self.admission = Admission(self.plans)
+        self._searches = Searches(self.admission, partial(state.help_before, Resort.PREEMPTION))
+        self._supervisor = Supervisor(self.admission, giving_way.spare_victims, self._searches.offer)
 
     @override
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:
@@ -52,7 +58,7 @@ class Preemption(Feature):
 
     @override
     def new_leader(self, now: float) -> None:
-        self._state.note(self.plans.take_over(now))
+        self._supervisor.take_over(now)
 
     @override
     def cache_key(self, pod: Pod) -> Hashable:
@@ -60,11 +66,13 @@ class Preemption(Feature):
 
         One fact is the pod's workload, or else whether the pod belongs to a Job, because closed devices stay
         open to some such pods. A pod for which others were evicted in vain shares no refusal. Returns None if
-        no pod can get a plan.
+        no pod can get a plan. A moved pod's replacement with a reserved place has a key of its own.
         """
+        if self.plans.repacking and View(self._state.reservations, pod, 0.0).own_places():
+            return pod.key
         if not self._may_plan():
             return None
-        controller = self.plans.workers.started_controller(pod) if self.plans.by_device else None
+        controller = self.plans.context.workers.started_controller(pod) if self.plans.by_device else None
         workload = family_of(pod) or controller or bool(job_of(pod))
         return workload, pod.key if pod.meta.uid in self.plans.evicted else None
 
@@ -82,7 +90,7 @@ class Preemption(Feature):
     def post_filter(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
         if not self._may_plan():
             return refusal
-        self.admission.offer(pod)
+        self._searches.offer(pod)
         retry_at = min(refusal.retry_at or inf, self.admission.next_chance(pod, now))
         hints = refusal.hints | {plan_ended(self._state.likeness(pod.key))}
         return replace(refusal, hints=hints, retry_at=retry_at if retry_at < inf else None)
@@ -117,16 +125,16 @@ class Preemption(Feature):
 
     @override
     def assumed(self, pod: Pod, now: float) -> None:
-        self.plans.services.placed(pod, now)
+        self.plans.context.services.placed(pod, now)
 
     @override
     def spare_time(self, now: float, more: Callable[[], bool]) -> None:
-        while self.admission.busy and more() and (changes := self.admission.step(now)) is not None:
+        while self._searches.busy and more() and (changes := self._searches.step(now)) is not None:
             self._state.note(changes)
 
     @override
     def is_busy(self) -> bool:
-        return self.admission.busy or self._supervisor.busy
+        return self._searches.busy or self._supervisor.busy
 
     def described(self) -> tuple[Preempting, ...]:
         """Describe all plans for reports, sorted by the namespace and name of their preemptors."""

@@ -31,11 +31,11 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored.marks import is_only_guard
 from sharing_affinity.engine import durations, hints
-from sharing_affinity.engine.extension_points import Feature
+from sharing_affinity.engine.extension_points import Feature, Help, Resort
+from sharing_affinity.engine.features.plans.holders import Holder
+from sharing_affinity.engine.features.plans.plan import awaited_by, rank
 from sharing_affinity.engine.features.preemption import unbound
 from sharing_affinity.engine.features.preemption.cool_downs import CoolDowns
-from sharing_affinity.engine.features.preemption.holders import Holder
-from sharing_affinity.engine.features.preemption.plans import awaited_by, rank
 from sharing_affinity.engine.features.preemption.unbound import Candidates, UnboundSearch
 from sharing_affinity.engine.features.preemption.victims import Option, Progress, UnfinishedError
 from sharing_affinity.engine.handle import Handle
@@ -87,6 +87,8 @@ class Precedence(Reservation):
 
 
 class GivingWay(Feature):
+    resort = Resort.UNBOUND_PODS
+
     def __init__(self, state: Handle) -> None:
         self._state, self._cool_downs = state, CoolDowns(state)
         self.by_pod: dict[PodKey, Precedence] = {}
@@ -180,21 +182,18 @@ class GivingWay(Feature):
             self._later[pod.key] = self._fail(pod.key, now)  # it fits, unless its turn says otherwise
         self._state.activate(pod.key)  # its answer has changed
 
-    def delays_plan_for(self, key: PodKey) -> bool:
-        """Check whether a pending pod gets no preemption plan yet, because it may soon get devices without.
-
-        That is so while it takes devices from unbound pods, has devices reserved during its cool-down, or
-        waits to repeat its search for unbound pods.
-        """
+    @override
+    def help_for(self, key: PodKey) -> Help | None:
+        """Help is coming while a pod takes devices from unbound pods, has devices reserved during its
+        cool-down, or waits to repeat its search for unbound pods."""
+        if key in self._queued:
+            return Help.SEARCHING
         is_paused = key in self._later and self._backoff[key].failures < TRIES
-        return key in self.by_pod or key in self._cool_downs.kept or is_paused
+        return Help.COMING if key in self.by_pod or key in self._cool_downs.kept or is_paused else None
 
     @override
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
         return any(pod.key in self.by_pod for pod in pods)
-
-    def is_searching_for(self, key: PodKey) -> bool:
-        return key in self._queued
 
     def outlook(self, attempt: Attempt) -> Finding | None:
         """Return the message for a preemptor that can take devices from pods that are not bound yet.

@@ -18,19 +18,20 @@ from itertools import chain, combinations, islice
 from math import comb
 from typing import Final, NamedTuple
 
-from sharing_affinity.affinity.extraction import Extracted
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.kubernetes_version import V1_38
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine.features.moves.budgets import Allowance
-from sharing_affinity.engine.features.preemption.holders import Holder, holders_of
-from sharing_affinity.engine.features.preemption.outcome import Outcome, carried_out, devices_of
-from sharing_affinity.engine.features.preemption.plans import Plan, Plans
+from sharing_affinity.engine.features.plans.holders import Holder, holders_of
+from sharing_affinity.engine.features.plans.outcome import Outcome, carried_out, devices_of
+from sharing_affinity.engine.features.plans.plan import Plan
+from sharing_affinity.engine.features.plans.table import Plans
 from sharing_affinity.engine.features.preemption.victims import Cost, Option, Progress, VictimSearch
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires
+from sharing_affinity.engine.scenario import locks_of
 from sharing_affinity.engine.workloads.objects import service_of
 from sharing_affinity.nodes import Load
 from sharing_affinity.nodes.preemption import ranked, victims_of
@@ -60,10 +61,7 @@ class Planner(VictimSearch):
     def __init__(self, plans: Plans, attempt: Attempt, scope: SearchLimits) -> None:
         super().__init__(plans.state, attempt, scope.searches)
         self._plans, self._given, self.scope, self._rests = plans, attempt, scope, scope.rests
-        claims = attempt.pod_claims
-        keyed = (one for way in claims.holding() for one in attempt.reader.keyed(claims, way))
-        self.locks = {(pool.driver, found.keys) for _, pool, found in keyed if isinstance(found, Extracted)}
-        """The locks that the pod's requests need, each as a driver and its key values."""
+        self.locks = locks_of(attempt)
 
     def _begin(self, *, evicts: bool) -> None:
         """Prepare a search by excluding the devices of other pods' plans that this preemptor may not take.
@@ -77,13 +75,7 @@ class Planner(VictimSearch):
         self._attempt = self._given.overriding(may_replace).excluding(self._is_taken)
 
     def _option(
-        self,
-        node: Node,
-        emptied: Sequence[DeviceId],
-        found: Outcome,
-        victims: Collection[Pod] = (),
-        *,
-        by_priority: bool = True,
+        self, node: Node, emptied: Sequence[DeviceId], found: Outcome, victims: Collection[Pod] = ()
     ) -> Option | None:
         """Build the `Option` for a node from a successful simulation, without needless devices and victims.
 
@@ -92,9 +84,7 @@ class Planner(VictimSearch):
         Returns None if the preemptor does not fit, or a needed device is in back-off.
         """
         uids, devices = {pod.meta.uid for pod in victims}, {*emptied, *devices_of(found.solution)}
-        simulate = partial(
-            carried_out, self._state, self._attempt, node, victims=uids, by_priority=by_priority
-        )
+        simulate = partial(carried_out, self._state, self._attempt, node, victims=uids)
         if (outcome := simulate(devices)) is None:
             return None
         for device in (*reversed(emptied), *sorted(devices.difference(emptied))):
@@ -112,11 +102,9 @@ class Planner(VictimSearch):
         self,
         purpose: str,
         on_node: Callable[[Node, dict[DeviceId, list[Holder]], Cost], Option | None],
-        among: Collection[str] | None = None,
-        is_final: Callable[[Cost], bool] = lambda _: False,
     ) -> Option | None:
         def nodes() -> list[str]:
-            names = sorted(name for name in self._matching_nodes() if among is None or name in among)
+            names = sorted(self._matching_nodes())
             start = self.scope.offset % len(names) if names else 0
             return names[start:] + names[:start]
 
@@ -124,7 +112,7 @@ class Planner(VictimSearch):
             purpose,
             nodes,
             lambda node, bound: on_node(node, held, bound) if (held := self._held(node)) else None,
-            lambda now: now.compared >= self.scope.nodes or now.searches >= SEARCHES or is_final(now.cost),
+            lambda now: now.compared >= self.scope.nodes or now.searches >= SEARCHES,
         )
 
     def _held(self, node: Node) -> dict[DeviceId, list[Holder]]:

@@ -21,9 +21,9 @@ from typing import Final
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Node, Pod
-from sharing_affinity.engine.features.preemption.holders import Holder
-from sharing_affinity.engine.features.preemption.outcome import Outcome, devices_of
-from sharing_affinity.engine.features.preemption.plans import Plan, rank
+from sharing_affinity.engine.features.plans.holders import Holder
+from sharing_affinity.engine.features.plans.outcome import Outcome, devices_of
+from sharing_affinity.engine.features.plans.plan import Plan, rank
 from sharing_affinity.engine.features.preemption.victims import NODES, Cost, Option, Progress, VictimSearch
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.objects import service_of

@@ -17,11 +17,10 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.engine.features.preemption.holders import Holder
-from sharing_affinity.engine.features.preemption.outcome import Outcome, without
+from sharing_affinity.engine.features.plans.holders import Holder
+from sharing_affinity.engine.features.plans.outcome import Outcome, without
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.relocation import NewPlace
 from sharing_affinity.nodes.preemption import Victims, ranked
 
 NODES: Final = 200
@@ -40,8 +39,6 @@ class Cost(NamedTuple):
     bound_victims: tuple[float, ...] = _NOBODY.harm
     """The bound pods that end, also those that kube-scheduler then preempts. They compare as in
     kube-scheduler: by violated budgets, highest priority, sum of priorities, number, and start time."""
-    moved_pods: int = 0
-    """The number of victims whose replacement has a place elsewhere."""
     unbound_victims: tuple[float, ...] = _NOBODY.harm
     wait: tuple[float, ...] = ()
     """If no pod is made to leave, an estimate of how long the devices stay in use."""
@@ -58,7 +55,6 @@ class Option(NamedTuple):
     devices: tuple[DeviceId, ...]
     outcome: Outcome
     victims: tuple[Pod, ...]
-    moves: tuple[NewPlace, ...] = ()
     to_deallocate: tuple[Holder, ...] = ()
     """The claims to deallocate, if the victims are unbound."""
 

@@ -29,7 +29,7 @@ class Benefit:
         had = self._devices.neighbours(pod)
         if not separates and (arrival.use >= had or not self._uses_more_devices(arrival)):
             return False
-        with self._state.what_if() as world:
+        with self._state.scenario() as world:
             arrival.finish(world)
             if any(map(self._state.mixed_values, arrival.devices)):
                 return False
@@ -51,7 +51,7 @@ class Benefit:
         if waiting := self._room.waiting_for(arrival.node, clean):
             return f"the waiting pod {'/'.join(waiting)} needs the device that its replacement would get"
         if self._room.next_pods:
-            with self._state.what_if() as world:
+            with self._state.scenario() as world:
                 arrival.finish(world)
                 if workload := self._room.crowded_out({one.node for one in (*earlier, arrival)}):
                     return f"the next pod of {workload} would wait, because the move takes its room"

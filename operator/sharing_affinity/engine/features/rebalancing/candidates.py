@@ -34,7 +34,7 @@ class Candidates:
     """
 
     def __init__(self, state: Handle, now: float, scope: Scope) -> None:
-        self._state, self.now, self._scope = state, now, scope
+        self._state, self.now, self.scope = state, now, scope
         self._movers = Movers(state, now, deletes_empty_dirs=scope.deletes_empty_dirs)
         self.planned: set[PodKey] = set()
         """The pods that have a move in the plan."""
@@ -43,14 +43,14 @@ class Candidates:
 
     def objection(self, pod: Pod) -> str:
         """Return why a pod must not move, even if downtime is allowed. Empty: the pod may move."""
-        if pod.key in self.planned or pod.meta.uid in self._scope.replacements:
+        if pod.key in self.planned or pod.meta.uid in self.scope.replacements:
             return "a run moves no pod twice"
         if pod.key not in self._objections:
             self._objections[pod.key] = self._objection(pod)
         return self._objections[pod.key]
 
     def _objection(self, pod: Pod) -> str:
-        state, scope, workload = self._state, self._scope, _workload_of(pod)
+        state, scope, workload = self._state, self.scope, _workload_of(pod)
         if scope.namespace not in ("", pod.meta.namespace):
             return f"it is not in namespace {scope.namespace}"
         if workload in scope.failed:
@@ -67,7 +67,7 @@ class Candidates:
         """Say why a pod has to end before its replacement starts. Empty: the two can overlap."""
         if pod.key not in self._downtimes:
             workload = workload_of(pod)
-            over_quota = self._scope.over_quota.get(workload, "") if workload else ""
+            over_quota = self.scope.over_quota.get(workload, "") if workload else ""
             self._downtimes[pod.key] = over_quota or overlap.downtime(self._state, pod)
         return self._downtimes[pod.key]
 
@@ -77,12 +77,12 @@ class Candidates:
 
     def might_start_first(self, pod: Pod) -> bool:
         """Do only the quick checks of `may_start_first`. Only False is certain."""
-        is_in_scope = self._scope.namespace in ("", pod.meta.namespace)
+        is_in_scope = self.scope.namespace in ("", pod.meta.namespace)
         return is_in_scope and not (self._movers.evident_objection(pod) or self.downtime(pod))
 
     def any_stays(self, pods: Iterable[Pod]) -> bool:
         """Check whether any of these pods must not move, or needs downtime that this run does not allow."""
-        may_be_down = self._scope.allow_downtime
+        may_be_down = self.scope.allow_downtime
         return any(self.objection(pod) or (self.downtime(pod) and not may_be_down) for pod in pods)
 
     def any_is_moving(self, pods: Iterable[Pod]) -> bool:
@@ -90,7 +90,7 @@ class Candidates:
         released = self._state.workload_objects.open_moves.released
         if not released:
             return False
-        scope = self._scope
+        scope = self.scope
         workloads = (_workload_of(pod) for pod in pods if scope.namespace in ("", pod.meta.namespace))
         return any(one in released and one not in scope.failed for one in workloads)
 
@@ -107,9 +107,9 @@ class Candidates:
         """Return the `Destinations` that finds nodes and devices for the replacement of a pod."""
         controller = self._state.workload_objects.maker_of(pod)
         key = pod.owner_uid, controller.replicas if controller else 0
-        if key not in self._scope.redundancy:
-            self._scope.redundancy[key] = redundancy_of(self._state, pod)
-        return Destinations(self._state, self.mover(pod), self._scope.redundancy[key], self.now)
+        if key not in self.scope.redundancy:
+            self.scope.redundancy[key] = redundancy_of(self._state, pod)
+        return Destinations(self._state, self.mover(pod), self.scope.redundancy[key], self.now)
 
     def mover(self, pod: Pod) -> Mover:
         """Return a pod with its claims, as its controller would create it again."""

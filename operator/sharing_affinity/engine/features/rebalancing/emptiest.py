@@ -41,9 +41,8 @@ class Emptiest:
 
     def _has_idle_device(self, pod: Pod) -> bool:
         state, now = self._state, self._candidates.now
-        with state.what_if() as world:
-            relocation = state.relocation(world, now, state.soon(now))
-            if (attempt := relocation.attempt(self._candidates.mover(pod), lambda _: False)) is None:
+        with state.scenario() as world:
+            if (attempt := world.attempt(self._candidates.mover(pod), now)) is None:
                 return True
             supplies = (one for ways in state.choose(attempt.pod_claims).supplies for one in ways)
             return any(supply.open or supply.is_limited for supply in supplies)

@@ -5,7 +5,7 @@
    or else the largest. Devices that need the fewest moves come first.
 2. If that is not possible, another group keeps the device. Either all pods of the other groups get a place,
    or none of them moves.
-3. If a device is still mixed, pods of other devices make room for its pods (:mod:`making_room`).
+3. If a device is still mixed, pods of other devices make room for its pods (:mod:`room_planner`).
 4. If a device stays mixed only for lack of room, those of its pods leave that have a place. Without the
    shares that they free, no drain could make a device clean.
 5. With `Spread`, pods leave shared devices for idle ones: the highest priority first, and then the most
@@ -16,28 +16,29 @@ No pod moves twice, so the plan ends.
 """
 
 import heapq
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from functools import partial
 from math import inf
 from typing import NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.allocator import Abort, NodeError
 from sharing_affinity.api import Pod
-from sharing_affinity.engine.evaluations import at_once, until_ready
 from sharing_affinity.engine.features.moves.baseline import has_host_data
 from sharing_affinity.engine.features.moves.destinations import Arrival, Destinations
-from sharing_affinity.engine.features.moves.side_by_side import Move, Relief, startable
+from sharing_affinity.engine.features.moves.side_by_side import Move, startable
 from sharing_affinity.engine.features.rebalancing.benefit import Benefit
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
 from sharing_affinity.engine.features.rebalancing.devices import Counts, Devices
 from sharing_affinity.engine.features.rebalancing.emptiest import Emptiest
-from sharing_affinity.engine.features.rebalancing.making_room import RoomMakers
+from sharing_affinity.engine.features.rebalancing.policy import SeparatingPolicy, drivers_of, on_demand
 from sharing_affinity.engine.features.rebalancing.room import Room
-from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.features.rebalancing.stays import Stays
+from sharing_affinity.engine.features.room_planner.on_demand import survey_of
+from sharing_affinity.engine.features.room_planner.planner import RoomPlanner
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.scenario import Scenario
 from sharing_affinity.engine.types import PodKey
 
 
@@ -57,27 +58,19 @@ class RebalancePlan(NamedTuple):
     """Whether the limit of moves has ended the plan."""
 
 
-class Planner:
-    """Plans the moves of one ``rebalance`` run. ``waiting`` are the pending pods that lack a device.
+class RebalancePlanner:
+    """Plans the moves of one ``rebalance`` run. ``waiting`` are the pending pods that lack a device."""
 
-    ``serve`` simulates at most a given number of moves for pending pods.
-    """
-
-    def __init__(
-        self,
-        state: Handle,
-        candidates: Candidates,
-        scope: Scope,
-        waiting: Iterable[PodKey],
-        serve: Callable[[WhatIf, float], Relief],
-    ) -> None:
-        self._state, self._scope, self._serve = state, scope, serve
+    def __init__(self, state: Handle, candidates: Candidates, waiting: Iterable[PodKey]) -> None:
+        scope = candidates.scope
+        self._state, self._scope, self._drivers = state, scope, drivers_of(state, scope)
+        self._on_demand = on_demand(state, candidates)
         self._candidates, self._devices = candidates, Devices(state, scope.driver)
         self._room = Room(state, candidates.now, waiting, scope.idle_workloads)
         self._benefit = Benefit(state, self._devices, self._room)
         self._emptiest = Emptiest(state, self._candidates, self._devices)
-        self._room_makers = RoomMakers(state, self._candidates, self._devices)
-        self._world, self._most = state.what_if(), inf
+        self._room_planner: RoomPlanner | None = None
+        self._world, self._most = state.scenario(), inf
         self._moves: list[Move] = []
         self._served: list[PodKey] = []
         self._highest_crowded_priority = self._find_highest_crowded_priority()
@@ -101,12 +94,12 @@ class Planner:
     ) -> Iterator[RebalancePlan]:
         """As `plan`. Within the block, the cluster state is that after the moves."""
         before, self._most = self._devices.counts(), most
-        self._evaluated(lambda: self._room.next_pods)
+        self._state.evaluated(lambda: self._room.next_pods)
         with self._world:
             self._serve_waiting()
             before = before._replace(waiting_pods=self._waiting + len(self._served))
             for move in earlier:
-                self._add(self._evaluated(partial(self._try_again, move)))
+                self._add(self._state.evaluated(partial(self._try_again, move)))
             while not self._is_full():
                 if self._separate_all():
                     self._serve_waiting()
@@ -115,7 +108,7 @@ class Planner:
             stays: dict[PodKey, str] = {}
             if explains and not self._is_full():
                 reasons = Stays(self._state, self._scope, self._candidates, self._devices, self._benefit)
-                stays = reasons.find(self._evaluated, self._may_level)
+                stays = reasons.find(self._state.evaluated, self._may_level)
             after = self._devices.counts()._replace(waiting_pods=self._waiting)
             is_cut = self._is_cut or self._is_full()
             yield RebalancePlan(self._moves, stays, before, after, self._served, is_cut)
@@ -132,9 +125,9 @@ class Planner:
         if not moves or not moves[0].overlaps:
             return list(moves[:1])
 
-        def start(move: Move, world: WhatIf) -> bool:
+        def start(move: Move, world: Scenario) -> bool:
             start_at = self._candidates.destinations(move.pod).start_at
-            return self._evaluated(partial(start_at, move.destination, world)) or move in certain
+            return self._state.evaluated(partial(start_at, move.destination, world)) or move in certain
 
         certain = [] if self._counts_on_leaving else [moves[0]]
         return startable(self._state, moves, start) or certain
@@ -150,14 +143,10 @@ class Planner:
     def _is_full(self) -> bool:
         return len(self._moves) >= self._most
 
-    def _evaluated[T](self, ask: Callable[[], T]) -> T:
-        """Return the result of ``ask``, and repeat the call until its CEL expressions are evaluated."""
-        return at_once(until_ready(ask, partial(self._state.evaluations.run, 1000)))
-
     # --- waiting pods ---
 
     def _serve_waiting(self) -> None:
-        relief = self._serve(self._world, self._most - len(self._moves))
+        relief = self._on_demand.serve(self._world, self._most - len(self._moves))
         # After earlier moves, it is due to them that a pod fits.
         self._served += [*relief.fitting, *relief.served] if self._moves else relief.served
         self._waiting = relief.waiting
@@ -189,16 +178,14 @@ class Planner:
             if groups := self._groups_on(device):
                 sizes[device] = sum(map(len, groups[1:])), len(groups[0])
         if sizes and makes_room:
-            self._room_makers.refresh()
+            self._room_planner = self._new_room_planner()
         planned = len(self._moves)
         for device in sorted(sizes, key=sizes.__getitem__):
             if self._is_full():
                 break
             choices = self._leaving_pods(self._groups_on(device))
             for pods in choices[:1] if only_cheapest else choices:
-                trial = self._evaluated(partial(self._try_all, pods, makes_room=makes_room))
-                if makes_room and not trial:
-                    trial = self._with_device_emptied(device[0], pods)
+                trial = self._state.evaluated(partial(self._try_all, pods, makes_room=makes_room))
                 if trial and len({move.pod.key for move, _ in trial}) == len(trial):
                     self._add(trial)
                     break
@@ -220,14 +207,10 @@ class Planner:
     def _try_all(self, pods: Sequence[Pod], *, makes_room: bool) -> list[tuple[Move, Arrival]]:
         """Return a move for each of these pods. The list is empty if any pod cannot move."""
         trial: list[tuple[Move, Arrival]] = []
-        with self._state.what_if() as world:
+        with self._state.scenario() as world:
             for pod in {pod.key: pod for pod in pods}.values():
-                destinations, earlier = self._candidates.destinations(pod), [one for _, one in trial]
-                found = None
-                if not self._candidates.downtime(pod):
-                    found = self._try(pod, destinations, earlier, separates=True, overlaps=True)
-                if found is None and self._scope.allow_downtime:
-                    found = self._try(pod, destinations, earlier, separates=True, overlaps=False)
+                earlier = [one for _, one in trial]
+                found = self._separating_move(pod, earlier)
                 steps = [found] if found else []
                 if makes_room and not steps:
                     steps = self._with_room_made(pod, earlier)
@@ -239,46 +222,32 @@ class Planner:
         return trial
 
     def _with_room_made(self, pod: Pod, earlier: list[Arrival]) -> list[tuple[Move, Arrival]]:
-        """Return the move of another pod, and then this pod's move to the freed share, or nothing."""
+        """Return the moves of other pods, and then this pod's move to the room that they free, or nothing."""
         candidates = self._candidates
-        if candidates.downtime(pod) and not self._scope.allow_downtime:
+        if self._room_planner is None or candidates.any_stays([pod]):
             return []
-        for other in self._room_makers.for_pod(pod):
-            first = self._try(other, candidates.destinations(other), earlier, separates=True, overlaps=True)
-            if first is None:
-                continue
-            with self._state.what_if() as world:
-                first[1].finish(world)
-                destinations, overlaps = candidates.destinations(pod), not candidates.downtime(pod)
-                second = self._try(pod, destinations, [*earlier, first[1]], separates=True, overlaps=overlaps)
-            if second is not None:
-                return [(first[0]._replace(separates=False, makes_room=True), first[1]), second]
+        with suppress(Abort, NodeError), self._state.scenario() as world:
+            if step := self._room_planner.for_replacement(pod.key, pod, self._devices.held_by(pod), world):
+                made = [(move._replace(makes_room=True), arrival) for move, arrival in step.moves]
+                if own := self._separating_move(pod, [*earlier, *(arrival for _, arrival in made)]):
+                    return [*made, own]
         return []
 
-    def _with_device_emptied(self, driver: str, pods: Sequence[Pod]) -> list[tuple[Move, Arrival]]:
-        """Return moves that empty a device of any tier, and then the moves of these pods, or nothing."""
-        for device in self._room_makers.to_empty(driver) if pods else ():
-            with self._state.what_if() as world:
-                first = self._evaluated(partial(self._empty, device, world))
-                if first and (then := self._evaluated(partial(self._try_all, pods, makes_room=True))):
-                    return first + then
-        return []
+    def _separating_move(self, pod: Pod, earlier: list[Arrival]) -> tuple[Move, Arrival] | None:
+        """Find a move off a mixed device. If the run allows downtime, that is the last choice."""
+        destinations, found = self._candidates.destinations(pod), None
+        if not self._candidates.downtime(pod):
+            found = self._try(pod, destinations, earlier, separates=True, overlaps=True)
+        if found is None and self._scope.allow_downtime:
+            found = self._try(pod, destinations, earlier, separates=True, overlaps=False)
+        return found
 
-    def _empty(self, device: DeviceId, outer: WhatIf) -> list[tuple[Move, Arrival]]:
-        """Simulate in ``outer`` that all pods of a device join other devices. Empty: one of them cannot."""
-        trial: list[tuple[Move, Arrival]] = []
-        with self._state.what_if() as world:
-            for pod in self._devices.pods_on(device):
-                arrival = self._candidates.destinations(pod).fullest({device}, {device[0]}, overlaps=True)
-                if arrival is None or not self._benefit.is_better(arrival, separates=True):
-                    return []
-                if self._benefit.rival(arrival, [one for _, one in trial]):
-                    return []
-                move = self._move(pod, arrival, separates=False, overlaps=True)
-                trial.append((move._replace(makes_room=True), arrival))
-                arrival.finish(world)
-            world.keep(outer)
-        return trial
+    def _new_room_planner(self) -> RoomPlanner:
+        """Return a planner that moves pods off the devices which are not mixed now."""
+        policy = SeparatingPolicy(self._state, self._candidates, self._benefit)
+        survey = survey_of(policy, self._drivers)
+        survey.sources = [source for source in survey.sources if not self._state.mixed_values(source.id)]
+        return RoomPlanner(policy, survey)
 
     def _separate_partly(self) -> bool:
         """Go once through the devices that stay mixed for lack of room, and move each pod that has a place.
@@ -290,11 +259,11 @@ class Planner:
             pods = [pod for group in reversed(self._groups_on(device)) for pod in group]
             if self._is_full() or self._candidates.any_stays(pods):
                 continue
-            if any(self._evaluated(partial(self._has_only_worse_places, pod)) for pod in pods):
+            if any(self._state.evaluated(partial(self._has_only_worse_places, pod)) for pod in pods):
                 continue
             for pod in pods:
                 if self._groups_on(device) and device in self._devices.held_by(pod):
-                    self._add(self._evaluated(partial(self._try_all, [pod], makes_room=False)))
+                    self._add(self._state.evaluated(partial(self._try_all, [pod], makes_room=False)))
         return len(self._moves) > planned
 
     def _has_only_worse_places(self, pod: Pod) -> bool:
@@ -344,7 +313,7 @@ class Planner:
             if alike in in_vain or (alike, home) in in_vain:
                 continue
             destinations = self._candidates.destinations(pod)
-            if found := self._evaluated(
+            if found := self._state.evaluated(
                 partial(self._try, pod, destinations, (), separates=False, overlaps=True)
             ):
                 self._add([found])
@@ -358,7 +327,7 @@ class Planner:
         return max((pod.priority for pod in pods if self._candidates.might_start_first(pod)), default=-inf)
 
     def _may_level(self, pod: Pod) -> bool:
-        return self._evaluated(partial(self._emptiest.may_be_better, pod))
+        return self._state.evaluated(partial(self._emptiest.may_be_better, pod))
 
     # --- one move ---
 
@@ -424,4 +393,4 @@ class Planner:
         self._moves += moves
         self._candidates.planned.update(move.pod.key for move in moves)
         self._emptiest.forget()
-        self._evaluated(partial(self._room.follow, {move.destination.node for move in moves}))
+        self._state.evaluated(partial(self._room.follow, {move.destination.node for move in moves}))

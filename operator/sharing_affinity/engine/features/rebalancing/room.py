@@ -23,7 +23,7 @@ from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
 from sharing_affinity.engine.placement.ranking.trials import TooCostlyError, Trials
 from sharing_affinity.engine.relocation import Mover
-from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.scenario import Scenario, on_node
 from sharing_affinity.engine.types import PodKey
 
 
@@ -108,19 +108,18 @@ class Room:
         The other nodes are tried in reverse order, because moves reach the last nodes last.
         """
         state = self._state
-        with suppress(Abort, NodeError), state.what_if() as world:
-            relocation = state.relocation(world, self._now, state.soon(self._now))
-            attempt = relocation.attempt(self._with_claims(pod, world), lambda _: False)
+        with suppress(Abort, NodeError), state.scenario() as world:
+            attempt = world.attempt(self._with_claims(pod, world), self._now)
             if attempt is None:
                 return None
-            if first and _has_room(attempt, state.nodes[first]):
+            if first and on_node(state.nodes[first], attempt):
                 return first
             for name, _ in reversed(list(state.choose(attempt.pod_claims).tiers(pack=False))):
-                if name in state.nodes and _has_room(attempt, state.nodes[name]):
+                if name in state.nodes and on_node(state.nodes[name], attempt):
                     return name
         return None
 
-    def _with_claims(self, pod: Pod, world: WhatIf) -> Mover:
+    def _with_claims(self, pod: Pod, world: Scenario) -> Mover:
         """Return a pod with simulated claims from its templates, and the unallocated claims that it names."""
         state, namespace = self._state, pod.meta.namespace
         entries, claims = [], []
@@ -138,13 +137,9 @@ class Room:
         return Mover(replace(pod, claims=tuple(entries)), tuple(claims))
 
 
-def _has_room(attempt: Attempt, node: Node) -> bool:
-    return attempt.fits(node) and attempt.search(node) is not None
-
-
 def _could_start(attempt: Attempt, node: Node) -> bool:
     try:
         trials = Trials(attempt, best_fitting, has_partitions=False)
-        return _has_room(attempt, node) or trials.fits_later(attempt.pod_claims, node)
+        return on_node(node, attempt) is not None or trials.fits_later(attempt.pod_claims, node)
     except TooCostlyError:
         return True

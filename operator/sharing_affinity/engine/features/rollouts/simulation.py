@@ -1,4 +1,4 @@
-"""Simulates the rest of a rollout in a `WhatIf`: old pods leave, and copies of a pending pod arrive.
+"""Simulates the rest of a rollout in a `Scenario`: old pods leave, and copies of a pending pod arrive.
 
 A long simulation pauses, and undoes its changes during each pause. Afterwards it repeats them. If nodes do
 not depend on each other, it repeats only the changes of the nodes that it looks at.
@@ -27,7 +27,7 @@ from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.relocation import Mover, NewPlace
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires
-from sharing_affinity.engine.state.what_if import WhatIf
+from sharing_affinity.engine.scenario import Scenario
 from sharing_affinity.engine.types import PodKey, PoolId
 from sharing_affinity.engine.workloads.objects import service_of
 
@@ -43,8 +43,7 @@ class RolloutSimulation:
     """
 
     def __init__(self, state: Handle, pending_pod: Pod, now: float, others: Sequence[Pod] = ()) -> None:
-        self._state, self._world, self._pending_pod = state, state.what_if(), pending_pod
-        self._relocation = state.relocation(self._world, now, state.soon(now))
+        self._state, self._world, self._pending_pod = state, state.scenario(), pending_pod
         self._pending_pods, self._now = (pending_pod, *others), now
         self._claims = {pod.key: state.open_claims(pod) for pod in self._pending_pods}
         self._left: set[PodKey] = set()
@@ -128,7 +127,7 @@ class RolloutSimulation:
             self._left.add(pod.key)
             claims = (c for c in self._state.claims_of(pod) if not self._state.stuck_users(c, self._now))
             ending = (c for c in claims if all(one.key in self._left for one in self._state.live_pods(c)))
-            leave = partial(self._relocation.leave, [Mover(pod, tuple(ending))])
+            leave = partial(self._world.leave, pod, tuple(ending))
             self._recall(pod.node_name)
             leave()
             self._note(pod.node_name, leave)
@@ -192,7 +191,7 @@ class RolloutSimulation:
             return None
         self._arrived += 1
         self._came[like.key] += 1
-        move = self._relocation.arrive(mover, attempt, winner)
+        move = self._world.take(mover, attempt, winner)
         if uncordoned is not None:  # the devices of a cordoned node may be those of a common pool
             uncordoned.nodes.update(uncordoned.left(self._state, like, move.node, ()).nodes)
         holds = {claim.meta.uid: self._state.ledger.holds_of(claim.meta.uid) for claim in mover.claims}
@@ -218,7 +217,9 @@ class RolloutSimulation:
         """
         self._recall(node)
         self._left_in_step -= 1
-        if (attempt := self._relocation.attempt(self._next(None, like), self.closed.__contains__)) is None:
+        if (
+            attempt := self._world.attempt(self._next(None, like), self._now, self.closed.__contains__)
+        ) is None:
             return ""
         winner = self._winner(attempt.overriding(lambda _: True), self._state.nodes.get(node or ""))
         return winner.node.name if winner is not None else ""
@@ -234,7 +235,7 @@ class RolloutSimulation:
             yield from self.pause()
             self._recall(None)
             self._left_in_step -= 1
-            if attempt := self._relocation.attempt(self._next(None, pod), lambda _: False):
+            if attempt := self._world.attempt(self._next(None, pod), self._now):
                 fits = self._winner(attempt := attempt.overriding(lambda _: unreserved), None)
                 if fits or any(attempt.victims(n) and attempt.search(n) for n in attempt.crowded.values()):
                     found.append(pod)
@@ -318,7 +319,7 @@ class RolloutSimulation:
                 self._world.count(pod, "")
 
     def _attempt(self, mover: Mover) -> Attempt | None:
-        attempt = self._relocation.attempt(mover, self._is_lost)
+        attempt = self._world.attempt(mover, self._now, self._is_lost)
         return attempt and attempt.overriding(self._is_void)
 
     def _is_void(self, reservation: Reservation) -> bool:
@@ -362,7 +363,7 @@ class RolloutSimulation:
         return Mover(pod, tuple(claims))
 
 
-def _put(world: WhatIf, pod: Pod, node: str, holds: Mapping[str, Iterable[tuple[DeviceId, Hold]]]) -> None:
+def _put(world: Scenario, pod: Pod, node: str, holds: Mapping[str, Iterable[tuple[DeviceId, Hold]]]) -> None:
     world.count(pod, node)
     for uid, held in holds.items():
         world.hold(uid, held)

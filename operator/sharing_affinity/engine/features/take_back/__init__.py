@@ -1,10 +1,12 @@
-"""Takes devices back for pending pods, by moving replicas together. The new pod of a move starts first.
+"""Takes devices back for pending pods, by moving replicas together.
 
 With `allocationPolicy: Spread`, pods that can move get every idle device (:mod:`lent_devices`). If a pod then
-waits, :mod:`survey` and :mod:`options` list the devices that could be emptied, and :mod:`planner` chooses
-among them. These are closed to other pods (:mod:`emptying`). :mod:`limits` keeps the moves from going on
-without end. With `--repack`, all this also applies to drivers that pack. :mod:`on_demand` runs the same
-planner for commands, also if the operator moves no pods.
+waits, :mod:`planner` asks :mod:`room_planner` for moves, under the operator's :mod:`policy`. The devices to
+empty are closed to other pods (:mod:`emptying`). :mod:`limits` keeps the moves from going on without end.
 
-No plan is stored. Each open move is stored in its pod, and the next plan counts on the room that it frees.
+The new pod of a move starts first, and no plan is stored for it. Each open move is stored in its pod, and the
+next plan counts on the room that it frees.
+
+With `--repack`, all this also applies to drivers that pack. Pods that cannot start first are then evicted,
+after the other pods of their device have moved. These evictions are stored as a plan (:mod:`plans`).
 """

@@ -3,18 +3,17 @@
 A plan is made when a new kind of pod is refused, and regularly while pods wait. The caller takes its moves
 (`take_moves`), begins them, and says when it is done (`end_round`). No plan is made in between.
 
-Moves harm nobody, so they come first. A pod causes no eviction and no new node until a plan has been made for
-it, and none while pods move for it. It also waits a little for workloads that start or scale.
+Moves come before preemption. A pod causes no preemption and no new node until a plan has been made for it,
+and none while pods move for it. It also waits a little for workloads that start or scale.
 """
 
-from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from enum import Enum, auto
 from math import inf
 from typing import Final, override
 
-from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.api.findings import Cause, Finding
@@ -22,17 +21,19 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import durations, hints
 from sharing_affinity.engine.evaluations import Steps, coarser
-from sharing_affinity.engine.extension_points import Feature
+from sharing_affinity.engine.extension_points import Feature, Help, Resort
 from sharing_affinity.engine.features.moves.movers import Movers
 from sharing_affinity.engine.features.moves.side_by_side import Move
 from sharing_affinity.engine.features.moves.unfinished import UnfinishedMoves
+from sharing_affinity.engine.features.plans.repack_admission import RepackAdmission
+from sharing_affinity.engine.features.room_planner.leaving import has_left_overs
+from sharing_affinity.engine.features.room_planner.planner import Group, may_get_moves
+from sharing_affinity.engine.features.room_planner.survey import Survey, survey_steps
 from sharing_affinity.engine.features.take_back.emptying import Emptying
-from sharing_affinity.engine.features.take_back.leaving import has_left_overs
 from sharing_affinity.engine.features.take_back.lent_devices import LentDevices
 from sharing_affinity.engine.features.take_back.limits import Limits
-from sharing_affinity.engine.features.take_back.plan import TakeBackPlan
-from sharing_affinity.engine.features.take_back.planner import Group, Planner, may_get_moves
-from sharing_affinity.engine.features.take_back.survey import Survey, survey_steps
+from sharing_affinity.engine.features.take_back.planner import TakeBackPlan, TakeBackPlanner
+from sharing_affinity.engine.features.take_back.policy import OperatorPolicy
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.types import Changes, LockPreemption, PodKey, Reason, Unplaced
@@ -56,8 +57,11 @@ _HOPEFUL: Final = (_Outlook.NOT_PLANNED, _Outlook.MOVES, _Outlook.POSTPONED, _Ou
 
 
 class TakeBack(Feature):
-    def __init__(self, state: Handle) -> None:
-        self._state, self._lent, self.limits = state, LentDevices(state), Limits(state)
+    resort = Resort.MOVES
+
+    def __init__(self, state: Handle, repack: RepackAdmission) -> None:
+        self._repack = repack
+        self._state, self.lent, self.limits = state, LentDevices(state), Limits(state)
         self.unfinished = UnfinishedMoves(state)
         self._outlooks: dict[Hashable, _Outlook] = {}
         self._unsteady_since: dict[Hashable, float] = {}
@@ -81,7 +85,7 @@ class TakeBack(Feature):
     def is_active(self) -> bool:
         """Whether any driver's pods may be moved."""
         options = self._state.options
-        return options.move_pods and (options.repack or bool(self._state.spreading and options.scoring))
+        return options.repack or (options.move_pods and options.scoring and bool(self._state.spreading))
 
     @property
     def has_work(self) -> bool:
@@ -91,23 +95,11 @@ class TakeBack(Feature):
     # --- which pods can move ---
 
     @override
-    def can_move(self, pod: Pod) -> bool:
-        return self._lent.can_move(pod)
-
-    @override
-    def is_reading_for(self, pod: Pod, now: float) -> bool:
-        return self._lent.is_reading_for(pod, now)
-
-    @override
-    def lent_devices(self) -> Collection[DeviceId]:
-        return self._lent.devices()
-
-    @override
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:
         if self.is_active:
-            self._lent.follow(before, pod, now)
+            self.lent.follow(before, pod, now)
         else:
-            self._lent.forget_all()
+            self.lent.forget_all()
         if before is not None and before.move and (pod is None or pod.meta.deleting):
             self._count_freed(before)
 
@@ -120,11 +112,11 @@ class TakeBack(Feature):
 
     @override
     def claim_deallocating(self, claim: Claim, now: float) -> None:
-        self._lent.changed_devices(self._state.ledger.devices_of(claim.meta.uid))
+        self.lent.changed_devices(self._state.ledger.devices_of(claim.meta.uid))
 
     @override
     def new_leader(self, now: float) -> None:
-        self._lent.forget_all()
+        self.lent.forget_all()
         self._planning, self._due_at = None, -inf
         self._moves, self._is_round_open = [], False
 
@@ -162,12 +154,13 @@ class TakeBack(Feature):
         return Cause.PODS_CANNOT_MOVE() if drivers & self._pinned else None
 
     @override
-    def moves_pods_for(self, key: PodKey) -> bool:
-        return bool(self._outlooks) and self._outlooks.get(self._state.likeness(key)) in _HOPEFUL
+    def help_for(self, key: PodKey) -> Help | None:
+        is_hopeful = bool(self._outlooks) and self._outlooks.get(self._state.likeness(key)) in _HOPEFUL
+        return Help.COMING if is_hopeful or self._repack.has_plan_for(key) else None
 
     @override
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
-        return any(self.moves_pods_for(pod.key) for pod in pods)
+        return any(self.help_for(pod.key) for pod in pods)
 
     def advice(self, key: PodKey) -> Finding | None:
         """Name the pods that move for a pending pod and its equals. Only commands may show other tenants."""
@@ -182,7 +175,7 @@ class TakeBack(Feature):
     def assumed(self, pod: Pod, now: float) -> None:
         if not self.is_active:
             return
-        self._lent.changed(pod)
+        self.lent.changed(pod)
         for emptying in list(self._emptyings):
             if pod.key in emptying.waiting and not set(self._state.devices_of(pod)).isdisjoint(
                 emptying.devices
@@ -222,7 +215,10 @@ class TakeBack(Feature):
         state, began = self._state, self._now
         survey = Survey()
         if self._groups() and "PodDisruptionBudget" not in state.population.storage.unseen:
-            survey = yield from coarser(survey_steps(state, self._lent.can_start_first), _SURVEY_STEP)
+            repack = state.options.repack
+            drivers = {driver for driver, _ in state.pools} if repack else state.spreading
+            steps = survey_steps(state, drivers, self.lent.can_start_first, evicts=repack)
+            survey = yield from coarser(steps, _SURVEY_STEP)
         while True:
             movers = Movers(state, self._now, began - durations.WORKLOAD_READ_FRESH)
             revision, groups = state.workload_objects.revision, self._groups()
@@ -258,7 +254,7 @@ class TakeBack(Feature):
         going_on = [one for one in self._emptyings if one.like in waiting and self._is_going_on(one)]
         for emptying in going_on:
             emptying.waiting = {pod.key for pod in waiting[emptying.like]}
-        if not (survey.sources or released or self._emptyings):
+        if not (survey.sources or released or self._emptyings or self._repack.plans.repacking):
             return TakeBackPlan()
         if not state.knows_locks():
             raise NotReady(())
@@ -266,13 +262,33 @@ class TakeBack(Feature):
         exhausted = self.limits.exhausted_namespaces()
         groups = [group for group in groups if group.pods[0].meta.namespace not in exhausted]
         start = self._offset % len(groups) if len(groups) > _GROUPS else 0
-        planner = Planner(state, movers, survey, self.limits, going_on)
-        planner.continue_after(self._emptyings)
+        groups = [*groups[start:], *groups[:start]][:_GROUPS]
+        helped = {group.like for group in groups if self._has_other_help(group.pods[0])}
+        policy = OperatorPolicy(state, movers, self.limits, self._repack, evicts=state.options.repack)
+        for emptying in self._emptyings:  # what workloads had before, and not what they have half-way
+            policy.redundancy |= emptying.redundancy
+        planner = TakeBackPlanner(policy, survey, going_on)
         # A moved pod may go to a device that was emptied for it. It stays closed until the plan ends.
         with self._without([one for one in self._emptyings if one not in going_on]):
-            plan = planner.plan([*groups[start:], *groups[:start]][:_GROUPS])
+            plan = planner.plan(group for group in groups if group.like not in helped)
         plan.emptyings += going_on
+        plan.obstacles.postponed |= helped
         return plan
+
+    def _has_other_help(self, pod: Pod) -> bool:
+        """Check whether a pod gets devices from unbound pods, or from a plan that repacks for another pod."""
+        if (earlier := self._state.help_before(self.resort, pod.key)) is Help.SEARCHING:
+            raise NotReady(())
+        return earlier is Help.COMING or self._repack.is_served(pod, self._now)
+
+    def _begin_repackings(self, plan: TakeBackPlan) -> None:
+        for group, node, devices, victims in plan.repackings:
+            try:
+                gets_room = self._repack.begin(group.pods[0], node, devices, victims, self._now)
+            except NotReady:
+                gets_room = True  # the next plan tries again
+            if gets_room:
+                plan.obstacles.postponed.add(group.like)
 
     @contextmanager
     def _without(self, emptyings: Sequence[Emptying]) -> Iterator[None]:
@@ -305,19 +321,22 @@ class TakeBack(Feature):
         for emptying in before:
             if emptying not in plan.emptyings:
                 self._open(emptying)
-        self._unsteady_since = {like: self._unsteady_since.get(like, self._now) for like in plan.unsteady}
+        self._begin_repackings(plan)
+        self._unsteady_since = {
+            like: self._unsteady_since.get(like, self._now) for like in plan.obstacles.unsteady
+        }
         outlooks = {}
         for group in groups:
             if any(one.like == group.like for one in plan.emptyings):
                 outlooks[group.like] = _Outlook.MOVES
-            elif group.like in plan.postponed:
+            elif group.like in plan.obstacles.postponed:
                 outlooks[group.like] = _Outlook.POSTPONED
             elif self._awaits_steady_workloads(group.like):
                 outlooks[group.like] = _Outlook.UNSTEADY
             else:
                 outlooks[group.like] = _Outlook.NO_MOVES
         self._moves, self._is_round_open = plan.moves, bool(plan.moves)
-        self._pinned = survey.pinned | plan.pinned
+        self._pinned = survey.pinned | plan.obstacles.pinned
         self._offset += _GROUPS
         self._end_plan(outlooks)
 

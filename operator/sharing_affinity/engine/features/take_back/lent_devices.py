@@ -7,18 +7,20 @@ that is not read is taken to have the default strategy.
 
 from collections.abc import Collection, Iterable
 from math import inf
+from typing import override
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Controller, Ref, workload_of
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.extension_points import Lender
 from sharing_affinity.engine.features.moves import overlap
 from sharing_affinity.engine.features.moves.baseline import has_host_data
 from sharing_affinity.engine.features.moves.movers import lasting_objection
 from sharing_affinity.engine.handle import Handle
 
 
-class LentDevices:
+class LentDevices(Lender):
     """Tracks the *lent* devices: those whose pods can all move without downtime."""
 
     def __init__(self, state: Handle) -> None:
@@ -42,6 +44,7 @@ class LentDevices:
             return False
         return not overlap.downtime_of_pod(state, pod) and self._can_surge(workload)
 
+    @override
     def can_move(self, pod: Pod) -> bool:
         """Check whether a pod could move to any node without downtime."""
         return self.can_start_first(pod) and not has_host_data(self._state, pod)
@@ -81,6 +84,7 @@ class LentDevices:
             if is_awaited and workload not in self._surges:
                 self._awaited_until.setdefault(workload, now + durations.READ_PATIENCE)
 
+    @override
     def is_reading_for(self, pod: Pod, now: float) -> bool:
         """Check whether a pod's Deployment is being read for the first time."""
         workload = workload_of(pod) if self._awaited_until else None
@@ -104,6 +108,7 @@ class LentDevices:
     def forget_all(self) -> None:
         self._outdated = None
 
+    @override
     def devices(self) -> Collection[DeviceId]:
         """Return the lent devices."""
         views = self._state.workload_objects.views

@@ -96,9 +96,9 @@ def limits_of(
             limited[pool.driver] = pool
         elif tally is not None and tally.filled:
             limited.setdefault(pool.driver, pool)
-    if not limited or any(feature.can_move(fit.pod) for feature in state.features):
+    if not limited or state.lender.can_move(fit.pod):
         return []
-    state.model_usage.set_lent({*feature.lent_devices() for feature in state.features})
+    state.model_usage.set_lent(set(state.lender.devices()))
     limits = (SpreadLimit(state, fit, way, pool, taken[driver]) for driver, pool in limited.items())
     return [limit for limit in limits if limit.models]
 

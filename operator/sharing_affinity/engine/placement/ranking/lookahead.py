@@ -49,7 +49,7 @@ def leaving_room(attempt: Attempt, first: Winner, best: Best) -> Winner:
     if len(state.pending) <= (key in state.pending) or key not in state.pods:
         return first
     try:
-        if any(feature.can_move(attempt.pod) for feature in state.features):
+        if state.lender.can_move(attempt.pod):
             return _Lookahead(attempt, first, best).winner_by_count()
         return _Lookahead(attempt, first, best).winner()
     except TooCostlyError:

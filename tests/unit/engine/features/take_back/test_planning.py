@@ -76,7 +76,7 @@ def test_device_stays_closed_and_counts_as_freed_while_its_moved_pod_ends():
     assert world.moves() == []
     assert world.engine.take_back.take_freed() == 1
     assert world.scale_up("online-c-0") == ["gpu2"]
-    assert world.engine.take_back.moves_pods_for(("default", "late"))
+    assert world.engine.take_back.help_for(("default", "late"))
 
 
 def test_device_stays_closed_until_the_claim_of_its_moved_pod_is_deallocated():
@@ -86,7 +86,7 @@ def test_device_stays_closed_until_the_claim_of_its_moved_pod_is_deallocated():
     world.gone("Pod", move.pod.meta.name, "default")
     assert world.moves() == []
     assert world.scale_up("online-c-0") == ["gpu2"]
-    assert world.engine.take_back.moves_pods_for(("default", "late"))
+    assert world.engine.take_back.help_for(("default", "late"))
 
 
 @pytest.mark.parametrize("others", ["J", "JJJ"], ids=["much-room", "one-free-share"])
@@ -128,7 +128,7 @@ def test_pods_move_although_their_deployment_is_not_cached():
     world = Spread("A", "BBB")
     objects = world.engine.state.workload_objects
     stored = {Ref(raw["kind"], "default", raw["metadata"]["name"]): raw for raw in world.dump}
-    world.engine.take_back.lent_devices()
+    world.engine.take_back.lent.devices()
     objects.on_demand = True
     objects.views.clear()
     world.add("late")
@@ -214,7 +214,7 @@ def test_further_replica_does_not_wait_for_its_own_workload_to_become_steady():
     world.engine.state.workload_objects.on_demand = True
     assert world.scale_up("online-a-0") == []
     assert world.moves() == []
-    assert not world.engine.take_back.moves_pods_for(("default", "further"))
+    assert not world.engine.take_back.help_for(("default", "further"))
 
 
 def starting_holders():

@@ -53,7 +53,7 @@ class ExistingNodes:
     def _place(self, node: Node, attempt: Attempt) -> bool:
         pod, pod_claims = attempt.pod, attempt.pod_claims
         concerned = self.population.concerns(pod)
-        with self.state.what_if() as world:
+        with self.state.scenario() as world:
             for earlier, holds in self.planned.get(node.name, ()):
                 if still_waits(self.state, earlier):
                     world.count(earlier, node.name)

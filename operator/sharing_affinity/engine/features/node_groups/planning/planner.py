@@ -36,12 +36,10 @@ from sharing_affinity.engine.features.node_groups.planning.planned_nodes import 
 from sharing_affinity.engine.features.node_groups.planning.unseen import Unseen
 from sharing_affinity.engine.features.node_groups.planning.waiting import (
     Batch,
-    Helps,
     Party,
     first_waiting,
     parties,
     still_waits,
-    undecided_since,
 )
 from sharing_affinity.engine.features.node_groups.sample_devices import SampleDevices
 from sharing_affinity.engine.features.node_groups.samples import Samples
@@ -71,9 +69,8 @@ _ANY_NODE: Final = NodeGroup(
 class NodePlanner:
     """Plans the nodes that pending pods need. It keeps the groups' samples from one plan to the next."""
 
-    def __init__(self, state: Handle, groups: NodeGroups, helps: Helps | None = None) -> None:
-        """``helps`` says for which pending pods repacking makes room. It is None if repacking is off."""
-        self._state, self._groups, self._helps = state, groups, helps
+    def __init__(self, state: Handle, groups: NodeGroups) -> None:
+        self._state, self._groups = state, groups
         self._samples: dict[Hashable, Samples] = {}
         self._refreshed_at = float("-inf")
         self._spare = SpareNode(state)
@@ -86,8 +83,8 @@ class NodePlanner:
         operator acts on.
         """
         state, groups = self._state, self._follow_groups()
-        waiting = parties(state, groups, resting, self._helps)
-        result = ScaleUp(undecided_since=undecided_since(state, self._helps))
+        waiting = parties(state, groups, resting)
+        result = ScaleUp(undecided_since=state.pending.undecided_since())
         for group in groups:
             nodes = members(state, group) if waiting else ()
             held = (node.name for node in nodes if has_holder(state, group, node.name, now))

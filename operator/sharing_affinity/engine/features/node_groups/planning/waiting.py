@@ -1,12 +1,13 @@
 """The waiting pods that more nodes could help, in the order in which a plan takes them."""
 
 from collections import Counter
-from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Collection, Hashable, Iterable, Iterator
 from typing import Final, NamedTuple
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.sharing.node_groups import NodeGroup
+from sharing_affinity.engine.extension_points import Resort
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.pod_groups import GroupKey, group_key
 from sharing_affinity.engine.types import NotServed, PodKey, Reason, Unplaced
@@ -19,8 +20,6 @@ _SHORTAGES: Final = (
     Cause.NOTHING_PUBLISHED,
     Cause.GANG_WITHOUT_ROOM,
 )
-type Helps = Mapping[PodKey, bool]
-"""For each pod that repacking was tried for, whether it makes room. None is passed if it is off."""
 
 
 class Batch(NamedTuple):
@@ -40,9 +39,7 @@ class Party(NamedTuple):
     needed: int
 
 
-def parties(
-    state: Handle, groups: Iterable[NodeGroup], resting: frozenset[str], helps: Helps | None
-) -> list[Party]:
+def parties(state: Handle, groups: Iterable[NodeGroup], resting: frozenset[str]) -> list[Party]:
     """Return the pending pods that more nodes could help, grouped and ordered for planning.
 
     A batch is left out if one of its pods is in back-off (``resting``), because a node would not serve its
@@ -51,7 +48,7 @@ def parties(
     found: list[Party] = []
     gangs: dict[GroupKey, Party] = {}
     refused = Counter(group_key(pod) for pod in _refused_members(state))
-    for batch in _batches(state, groups, helps):
+    for batch in _batches(state, groups):
         if resting and any(pod.meta.uid in resting for pod in batch.pods):
             continue
         if not (needed := state.groups.needed(pod := batch.pods[0])):
@@ -64,19 +61,6 @@ def parties(
     return found
 
 
-def undecided_since(state: Handle, helps: Helps | None) -> str | None:
-    """Return the creationTimestamp of the oldest pending pod that has no decision yet, or None.
-
-    A scale-up plan leaves such pods out. With repacking, refused pods count too if their refusal is outdated
-    and ``helps`` has no result for them or an equal pod.
-    """
-    times = [state.pending.undecided_since()]
-    for answer, keys, current in state.pending.refused():
-        if helps is not None and not current and _is_shortage(answer) and helps.keys().isdisjoint(keys):
-            times += (state.pods[key].meta.created for key in keys)
-    return min((time for time in times if time is not None), default=None)
-
-
 def _refused_members(state: Handle) -> Iterator[Pod]:
     """Yield the pending members of PodGroups that the operator has refused, and that have no place yet."""
     for answer, keys, _ in state.pending.refused():
@@ -85,14 +69,15 @@ def _refused_members(state: Handle) -> Iterator[Pod]:
             yield from (pod for pod in pods if pod.group and pod.key not in state.groups.members(pod).placed)
 
 
-def _batches(state: Handle, groups: Iterable[NodeGroup], helps: Helps | None) -> list[Batch]:
+def _batches(state: Handle, groups: Iterable[NodeGroup]) -> list[Batch]:
     """Return the pods that lack a node, in batches of equal pods, the highest priority first.
 
     Within a priority, pods with node constraints come first, because other pods can fill up their nodes.
     """
     found = []
     for answer, keys, current in state.pending.refused():
-        if _is_shortage(answer) and not (answer.finding is None and _awaits_repacking(state, helps, keys)):
+        has_help = answer.finding is None and state.help_before(Resort.NEW_NODES, next(iter(keys)))
+        if _is_shortage(answer) and not has_help:
             in_gang = answer.finding is not None and answer.finding.cause is Cause.GANG_WITHOUT_ROOM
             for equal in _by_likeness(state, keys) if in_gang else (keys,):
                 if pods := [state.pods[key] for key in equal if not _is_on_its_way(state, key)]:
@@ -112,18 +97,6 @@ def _order(state: Handle, pod: Pod, given: set[str]) -> tuple[int, int, str, Pod
 
 def _is_shortage(answer: Unplaced | NotServed) -> bool:
     return answer.reason is Reason.NO_NODE and (answer.finding is None or answer.finding.cause in _SHORTAGES)
-
-
-def _awaits_repacking(state: Handle, helps: Helps | None, keys: Collection[PodKey]) -> bool:
-    """Check whether the equal pending pods ``keys`` should wait for moves instead of asking for a node.
-
-    That is so if moves will free a device for one of them, or repacking is on and was tried for none.
-    """
-    if state.awaits_moves(next(iter(keys))):
-        return True
-    if helps is None or state.pods[next(iter(keys))].group:
-        return False
-    return {helps.get(key) for key in keys} - {None} != {False}
 
 
 def _by_likeness(state: Handle, keys: Collection[PodKey]) -> Collection[list[PodKey]]:

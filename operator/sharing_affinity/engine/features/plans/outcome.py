@@ -16,8 +16,8 @@ from sharing_affinity.allocator import Solution
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.engine.features.moves.movers import is_doomed
-from sharing_affinity.engine.features.preemption.holders import Holder, claims_of, holders_of
-from sharing_affinity.engine.features.preemption.plans import Plan
+from sharing_affinity.engine.features.plans.holders import Holder, claims_of, holders_of
+from sharing_affinity.engine.features.plans.plan import Plan
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
@@ -58,7 +58,7 @@ def without(
     gone = [holder for holder in gone if not state.stuck_users(holder.claim, now)]
     victims = [pod for pod in victims if not state.is_stuck(pod, now)]
     pods = {pod.key: pod for pod in chain(victims, *(holder.pods + holder.leaving for holder in gone))}
-    with state.what_if() as world:
+    with state.scenario() as world:
         for pod in pods.values():
             world.count(pod, "")
         after = attempt.again()
@@ -113,7 +113,7 @@ def can_follow(state: Handle, attempt: Attempt, node: Node, plan: Plan) -> bool:
         for holder in holders_of(state, plan.content.devices, victims)
         if holder.ending or any(pod.meta.uid in victims for pod in holder.pods)
     ]
-    with state.what_if() as world:
+    with state.scenario() as world:
         world.hold(f"planned/{plan.preemptor.meta.uid}", plan.holds)
         beside = attempt.overriding(lambda reservation: reservation is plan)
         outcome = without(state, beside.only_on(plan.devices), node, gone)
@@ -135,7 +135,7 @@ def is_served_soon(state: Handle, pod: Pod, now: float) -> bool:
 def note(plan: Plan, attempt: Attempt, outcome: Outcome) -> Plan:
     """Store the simulated outcome in a plan: the preemptor's future devices and locks. Returns the plan."""
     results = chain.from_iterable(outcome.solution.results)
-    plan.like = plan.plans.state.likeness(attempt.pod.key)
+    plan.like = plan.context.state.likeness(attempt.pod.key)
     plan.locks = frozenset((one.candidate.id[0], one.keys) for one in results if one.share and one.keys)
     plan.holds = tuple(tentative_holds(attempt.pod_claims.ours, outcome.solution))
     plan.preempted, plan.shortage = tuple(pod.key for pod in outcome.preempted.pods), outcome.shortage

@@ -2,8 +2,8 @@
 
 from sharing_affinity.api import Pod
 from sharing_affinity.engine.features.moves.rollouts import rolls_on
-from sharing_affinity.engine.features.preemption.holders import Holder, holders_of
-from sharing_affinity.engine.features.preemption.outcome import is_served_soon, without
+from sharing_affinity.engine.features.plans.holders import Holder, holders_of
+from sharing_affinity.engine.features.plans.outcome import is_served_soon, without
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.workloads.reader import Workloads

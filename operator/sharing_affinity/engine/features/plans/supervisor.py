@@ -33,28 +33,31 @@ leader continues where the last one stopped.
 * Victims are evicted only while the stored plan names them, and the preemptor would fit without them.
 """
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from itertools import islice
 from typing import Final
 
-from sharing_affinity.affinity.locks import DeviceId
-from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.apps.controllers import controller_of
-from sharing_affinity.api.reasons import NoticeReason, PlanReason
+from sharing_affinity.api import Pod
+from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored.plans import StoredPlan
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.features.moves.budgets import Allowance
-from sharing_affinity.engine.features.preemption.admission import OUTRANKED, Admission
-from sharing_affinity.engine.features.preemption.holders import (
+from sharing_affinity.engine.features.plans.admission import OUTRANKED, Admission
+from sharing_affinity.engine.features.plans.execution import Execution
+from sharing_affinity.engine.features.plans.holders import (
     allowance_beside,
     has_evicted,
     holders_of,
     live_victims,
 )
-from sharing_affinity.engine.features.preemption.outcome import Outcome, carried_out, devices_of, note
-from sharing_affinity.engine.features.preemption.outlook import budget_against
-from sharing_affinity.engine.features.preemption.plans import Plan
+from sharing_affinity.engine.features.plans.outcome import devices_of, note
+from sharing_affinity.engine.features.plans.outlook import budget_against
+from sharing_affinity.engine.features.plans.plan import Plan
+from sharing_affinity.engine.features.plans.repack_execution import RepackExecution
+from sharing_affinity.engine.features.plans.repack_plan import RepackPlan
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.reservations.table import Place
@@ -82,107 +85,18 @@ They leave the operator's time to allocations.
 _UNFIT: Final = "the pod would not get enough devices there"
 
 
-class Execution:
-    """Supplies `Supervisor` with the checks, deadlines and next victims of one plan, during one review.
-
-    It sends no request itself. This class is for plans that close devices or evict pods of lower priority.
-    Repacking overrides it.
-    """
-
-    checks_priorities = True
-    """Whether the preemptor has to outrank its victims."""
-
-    def __init__(self, admission: Admission, plan: Plan, now: float) -> None:
-        self._state, self._admission, self._plan, self._now = admission.plans.state, admission, plan, now
-
-    def is_allowed(self) -> bool:
-        """Check whether the mode of `--lock-preemption` allows the plan.
-
-        Evictions need the mode `evict`, and a pod that may preempt. Closing needs any mode but `off`. In the
-        mode `jobs`, all holders must also end by themselves, and pods of lower priority must be possible.
-        """
-        mode, plan = self._state.options.lock_preemption, self._plan
-        if not plan.victims:
-            if mode == LockPreemption.JOBS:
-                will_end = all(one.will_end(self._now) for one in holders_of(self._state, plan.devices))
-                return self._admission.is_important(plan.preemptor) and will_end
-            return mode != LockPreemption.OFF
-        is_own_kind = plan.content.reason is PlanReason.EVICTING
-        return is_own_kind and mode == LockPreemption.EVICT and plan.preemptor.preempts
-
-    def follow(self) -> None:
-        """Do nothing. Repacking overrides this hook to record a plan's progress during a review."""
-
-    def overdue(self) -> Ending | None:
-        """Return the `Ending` of a plan whose evictions have missed a deadline, or else None.
-
-        REFUSED: a victim is not terminating after `eviction_deadline`. STALLED: the grace period and
-        `reopen_after` have passed too.
-        """
-        options, plan = self._state.options, self._plan
-        deadline = max(plan.content.since, plan.restored_at) + options.eviction_deadline + plan.paused_for
-        if self._now >= deadline and live_victims(self._state, plan):
-            return Ending.REFUSED
-        return Ending.STALLED if self._now >= deadline + plan.grace + options.reopen_after else None
-
-    def next_victims(self) -> list[Pod]:
-        """List the plan's victims that are not terminating yet. They are the next to be evicted."""
-        return live_victims(self._state, self._plan)
-
-    def simulate(self, attempt: Attempt, node: Node, devices: Collection[DeviceId]) -> Outcome | None:
-        victims = self._plan.victims
-        return carried_out(self._state, attempt, node, devices, victims, by_priority=self.checks_priorities)
-
-    def to_evict_now(self, victims: list[Pod]) -> list[Pod]:
-        """Return those of ``victims`` that need an eviction request.
-
-        For an unbound victim, this starts the deallocation of its claims instead, where that is possible.
-        """
-        return self._admission.giving_way.spare_victims(self._plan.preemptor, victims, self._now)
-
-    def evicted_together(self, victims: list[Pod]) -> list[Pod]:
-        """Return the victims whose evictions PodDisruptionBudgets must allow at once. Here, that is all."""
-        return victims
-
-    def check_interval(self) -> float:
-        return durations.PLAN_REQUEST_RETRY if self._plan.problem else durations.PLAN_RECHECK
-
-    def check(self, attempt: Attempt, node: Node) -> Outcome | str | None:
-        """Simulate the plan again, and return the outcome for the preemptor, or None if it would not fit.
-
-        A subclass may return a text that says why no pod may be evicted now. Raises `NotReady` if the
-        preemptor does not fit while a victim's controller is still being read.
-        """
-        outcome, unread = (
-            self.simulate(attempt, node, self._plan.devices),
-            self._state.workload_objects.of_holders,
-        )
-        if outcome is None and any(controller_of(pod) in unread for pod in self.next_victims()):
-            raise NotReady(())  # as after a change of the leader
-        return outcome
-
-    def places(self) -> Sequence[Place]:
-        """Return the places that the plan needs for replacements of moved pods. Only repacking has any."""
-        return ()
-
-    def is_stranded(self) -> bool:
-        """Return False. Repacking returns True if a moved pod's replacement has no room, to end the plan."""
-        return False
-
-    def why_stalled(self) -> str:
-        """Return "", so that a stalled plan gets the default reason: its holders do not leave.
-
-        Repacking overrides this to give another reason.
-        """
-        return ""
-
-
 class Supervisor:
+    """``spare_victims`` lets unbound victims go without an eviction, and returns the others. ``search_again``
+    gets a pod whose plan only closes, and that may now evict."""
+
     def __init__(
-        self, admission: Admission, execution: Callable[[Admission, Plan, float], Execution]
+        self,
+        admission: Admission,
+        spare_victims: Callable[[Pod, list[Pod], float], list[Pod]],
+        search_again: Callable[[Pod], None],
     ) -> None:
         self._state, self._admission, self._plans = admission.plans.state, admission, admission.plans
-        self._execution = partial(execution, admission)
+        self._spare_victims, self._search_again = spare_victims, search_again
         self._sent: dict[PodKey, tuple[str, StoredPlan | None, float]] = {}
         """The last write of a pod's condition: resourceVersion, content and time."""
         self._endings: list[Ending] = []
@@ -193,11 +107,28 @@ class Supervisor:
         """Whether `review` has work: a plan exists, or a pod's stored plan has to be written or removed."""
         return bool(self._plans.by_pod or self._plans.returning) or any(self._unstored())
 
+    def take_over(self, now: float) -> None:
+        """Restore the stored plans, and reserve the places of their moves before other pods take them."""
+        state, past = self._state, self._plans.context.past
+        state.note(self._plans.take_over(now))
+        past.evictions = past.freed_devices = 0  # the last leader has counted them
+        for plan in self._plans.repacking:
+            with suppress(Exception):  # the first review meets the same error, and ends the plan
+                if plan.pod and (node := state.nodes.get(plan.content.node)):
+                    simulate = partial(RepackExecution(self._admission, plan, now).simulate_moves, node=node)
+                    final_answer(
+                        partial(state.placer.attempt, plan.pod, now, simulate, soon=True),
+                        state.evaluations.run,
+                    )
+
     def review(self, now: float) -> Review:
         """End the plans that have failed, and return the API requests that are due.
 
         A plan whose review raises an error is ended too, so that the next review gets past it.
         """
+        for repacking in self._plans.repacking:
+            repacking.reserve(now - durations.WORKLOAD_READ_FRESH)  # the workloads may have been scaled
+        self._state.note(self._plans.end_returns(now))
         self._checks = 0
         orders: list[PlanOrder] = []
         for plan in sorted(self._plans.by_pod.values(), key=lambda p: (not p.content.victims, p.check_at)):
@@ -213,11 +144,23 @@ class Supervisor:
             if ending is not None:
                 self._state.note(self._end(plan, ending, now))
         orders += self._stores(now)
+        admission, past = self._admission, self._plans.context.past
         review = Review(
-            tuple(orders), self._admission.closings, tuple(self._endings), len(self._plans.by_device)
+            tuple(orders),
+            admission.closings,
+            tuple(self._endings),
+            len(self._plans.by_device),
+            past.evictions,
+            past.freed_devices,
         )
-        self._admission.closings, self._endings = 0, []
+        admission.closings = past.evictions = past.freed_devices = 0
+        self._endings = []
         return review
+
+    def _execution(self, plan: Plan, now: float) -> Execution:
+        if isinstance(plan, RepackPlan):
+            return RepackExecution(self._admission, plan, now)
+        return Execution(self._admission, plan, now)
 
     def _advance(self, plan: Plan, now: float, orders: list[PlanOrder]) -> Ending | None:
         """Review one plan: update its progress, validate it if due, and add its due evictions to ``orders``.
@@ -244,7 +187,8 @@ class Supervisor:
         ending = self._check(plan, execution, now, outranked=outranked)
         if ending is None and victims and not plan.problem and self._may_start(plan, victims):
             plan.sent_at, plan.evict_at = now, now + durations.PLAN_REQUEST_RETRY
-            victims = execution.to_evict_now(victims)
+            if execution.checks_priorities:
+                victims = self._spare_victims(plan.preemptor, victims, now)
             if victims:
                 orders.append(self._evictions(plan, victims))
         execution.follow()
@@ -314,7 +258,7 @@ class Supervisor:
         if plan.problem:
             plan.evict_at = plan.check_at
         if self._admission.may_escalate(pod, now):
-            self._admission.offer(pod)  # a budget may allow evictions now
+            self._search_again(pod)  # a budget may allow evictions now
         return None
 
     def _problem(self, plan: Plan, execution: Execution, attempt: Attempt) -> str:

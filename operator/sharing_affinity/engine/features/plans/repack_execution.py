@@ -10,22 +10,22 @@ repacking would preempt it, although preemption may be off.
 """
 
 from collections.abc import Sequence
-from functools import partial
 from math import inf
 from typing import Final, override
 
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.moves.movers import Movers
 from sharing_affinity.engine.features.moves.rollouts import missing
-from sharing_affinity.engine.features.preemption.admission import Admission
-from sharing_affinity.engine.features.preemption.holders import live_victims
-from sharing_affinity.engine.features.preemption.outcome import Outcome
-from sharing_affinity.engine.features.preemption.supervisor import Execution
-from sharing_affinity.engine.features.repacking.coming_room import is_room_coming
-from sharing_affinity.engine.features.repacking.phases import Phase
-from sharing_affinity.engine.features.repacking.plans import RepackPlan
-from sharing_affinity.engine.features.repacking.repacker import Repacker
+from sharing_affinity.engine.features.plans.admission import Admission
+from sharing_affinity.engine.features.plans.coming_room import is_room_coming
+from sharing_affinity.engine.features.plans.execution import Execution
+from sharing_affinity.engine.features.plans.holders import live_victims
+from sharing_affinity.engine.features.plans.outcome import Outcome
+from sharing_affinity.engine.features.plans.phases import Phase
+from sharing_affinity.engine.features.plans.repack_admission import may_be_evicted, simulate_moves
+from sharing_affinity.engine.features.plans.repack_plan import RepackPlan
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.relocation import Mover
 from sharing_affinity.engine.reservations.table import Place
@@ -36,23 +36,19 @@ from sharing_affinity.engine.workloads.reader import Replicas
 NO_ROOM: Final = "a replacement has no room on other devices"
 
 
-class Moving(Execution):
+class RepackExecution(Execution):
     _plan: RepackPlan
     checks_priorities = False
 
     def __init__(self, admission: Admission, plan: RepackPlan, now: float) -> None:
         super().__init__(admission, plan, now)
-        self._repacker, self.phase = partial(Repacker, admission.plans), plan.phase(now)
+        self.phase = plan.phase(now)
         order = plan.content.victims
         self._victims = sorted(live_victims(self._state, plan), key=lambda pod: order.index(pod.meta.uid))
 
     @override
     def is_allowed(self) -> bool:
         return True
-
-    @override
-    def to_evict_now(self, victims: list[Pod]) -> list[Pod]:
-        return victims
 
     @override
     def evicted_together(self, victims: list[Pod]) -> list[Pod]:
@@ -77,7 +73,7 @@ class Moving(Execution):
 
     @override
     def places(self) -> Sequence[Place]:
-        return [Place(mover.pod, node, holds) for mover, node, holds in self._plan.open()]
+        return [Place(move.mover.pod, move.node, move.holds) for move in self._plan.open()]
 
     @override
     def why_stalled(self) -> str:
@@ -110,11 +106,11 @@ class Moving(Execution):
         """
         plan, now = self._plan, self._now
         due_at = max(min(plan.due_at, now), now - durations.WORKLOAD_READ_FRESH)
-        repacker, plan.due_at = self._repacker(now, due_at), inf
-        if self.phase is not Phase.DUE or not repacker.is_allowed(self._victims, self._plan):
+        movers, plan.due_at = Movers(self._state, now, due_at), inf
+        if self.phase is not Phase.DUE or not may_be_evicted(self._admission.plans, self._victims, now, plan):
             return []
-        repacker.movers.objection(self._victims, plan.content.victims)  # asks for the reads; `check` judges
-        if repacker.workloads.awaited:
+        movers.objection(self._victims, plan.content.victims)  # asks for the reads; `check` judges
+        if movers.workloads.awaited:
             plan.due_at = due_at
             return []
         return self._victims[:1]
@@ -130,14 +126,14 @@ class Moving(Execution):
             return "the holders have changed"
         if self.phase is not Phase.DUE:
             return outcome
-        repacker = self._repacker(self._now)
-        if stay := repacker.movers.objection(self._victims, self._plan.content.victims):
+        movers = Movers(self._state, self._now, self._now - durations.WORKLOAD_READ_FRESH)
+        if stay := movers.objection(self._victims, self._plan.content.victims):
             problem = f"a holder has to stay, because {stay}"
-        elif is_room_coming(self._state, attempt, repacker.workloads, self._now):
+        elif is_room_coming(self._state, attempt, movers.workloads, self._now):
             problem = "the pod gets room without a move"
         else:
             return outcome
-        if repacker.workloads.awaited:
+        if movers.workloads.awaited:
             raise NotReady(())
         return problem
 
@@ -146,14 +142,19 @@ class Moving(Execution):
 
         Returns the outcome for the preemptor, or `NO_ROOM` if a replacement has no place.
         """
-        content, repacker = self._plan.content, self._repacker(attempt.now, -inf)
-        under_way = filter(None, map(self._stand_in, self._plan.unplaced()))
-        movers = [*under_way, *map(repacker.movers.mover, self._victims)]
-        attempt = attempt.overriding(lambda reservation: reservation is self._plan)
-        moves, outcome = repacker.simulate(attempt, node, content.devices, movers, self._plan.redundancy)
+        plan, rules = self._plan, Movers(self._state, attempt.now)
+        under_way = filter(None, map(self._stand_in, plan.unplaced()))
+        movers = [*under_way, *map(rules.mover, self._victims)]
+        attempt = attempt.overriding(lambda reservation: reservation is plan)
+        # The places that are reserved so far are free for the new ones.
+        reserved, plan.moves = plan.moves, ()
+        try:
+            moves, outcome = simulate_moves(self._admission.plans, attempt, node, plan.content, movers)
+        finally:
+            plan.moves = reserved
         if moves is None:
             return NO_ROOM
-        self._plan.moves = tuple(moves)
+        plan.moves = moves
         return outcome
 
     def _stand_in(self, replicas: Replicas) -> Mover | None:

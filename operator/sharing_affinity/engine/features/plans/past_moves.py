@@ -14,8 +14,11 @@ class PastMoves:
         self._moved: dict[str, deque[float]] = {}
         self.origins: dict[str, frozenset[DeviceId]] = {}
         """By UID of a replacement, the devices from which its predecessors were moved."""
+        self.evictions = self.freed_devices = 0
+        """The numbers of evicted pods, and of devices that preemptors have got, since the last review."""
 
     def note(self, namespace: str, now: float) -> None:
+        self.evictions += 1
         start = now - durations.REPACK_MOVES_WINDOW
         self._moved = {name: times for name, times in self._moved.items() if times[-1] > start}
         times = self._moved.setdefault(namespace, deque())

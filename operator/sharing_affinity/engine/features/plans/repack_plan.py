@@ -22,19 +22,16 @@ from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored.moves import Destination
-from sharing_affinity.api.stored.plans import StoredPlan
 from sharing_affinity.engine import durations
-from sharing_affinity.engine.features.moves.baseline import Redundancy, has_host_data
+from sharing_affinity.engine.features.moves.baseline import has_host_data
+from sharing_affinity.engine.features.moves.destinations import Arrival
 from sharing_affinity.engine.features.moves.rollouts import missing
-from sharing_affinity.engine.features.preemption.plans import NEVER, Plan, Plans, device_names
-from sharing_affinity.engine.features.repacking import phases
-from sharing_affinity.engine.features.repacking.past_moves import PastMoves
-from sharing_affinity.engine.features.repacking.phases import Phase
-from sharing_affinity.engine.handle import Handle
-from sharing_affinity.engine.hints import plan_ended, room_left
-from sharing_affinity.engine.relocation import NewPlace
+from sharing_affinity.engine.features.plans import phases
+from sharing_affinity.engine.features.plans.phases import Phase
+from sharing_affinity.engine.features.plans.plan import NEVER, Plan, device_names
+from sharing_affinity.engine.hints import room_left
 from sharing_affinity.engine.reservations.table import Place, PodView, Reservation
-from sharing_affinity.engine.types import Changes, PodKey
+from sharing_affinity.engine.types import Changes
 from sharing_affinity.engine.workloads.reader import Lineage, Replicas
 
 
@@ -42,9 +39,8 @@ from sharing_affinity.engine.workloads.reader import Lineage, Replicas
 class RepackPlan(Plan):
     """A plan that frees devices by moving their pods elsewhere. ``moves`` are in the order of eviction."""
 
-    plans: RepackPlans
     origins: frozenset[DeviceId] = frozenset()
-    moves: tuple[NewPlace, ...] = ()
+    moves: tuple[Arrival, ...] = ()
     lineages: dict[str, Lineage | None] = field(default_factory=dict)
     """The names of the controllers, by UID. They are needed also when no pod is left to show them."""
     moved: dict[Ref, MovedWorkload] = field(default_factory=dict)
@@ -56,14 +52,8 @@ class RepackPlan(Plan):
     """The time since which the next eviction waits for its workloads to be read again."""
     yields_to_restarts = False
 
-    def redundancy(self, pod: Pod) -> Redundancy:
-        """Return whether a pod's workload spanned several nodes and zones before the first move."""
-        return Redundancy(
-            pod.owner_uid not in self.content.together, pod.owner_uid not in self.content.one_zone
-        )
-
     def workloads(self, since: float = -inf) -> list[Replicas]:
-        reader, lineages = self.plans.state.workloads(since), self.lineages
+        reader, lineages = self.context.state.workloads(since), self.lineages
         for uid, _ in self.content.replicas:
             lineages[uid] = lineages.get(uid) or reader.lineage(uid)
         found = (reader.replicas(lineages[uid] or Lineage.by_uid(uid), n) for uid, n in self.content.replicas)
@@ -76,7 +66,7 @@ class RepackPlan(Plan):
         """
         for workload in (one.workload for one in self.workloads(since) if one.workload not in self.moved):
             self.moved[workload] = MovedWorkload(self, workload)
-            self.plans.state.reservations.add(self.moved[workload])
+            self.context.state.reservations.add(self.moved[workload])
 
     def phase(self, now: float) -> Phase:
         return phases.phase(self.content, self.workloads(), now)
@@ -89,13 +79,13 @@ class RepackPlan(Plan):
 
     def unplaced(self) -> list[Replicas]:
         """List the workloads of evicted victims that lack a replica, and whose replacement has no devices."""
-        return [replicas for replicas in self.owed() if missing(self.plans.state, replicas) > 0]
+        return [replicas for replicas in self.owed() if missing(self.context.state, replicas) > 0]
 
     def goes_on(self) -> bool:
         """Check that the plan has not failed, and that its preemptor has no devices yet."""
-        return not (self.content.has_failed or self.plans.state.is_served(self.preemptor))
+        return not (self.content.has_failed or self.context.state.is_served(self.preemptor))
 
-    def open(self) -> list[NewPlace]:
+    def open(self) -> list[Arrival]:
         """List the moves that still need a reserved place: first the running moves, then the future moves."""
         remaining = self.remaining()
         coming = [move for move in self.moves if move.mover.pod.meta.uid in remaining]
@@ -111,7 +101,14 @@ class RepackPlan(Plan):
 
     def has_devices(self) -> bool:
         """Check whether the preemptor is already allocated one of the plan's devices."""
-        return any(device in self.devices for device in self.plans.state.devices_of(self.preemptor))
+        return any(device in self.devices for device in self.context.state.devices_of(self.preemptor))
+
+    def is_returning(self, now: float) -> bool:
+        """Check whether an ended plan still has to keep its devices for a moved replica."""
+        # The watch may not show the last eviction yet.
+        owes = now < self.sent_at + durations.EVICTION_IN_FLIGHT or self.phase(now) is Phase.RETURNING
+        in_time = now < self.progress_at + self.grace + self.context.state.options.reopen_after
+        return self.stored and owes and in_time and not self.has_devices()
 
     @override
     def owes(self) -> bool:
@@ -149,23 +146,22 @@ class RepackPlan(Plan):
     def places_freed(self) -> Changes:
         """Return the hints that requeue pending pods when the destinations of the moves become free."""
         hints = (
-            room_left(m.node) | self.plans.state.freed(device for device, _ in m.holds) for m in self.moves
+            room_left(m.node) | self.context.state.freed(device for device, _ in m.holds) for m in self.moves
         )
         return Changes(frozenset().union(*hints))
 
     @override
     def note_eviction(self, pod: Pod, now: float) -> str:
         super().note_eviction(pod, now)
-        self.plans.past.note(pod.meta.namespace, now)
-        self.plans.moved += 1
+        self.context.past.note(pod.meta.namespace, now)
         if workload := workload_of(pod):
             message = f"pod {pod.meta.name} is evicted to free {device_names(self)} for a waiting pod"
-            self.plans.state.record_progress(workload, NoticeReason.MOVING_POD, message)
+            self.context.state.record_progress(workload, NoticeReason.MOVING_POD, message)
         return "; its replacement has room elsewhere"
 
     def wake(self) -> None:
         """Requeue the preemptor, and the pods that may be replacements of the victims."""
-        state, pods = self.plans.state, (pod for replicas in self.workloads() for pod in replicas.live)
+        state, pods = self.context.state, (pod for replicas in self.workloads() for pod in replicas.live)
         for key in (self.preemptor.key, *(pod.key for pod in pods if not state.is_served(pod))):
             state.activate(key)
 
@@ -199,7 +195,7 @@ class MovedWorkload(Reservation):
 
     def _open(self) -> list[Place]:
         moves = (move for move in self._plan.open() if workload_of(move.mover.pod) == self.owner)
-        return [Place(mover.pod, node, holds) for mover, node, holds in moves]
+        return [Place(move.mover.pod, move.node, move.holds) for move in moves]
 
     @override
     def places(self, pod: Pod | None) -> Sequence[Place]:
@@ -222,101 +218,11 @@ class MovedWorkload(Reservation):
         """
         plan = self._plan
         replicas = plan.replaces(pod) if workload_of(pod) == self.owner else None
-        if replicas is None or (lacking := missing(plan.plans.state, replicas)) <= 0:
+        if replicas is None or (lacking := missing(plan.context.state, replicas)) <= 0:
             return None
         places = [Destination(one.node, tuple(d for d, _ in one.holds)) for one in self._open()[:1]]
-        if has_host_data(plan.plans.state, pod):
+        if has_host_data(plan.context.state, pod):
             return [*places, Destination(plan.content.node, ())], True
         if plan.problem or not plan.goes_on():
             return [*places, Destination(plan.content.node, plan.devices)], False
         return places, lacking == 1
-
-
-class RepackPlans(Plans):
-    def __init__(self, state: Handle) -> None:
-        super().__init__(state)
-        self.past = PastMoves()
-        self.active: list[RepackPlan] = []
-        self.helps: dict[PodKey, bool] = {}
-        """Whether repacking will free a device, for each unschedulable pod whose planning has ended."""
-        self.revision = 0
-        """Grows with each change of a pod."""
-        self.moved = self.freed = 0
-        """The numbers of evicted pods, and of devices that preemptors have got, since the last review."""
-
-    @override
-    def new(self, preemptor: Pod, content: StoredPlan, now: float) -> Plan:
-        if not (content.victims and content.replicas):
-            return super().new(preemptor, content, now)
-        origins = frozenset(content.devices).union(*(self.past.origins.get(v, ()) for v in content.victims))
-        return RepackPlan(weakref.proxy(self), preemptor, content, now, origins=origins)
-
-    @override
-    def begin(self, plan: Plan) -> Changes:
-        if isinstance(plan, RepackPlan):
-            self.active.append(plan)
-            plan.reserve()  # learns the names of the controllers while their pods exist
-        return super().begin(plan)
-
-    @override
-    def _outlasts_preemptor(self, content: StoredPlan) -> bool:
-        return bool(content.replicas)
-
-    @override
-    def _wind_up(self, plan: Plan, now: float) -> Changes:
-        if isinstance(plan, RepackPlan):
-            plan.content = plan.content._replace(evicted=True)
-            pods = (pod for replicas in plan.workloads() for pod in replicas.pods)
-            plan.progress_at, plan.grace = now, max([plan.grace, *(pod.grace for pod in pods)])
-            plan.wake()
-            if self._is_returning(plan, now):
-                self.returning[plan.preemptor.meta.uid] = plan
-                return plan.opened()
-        return self._remove(plan)
-
-    def _is_returning(self, plan: RepackPlan, now: float) -> bool:
-        # The watch may not show the last eviction yet.
-        owes = now < plan.sent_at + durations.EVICTION_IN_FLIGHT or plan.phase(now) is Phase.RETURNING
-        in_time = now < plan.progress_at + plan.grace + self.state.options.reopen_after
-        return plan.stored and owes and in_time and not plan.has_devices()
-
-    def end_returns(self, now: float) -> Changes:
-        """Remove the ended plans that no longer need to keep their devices for a moved replica's return.
-
-        That is so once the replica is bound, is no longer wanted, or is overdue. The devices then open.
-        """
-        changes = Changes()
-        for plan in [one for one in self.active if one.pod is None and not self._is_returning(one, now)]:
-            changes |= self._remove(self.returning.pop(plan.preemptor.meta.uid))
-        return changes
-
-    @override
-    def _remove(self, plan: Plan) -> Changes:
-        if not isinstance(plan, RepackPlan):
-            return super()._remove(plan)
-        self.active.remove(plan)
-        for reservation in plan.moved.values():
-            self.state.reservations.remove(reservation)
-        return super()._remove(plan) | Changes(room_left(plan.content.node) | {plan_ended(plan.like)})
-
-    @override
-    def follow(self, before: Pod | None, pod: Pod | None, now: float) -> Changes:
-        self.revision += 1
-        if self.helps and before is not None and (pod is None or pod.node_name):
-            self.helps.pop(before.key, None)
-        if before is not None and (pod is None or pod.meta.uid != before.meta.uid):
-            self.past.origins.pop(before.meta.uid, None)
-        for plan in self.active:
-            if pod is not None and (before is None or pod.meta.uid != before.meta.uid):
-                plan.reserve()
-                if plan.replaces(pod):
-                    self.past.origins[pod.meta.uid] = plan.origins
-            elif (
-                pod is not None
-                and pod.key == plan.pod
-                and pod.node_name == plan.content.node
-                and plan.reported
-            ):
-                self.freed += len(plan.devices)
-        changes = super().follow(before, pod, now)
-        return changes | self.end_returns(now) if self.returning else changes  # a standby makes no reviews

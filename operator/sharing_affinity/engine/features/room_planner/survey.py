@@ -8,7 +8,7 @@ from typing import NamedTuple
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.engine.evaluations import Steps
-from sharing_affinity.engine.features.take_back.leaving import has_left_overs
+from sharing_affinity.engine.features.room_planner.leaving import has_left_overs
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.relocation import loose_among
 from sharing_affinity.engine.reports.capacity import Availability, DeviceUse, by_lock
@@ -42,6 +42,7 @@ class Source(NamedTuple):
     keeps_pods: bool
     owners: frozenset[str]
     """The UIDs of the controllers of the pods that could leave."""
+    use: DeviceUse
 
 
 @dataclass(slots=True)
@@ -60,14 +61,12 @@ def cost_of(pods: list[Pod], starting_first: int) -> Cost:
 
 
 def survey_steps(
-    state: Handle, can_start_first: Callable[[Pod], bool], drivers: Container[str] | None = None
+    state: Handle, drivers: Container[str], can_start_first: Callable[[Pod], bool], *, evicts: bool = False
 ) -> Steps[Survey]:
-    """Survey these drivers, or else those whose pods the operator moves.
+    """Survey the devices of these drivers. With ``evicts``, pods may leave that cannot start first.
 
     The state may change between two steps.
     """
-    if drivers is None:
-        drivers = {driver for driver, _ in state.pools} if state.options.repack else state.spreading
     uses: list[DeviceUse] = []
     for pool in sorted(state.pools):
         if pool[0] in drivers:
@@ -87,16 +86,18 @@ def survey_steps(
         yield
         pods = [pod for pod in state.pods_on(device.id) if not (pod.meta.deleting or pod.finished)]
         first = list(filter(can_start_first, pods))
-        all_can_leave = bool(state.evictable_pods(device.id)) and (state.options.repack or first == pods)
+        # An evicted pod only joins other devices, so it needs room under its lock.
+        may_evict = evicts and room is not Room.NONE
+        all_can_leave = bool(state.evictable_pods(device.id)) and (may_evict or first == pods)
         if leaving := pods if all_can_leave else first:
             cost, owners = cost_of(leaving, len(first)), frozenset(pod.owner_uid for pod in leaving)
             lock = device.id[0], device.occupancy.keys
-            survey.sources.append(Source(cost, device.id, device.node, lock, room, not all_can_leave, owners))
+            survey.sources.append(
+                Source(cost, device.id, device.node, lock, room, not all_can_leave, owners, device)
+            )
         if pods and room is Room.ALL and not all_can_leave:
             survey.pinned.add(device.id[0])
-    # If all pods of a driver have to be evicted, repacking alone chooses among its devices.
-    with_moves = {source.id[0] for source in survey.sources if source.cost.evictions < source.cost.pods}
-    survey.sources = sorted(source for source in survey.sources if source.id[0] in with_moves)
+    survey.sources.sort()
     return survey
 
 

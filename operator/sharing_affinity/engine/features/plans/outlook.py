@@ -6,8 +6,9 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine.features.moves.budgets import Allowance
-from sharing_affinity.engine.features.preemption.holders import holders_of
-from sharing_affinity.engine.features.preemption.plans import Plan, device_names
+from sharing_affinity.engine.features.plans.holders import holders_of
+from sharing_affinity.engine.features.plans.plan import Plan, device_names
+from sharing_affinity.engine.features.plans.repack_plan import RepackPlan
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.reservations.view import View, expires
 from sharing_affinity.engine.types import LockPreemption, Preempting
@@ -21,7 +22,10 @@ def describe(state: Handle, plan: Plan) -> Preempting:
     }
     pods = {pod.meta.uid: pod.key for holder in holders for pod in holder.pods + holder.leaving}
     victims = tuple(pods[uid] for uid in uids if uid in pods)
-    return Preempting(preemptor.key, node, devices, since, len(others), bool(uids), victims, plan.preempted)
+    repacks = isinstance(plan, RepackPlan)
+    return Preempting(
+        preemptor.key, node, devices, since, len(others), bool(uids), victims, plan.preempted, repacks
+    )
 
 
 def outlook(state: Handle, plan: Plan, now: float) -> Finding:

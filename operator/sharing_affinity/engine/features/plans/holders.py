@@ -8,7 +8,8 @@ from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.stored.marks import without_guard
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.moves.budgets import Allowance
-from sharing_affinity.engine.features.preemption.plans import Plan, Plans
+from sharing_affinity.engine.features.plans.plan import Plan
+from sharing_affinity.engine.features.plans.table import Plans
 from sharing_affinity.engine.handle import Handle
 
 

@@ -1,16 +1,12 @@
-"""Decides which unschedulable pods get a plan: devices that are closed or emptied for the pod.
+"""Decides which plans may begin: the devices that are closed or emptied for an unschedulable pod.
 
-1. Pods are planned for in the order of the queue, apart from decisions: a plan takes far longer.
-2. Equal pods have one plan together. So have pods with equal keys that can follow the first onto its device.
-3. Members of a PodGroup, claims that only join locks, and pods with a reserved place have none. Neither has
+1. Equal pods have one plan together. So have pods with equal keys that can follow the first onto its device.
+2. Members of a PodGroup, claims that only join locks, and pods with a reserved place have none. Neither has
    a pod whose namespace has reached a lock limit, or would with its other plans.
-4. The plans of a namespace close at most a share of a driver's devices; a single plan is always allowed. A
+3. The plans of a namespace close at most a share of a driver's devices; a single plan is always allowed. A
    pod displaces the closings for pods of its namespace that are behind it.
-5. No pod is evicted for a pod that gets a device in a moment anyway.
-6. A device is in back-off after a plan has failed there. So is a pod for which pods were evicted in vain:
+4. A device is in back-off after a plan has failed there. So is a pod for which pods were evicted in vain:
    meanwhile that pod can only close devices.
-7. Unbound pods lose their devices first (:mod:`giving_way`). Then come moves without downtime
-   (:mod:`take_back`), then evictions, and then closing.
 
 A device's back-off lasts `Options.reopen_after`. That time doubles with each further failure, up to 16-fold.
 A restart of the operator forgets the failures.
@@ -19,62 +15,51 @@ Pods do not evict each other in turn: evictions go strictly down in priority, ag
 back-offs grow.
 """
 
-import heapq
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator
-from functools import partial
 from math import inf
-from typing import Final
+from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
-from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored.plans import StoredPlan
-from sharing_affinity.engine import durations
-from sharing_affinity.engine.features.preemption.giving_way import GivingWay
-from sharing_affinity.engine.features.preemption.holders import allowance_beside, has_evicted
-from sharing_affinity.engine.features.preemption.outcome import can_follow, devices_of, is_served_soon, note
-from sharing_affinity.engine.features.preemption.planner import Planner, SearchLimits
-from sharing_affinity.engine.features.preemption.plans import DOUBLINGS, Plan, Plans, rank
-from sharing_affinity.engine.features.preemption.victims import NODES, Option, Progress, UnfinishedError
+from sharing_affinity.engine.features.plans.holders import has_evicted
+from sharing_affinity.engine.features.plans.outcome import (
+    Outcome,
+    can_follow,
+    devices_of,
+    note,
+)
+from sharing_affinity.engine.features.plans.plan import DOUBLINGS, Plan, rank
+from sharing_affinity.engine.features.plans.table import Plans
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.queue.backoff import Backoff
+from sharing_affinity.engine.scenario import locks_of
 from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.types import Changes, LockPreemption, PodKey, closes_any_device
 
 OUTRANKED: Final = "a pod of higher priority has taken the place"
 
 
+class Proposal(NamedTuple):
+    """A new plan, with the existing plans that must end for it."""
+
+    plan: Plan
+    replaced: list[Plan]
+
+
 class Admission:
-    def __init__(self, plans: Plans, giving_way: GivingWay) -> None:
-        self._state, self.plans, self.giving_way = plans.state, plans, giving_way
-        self._queued: dict[PodKey, dict[str, Progress]] = {}
-        """The pods to plan for, with the searches that have begun."""
-        self._order: list[tuple[int, str, PodKey]] = []
+    def __init__(self, plans: Plans) -> None:
+        self._state, self.plans = plans.state, plans
         self._backoff: Backoff[tuple[DeviceId, bool]] = Backoff()
         """The back-offs after failed plans, by device and by whether the plan evicted pods."""
-        self._passed_over: set[PodKey] = set()
-        self._endings = 0
-        """The pods that got no plan, and `Plans.endings` when they were last offered."""
-        self._offset = 0
-        self.revision = 0
-        """A subclass raises this when its plans change which pods need new nodes."""
         self.closings = 0
         """The number of devices that were closed since the last review."""
 
-    @property
-    def busy(self) -> bool:
-        return bool(self._order) or (bool(self._passed_over) and self._endings != self.plans.endings)
-
-    def offer(self, pod: Pod, searches: dict[str, Progress] | None = None) -> None:
-        """Queue an unschedulable pod for planning, unless it is bound or in a PodGroup."""
-        if pod.key not in self._queued and not pod.group and not pod.node_name:
-            self._queued[pod.key] = searches or {}
-            heapq.heappush(self._order, rank(pod))
-
-    def is_planning_for(self, key: PodKey) -> bool:
-        return key in self._queued
+    def rests(self, now: float, device: DeviceId, evicting: bool) -> bool:
+        """Check whether a device is in back-off for plans that evict, or for plans that only close."""
+        return now < self._backoff[device, evicting].until
 
     def rest(self, plan: Plan, now: float, *, evicting: bool) -> None:
         """Start a back-off for the devices of a failed plan, during which new plans avoid them.
@@ -147,95 +132,34 @@ class Admission:
 
         return self._state.placer.attempt(key, now, checked, soon)
 
-    def step(self, now: float) -> Changes | None:
-        """Do one short step of the search for the next queued pod's plan, and begin the plan if one is found.
+    def may_plan(self, attempt: Attempt, ahead: Iterable[Plan]) -> bool:
+        """Check whether a pod may get a plan. ``ahead`` are the plans of others that are `serving` it."""
+        if not self.may_close(attempt) or attempt.view.own_places() or not self._has_share(attempt):
+            return False
+        return not any(plan.victims for plan in ahead)
 
-        Returns the resulting `Changes`, or None if the search must wait for other work. If the queue is
-        empty, the pods that got no plan earlier are queued again.
-        """
-        state = self._state
-        if not self._order:
-            # A plan has ended. It may have had the device or share that a pod needs.
-            keys, self._passed_over, self._endings = self._passed_over, set(), self.plans.endings
-            for key in filter(state.pending.__contains__, keys):
-                self.offer(state.pods[key])
-            return Changes()
-        if self.giving_way.is_searching_for(self._order[0][2]):
-            return None
-        key = (place := heapq.heappop(self._order))[2]
-        searches = self._queued.pop(key)  # after an error, the pod waits for its next refusal
-        if self.giving_way.delays_plan_for(key) or state.awaits_moves(key):
-            return Changes()
-        try:
-            proposal = self.attempt(key, now, partial(self._plan, searches))
-        except (UnfinishedError, NotReady) as reason:
-            if isinstance(reason, NotReady) and not state.is_evaluating():
-                return Changes()  # its claim has a lost write, and the pod is offered again after that
-            self._queued[key] = searches
-            heapq.heappush(self._order, place)
-            return None if isinstance(reason, NotReady) else Changes()
-        return self._begin(*proposal, now) if proposal is not None else Changes()
-
-    def scope(self, now: float, nodes: int, searches: dict[str, Progress] | None = None) -> SearchLimits:
-        return SearchLimits(lambda *key: now < self._backoff[key].until, self._offset, nodes, searches)
-
-    def _plan(self, searches: dict[str, Progress], attempt: Attempt) -> tuple[Plan, list[Plan]] | None:
-        """Return a new plan for the pod, with the existing plans that must end for it. None: no plan."""
-        pod, plans = attempt.pod, self.plans
-        planner = Planner(plans, attempt, self.scope(attempt.now, NODES, searches))
-        own, ahead = plans.by_pod.get(pod.key), list(self._serving(attempt, planner))
-        may_plan = self.may_close(attempt) and not attempt.view.own_places() and self._has_share(attempt)
-        may_plan = may_plan and not any(plan.victims for plan in ahead)
-        option = self._option(attempt, planner, closes=not (own or ahead)) if may_plan else None
-        plan, displaced = None, None
-        if option is not None and self.is_within_limits(attempt, devices_of(option.outcome.solution)):
-            displaced = self.displaced(pod, option.devices)
-            if displaced is not None:
-                plan = note(self._plan_of(attempt, option), attempt, option.outcome)
-        self._planned(pod, [*filter(None, (plan, own, *ahead))])
-        if plan is None:
-            if plans.by_pod and own is None:  # without other plans, none can be in the way
-                self._passed_over.add(pod.key)
-            return None
-        rivals = filter(None, (own, *map(plans.by_device.get, plan.devices), *(displaced or ())))
-        return plan, list(dict.fromkeys(rivals))
-
-    def _option(self, attempt: Attempt, planner: Planner, closes: bool, evicts: bool = True) -> Option | None:
-        """Find pods to evict for a pending pod, or else devices to close for it. None: neither is possible.
-
-        ``evicts`` and ``closes`` allow each way, within the mode of `--lock-preemption`. If there are victims
-        but the pod will get devices soon anyway, the result is None too.
-        """
-        state, pod, now, mode = self._state, attempt.pod, attempt.now, self._state.options.lock_preemption
-        closes = closes and self.closes_for(pod) and pod.meta.uid not in self.plans.returning
-        evicts = evicts and mode == LockPreemption.EVICT and self.may_evict(pod, now)
-        if (closes or evicts) and not planner.scope.searches:
-            self._offset += NODES  # for the next pod
-        own = self.plans.by_pod.get(pod.key)
-        option = planner.to_evict(allowance_beside(self.plans, own)) if evicts else None
-        if option is not None and option.victims:
-            is_new = now < (parse_time(pod.meta.created) or 0.0) + durations.WORKLOAD_READ_RETRY
-            if is_new and state.workload_objects.of_holders:
-                return None  # these reads may show cheaper victims, and they wake the pod
-            return None if is_served_soon(state, pod, now) else option
-        return option or planner.to_close(only_jobs=mode == LockPreemption.JOBS) if closes else None
-
-    def _content(self, attempt: Attempt, option: Option) -> StoredPlan:
-        victims = tuple(victim.meta.uid for victim in option.victims)
-        evicted = not victims and attempt.pod.meta.uid in self.plans.evicted
+    def content(
+        self, attempt: Attempt, node: str, devices: Iterable[DeviceId], victims: Iterable[Pod]
+    ) -> StoredPlan:
+        uids = tuple(victim.meta.uid for victim in victims)
+        evicted = not uids and attempt.pod.meta.uid in self.plans.evicted
         since = self.plans.start_of(attempt.pod, attempt.now)
-        return StoredPlan(since, option.node, option.devices, victims, evicted)
+        return StoredPlan(since, node, tuple(sorted(devices)), uids, evicted)
 
-    def _plan_of(self, attempt: Attempt, option: Option) -> Plan:
-        return self.plans.new(attempt.pod, self._content(attempt, option), attempt.now)
+    def propose(self, attempt: Attempt, content: StoredPlan, outcome: Outcome) -> Proposal | None:
+        """Make a plan, unless it would exceed its namespace's lock limit or share of the devices."""
+        if not self.is_within_limits(attempt, devices_of(outcome.solution)):
+            return None
+        if (displaced := self.displaced(attempt.pod, content.devices)) is None:
+            return None
+        plan = note(self.plans.new(attempt.pod, content, attempt.now), attempt, outcome)
+        own, on_devices = self.plans.by_pod.get(attempt.pod.key), map(self.plans.by_device.get, plan.devices)
+        return Proposal(plan, list(dict.fromkeys(filter(None, (own, *on_devices, *displaced)))))
 
-    def _planned(self, pod: Pod, serving: list[Plan]) -> None:
-        """Do nothing. A subclass learns here that planning for a pod has ended, and which plans help it."""
-
-    def _begin(self, plan: Plan, replaced: list[Plan], now: float) -> Changes:
-        changes = Changes()
+    def begin(self, proposal: Proposal, now: float) -> Changes:
+        plan, changes = proposal.plan, Changes()
         self.closings += sum(device not in self.plans.by_device for device in plan.devices)
-        for rival in replaced:
+        for rival in proposal.replaced:
             changes |= self.end(rival, now, OUTRANKED)
         self._state.activate(plan.preemptor.key)  # its answer has changed
         return changes | self.plans.begin(plan)
@@ -254,21 +178,20 @@ class Admission:
         state.activate(pod.key)
         return self.plans.end(plan, now)
 
-    def _serving(self, attempt: Attempt, planner: Planner) -> Iterator[Plan]:
+    def serving(self, attempt: Attempt) -> Iterator[Plan]:
         """Yield the plans of other pods whose devices this pod could use too."""
         pod, state = attempt.pod, self._state
-        like = state.likeness(pod.key)
+        like, locks = state.likeness(pod.key), locks_of(attempt)
         for plan in self.plans.by_pod.values():
             if plan.preemptor.key == pod.key:
                 continue
             # A new leader may plan before it has checked the stored plans.
             if like == (plan.like or state.likeness(plan.preemptor.key)):
                 if rank(pod) < rank(plan.preemptor):
-                    state.activate(
-                        plan.preemptor.key
-                    )  # this pod was tried for both, and may have been kept out
+                    # This pod was tried for both, and may have been kept out.
+                    state.activate(plan.preemptor.key)
                 yield plan
-            elif plan.locks and plan.locks >= planner.locks and (node := state.nodes.get(plan.content.node)):
+            elif plan.locks and plan.locks >= locks and (node := state.nodes.get(plan.content.node)):
                 if rank(plan.preemptor) < rank(pod):
                     follows = attempt.fixed(node) is None
                 else:  # it may get the device first, so both have to fit

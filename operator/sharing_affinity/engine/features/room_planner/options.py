@@ -4,7 +4,7 @@ The devices are tried in three rounds:
 
 0. devices whose pods can all start first, and may fit on other devices with their lock;
 1. devices whose pods need a clean device, or of which some can never move;
-2. with `--repack`, devices with pods that have to be evicted.
+2. if the policy allows that, devices with pods that have to be evicted.
 
 Within a round, the devices with the lowest `Cost` come first. No costlier device is listed while a cheaper
 one only waits for the open moves of its workload. On a device with the other pod's own lock, the pods stay
@@ -14,114 +14,138 @@ All methods raise `NotReady`.
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Container, Hashable, Iterable, Iterator, Sequence
-from itertools import chain, islice
+from collections.abc import Callable, Collection, Container, Hashable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import islice
 from typing import Final, NamedTuple
 
-from sharing_affinity.affinity.extraction import Extracted
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Node, Pod
-from sharing_affinity.api.apps.controllers import workload_of
-from sharing_affinity.engine.features.moves import overlap
-from sharing_affinity.engine.features.moves.budgets import Allowance
-from sharing_affinity.engine.features.moves.movers import Movers, is_doomed
-from sharing_affinity.engine.features.take_back.limits import Limits
-from sharing_affinity.engine.features.take_back.plan import Progress, TakeBackPlan
-from sharing_affinity.engine.features.take_back.survey import Cost, Room, Source, Survey, cost_of
-from sharing_affinity.engine.handle import Handle
+from sharing_affinity.api.apps.controllers import Ref, workload_of
+from sharing_affinity.engine.features.room_planner.policy import Option, Policy
+from sharing_affinity.engine.features.room_planner.survey import Cost, Room, Source, Survey, cost_of
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.relocation import Mover
-from sharing_affinity.engine.state.what_if import WhatIf
-from sharing_affinity.engine.types import PodKey
+from sharing_affinity.engine.scenario import Scenario, locks_of
 from sharing_affinity.engine.workloads.reader import Stay
 
-_TRIALS: Final = 200
+TRIALS: Final = 200
 _READS: Final = 60
 """The limits of one plan: sets of devices to try, and objects to read."""
+_REPLICAS: Final = 8
+"""The most replicas of one controller for which a plan searches a place in vain."""
 _COMPARED: Final = 8
 """The number of sets of devices to compare, if some of their pods may stay."""
-_PASSING: Final = (Stay.QUOTA, Stay.LACKING, Stay.CHANGING, Stay.ENDING, Stay.OPEN_MOVE)
-"""The reasons against a move that usually end by themselves."""
 
 type _Locks = Collection[tuple[str, KeyMap]]
 type _Set = tuple[Node, list[Source]]
 
 
-class Option(NamedTuple):
-    """The pods that have to leave some devices of a node. With ``is_partial``, other pods may stay there.
+class Need(NamedTuple):
+    """A pod that lacks a place: a pending pod, or the replacement of a pod that is to move.
 
-    With ``is_begun``, an earlier leader or ``rebalance`` is moving pods off these devices. Their moves have
-    to end before these pods can follow.
+    ``like`` is the group of pending pods that is served in the end. ``fits`` checks a node as it is simulated
+    at the time of the call. ``may_go_to`` is a quick check of a node. No pod leaves an ``excluded`` device,
+    and none moves to it.
     """
 
-    cost: Cost
-    node: Node
-    sources: tuple[Source, ...]
-    pods: list[Pod]
-    is_partial: bool
-    is_begun: bool
+    like: Hashable
+    mover: Mover
+    fits: Callable[[Node], bool]
+    may_go_to: Callable[[Node], bool] = lambda _: True
+    excluded: Collection[DeviceId] = ()
 
-    @property
-    def devices(self) -> tuple[DeviceId, ...]:
-        return tuple(source.id for source in self.sources)
+
+@dataclass(slots=True)
+class Underway:
+    """What the moves that are open or planned so far mean for further moves."""
+
+    closed: set[DeviceId] = field(default_factory=set)
+    """The devices that are being emptied."""
+    moving: set[Ref | None] = field(default_factory=set)
+    """The workloads of which no further pod can begin to move now."""
+    served: set[Hashable] = field(default_factory=set)
+    """The groups of pending pods for which pods move."""
+    released: dict[DeviceId, list[Pod]] = field(default_factory=dict)
+    """By device, the pods of open moves."""
+    filled: set[DeviceId] = field(default_factory=set)
+    """The devices that planned moves go to."""
+    without_place: dict[str, set[tuple[DeviceId, ...]]] = field(default_factory=dict)
+    """By the UID of a controller, the devices of its pods that have found no other place."""
+    hopeless: set[str] = field(default_factory=set)
+    """The UIDs of the controllers of which so many pods have found no place that no further pod is tried."""
+
+
+@dataclass(slots=True)
+class Obstacles:
+    """Why groups of pending pods have got no option."""
+
+    postponed: set[Hashable] = field(default_factory=set)
+    """The groups for which pods may move once the open moves have ended."""
+    unsteady: set[Hashable] = field(default_factory=set)
+    """The groups for which pods may move once their workloads are steady."""
+    pinned: set[str] = field(default_factory=set)
+    """The drivers with a device whose pods were not allowed to move, or have found no place."""
 
 
 class Options:
-    """Lists the options of one plan. It notes in ``plan`` why a group of pending pods gets none."""
+    """Lists the options of one plan. It notes in ``obstacles`` why a group of pending pods gets none."""
 
-    def __init__(
-        self,
-        state: Handle,
-        movers: Movers,
-        survey: Survey,
-        limits: Limits,
-        plan: TakeBackPlan,
-        progress: Progress,
-    ) -> None:
-        self._state, self._movers, self._survey, self._limits = state, movers, survey, limits
-        self._plan, self._progress = plan, progress
-        self._trials = 0
-        self._objections: dict[PodKey, Stay | None] = {}
+    def __init__(self, policy: Policy, survey: Survey, underway: Underway, obstacles: Obstacles) -> None:
+        self._state, self._policy, self._survey = policy.state, policy, survey
+        self._underway, self._obstacles = underway, obstacles
+        self.trials_left = TRIALS
 
-    def for_pod(
-        self, like: Hashable, waiting: Mover, world: WhatIf, excluded: Container[DeviceId] = ()
-    ) -> Iterator[Option]:
-        """Yield the options for a pod, the cheapest first. ``like`` is the group that they would serve."""
-        attempt = attempt_of(self._state, waiting, world, self._movers.now)
+    def for_need(self, need: Need, world: Scenario) -> Iterator[Option]:
+        """Yield the options for a pod, the cheapest first."""
+        attempt = world.attempt(need.mover, self._policy.movers.now) if self.trials_left else None
         if attempt is None:
             return
-        claims, progress = attempt.pod_claims, self._progress
-        keyed = (one for way in claims.holding() for one in attempt.reader.keyed(claims, way))
-        locks = {(pool.driver, found.keys) for _, pool, found in keyed if isinstance(found, Extracted)}
+        underway, locks = self._underway, locks_of(attempt)
         drivers = {driver for driver, _ in locks}
+        if self._policy.empties_whole_devices:
+            locks = set()
         sources = [
             source
             for source in self._survey.sources
             if source.lock in locks or (source.lock[0] in drivers and not source.keeps_pods)
-            if not (source.id in progress.closed or source.id in progress.filled or source.id in excluded)
+            if not (
+                source.id in underway.closed or source.id in underway.filled or source.id in need.excluded
+            )
         ]
         compared = _COMPARED if any(source.lock in locks for source in sources) else 1
-        for sets in self._rounds(attempt, sources, locks):
-            options = self._working(like, waiting, sets, locks)
+        for sets in self._rounds(
+            attempt.without_nodes(lambda node: not need.may_go_to(node)), sources, locks
+        ):
+            options = self._working(need, sets, locks)
             while some := list(islice(options, compared)):
-                yield from sorted(some, key=lambda option: option.cost)
-            if like in self._plan.postponed:
+                yield from sorted(some, key=self._cost)
+            if need.like in self._obstacles.postponed:
                 return
 
     def note_pinned(self, sources: Iterable[Source]) -> None:
         """Note that the pods of these devices have to stay."""
-        self._plan.pinned.update(source.id[0] for source in sources if source.room is Room.ALL)
+        self._obstacles.pinned.update(source.id[0] for source in sources if source.room is Room.ALL)
 
-    def fits_without(self, waiting: Mover, node: Node, pods: Iterable[Pod]) -> bool:
-        with self._state.what_if() as world:
+    def note_no_place(self, pod: Pod) -> None:
+        tried = self._underway.without_place.setdefault(pod.owner_uid, set())
+        tried.add(self._state.devices_of(pod))
+        if len(tried) >= _REPLICAS:
+            self._underway.hopeless.add(pod.owner_uid)
+
+    def lacks_place(self, pod: Pod) -> bool:
+        """Check whether a replica on the same devices has found no place, or many other replicas."""
+        tried = self._underway.without_place.get(pod.owner_uid, ())
+        return pod.owner_uid in self._underway.hopeless or self._state.devices_of(pod) in tried
+
+    def _cost(self, option: Option) -> Cost:
+        return cost_of(option.pods, sum(map(self._policy.starts_first, option.pods)))
+
+    def _fits_without(self, need: Need, node: Node, pods: Iterable[Pod]) -> bool:
+        with self._state.scenario() as world:
             for pod in pods:
                 world.leave(*self._state.mover_of(pod))
-            attempt = attempt_of(self._state, waiting, world, self._movers.now)
-            return attempt is not None and on_node(attempt, node) is not None
-
-    def can_start_first(self, pod: Pod) -> bool:
-        return not overlap.downtime(self._state, pod)
+            return need.fits(node)
 
     # --- the devices ---
 
@@ -163,7 +187,7 @@ class Options:
 
     def _is_hopeless(self, source: Source, locks: _Locks) -> bool:
         """Check whether the pods that would have to leave a device are known to find no place."""
-        hopeless = self._progress.hopeless
+        hopeless = self._underway.hopeless
         return source.owners <= hopeless if source.lock in locks else not source.owners.isdisjoint(hopeless)
 
     def _node_of(self, source: Source, attempt: Attempt) -> Node | None:
@@ -174,49 +198,48 @@ class Options:
 
     # --- their pods ---
 
-    def _working(
-        self, like: Hashable, waiting: Mover, sets: Iterable[_Set], locks: _Locks
-    ) -> Iterator[Option]:
-        """Yield an option for each set of devices whose pods may move, and leave room for ``waiting``."""
-        state, workloads, postponed = self._state, self._movers.workloads, None
+    def _working(self, need: Need, sets: Iterable[_Set], locks: _Locks) -> Iterator[Option]:
+        """Yield an option for each set of devices whose pods may move, and leave room for the pod in need."""
+        policy, obstacles, waiting = self._policy, self._obstacles, need.mover.pod
+        workloads, postponed = policy.movers.workloads, None
         for node, sources in sets:
-            if self._trials >= _TRIALS or len(workloads.awaited) >= _READS:
+            if not self.trials_left or len(workloads.awaited) >= _READS:
                 return
             may_stay = any(source.lock in locks for source in sources)
-            pods = self._pods_to_leave(waiting.pod, sources, locks)
+            pods = self._pods_to_leave(waiting, sources, locks)
             if may_stay:
-                pods = self._steady_if_enough(waiting, node, pods)
+                pods = self._steady_if_enough(need, node, pods)
             if postponed is not None and len(pods) > postponed:
                 return
-            if any(workload_of(pod) in self._progress.moving for pod in pods):
-                self._plan.postponed.add(like)
+            if any(workload_of(pod) in self._underway.moving for pod in pods):
+                obstacles.postponed.add(need.like)
                 postponed = len(pods)
                 continue
             if not pods:
                 continue
-            if self._those_that_may_move(pods, waiting.pod) != pods:
+            if self._those_that_may_move(pods, waiting) != pods:
                 self.note_pinned(sources)
                 continue
-            objections = set(filter(None, map(self._objection, pods)))
-            has_released = any(source.id in self._progress.released for source in sources)
+            objections = set(filter(None, map(policy.objection, pods)))
+            has_released = any(source.id in self._underway.released for source in sources)
             is_begun = has_released and objections == {Stay.OPEN_MOVE}
             objection = bool(objections) and not is_begun
             # Once a read is needed, the plan is made again anyway. So it only collects further reads.
-            if workloads.awaited or (objection and like in self._plan.unsteady):
+            if workloads.awaited or (objection and need.like in obstacles.unsteady):
                 continue
-            self._trials += 1
-            if not self.fits_without(waiting, node, pods):
+            self.trials_left -= 1
+            if not self._fits_without(need, node, pods):
                 continue
             if objection:
-                if any(map(self.can_start_first, pods)):
-                    self._plan.unsteady.add(like)
+                if any(map(policy.starts_first, pods)):
+                    obstacles.unsteady.add(need.like)
                 continue
             if may_stay:
-                pods = self._fewest(waiting, node, pods)
-            held = {device for pod in pods for device in state.devices_of(pod)}
-            left = tuple(source for source in sources if source.id in held)
-            cost = cost_of(pods, sum(map(self.can_start_first, pods)))
-            yield Option(cost, node, left, pods, is_partial=may_stay, is_begun=is_begun)
+                pods = self._fewest(need, node, pods)
+            held = {*self._state.devices_of(pod) for pod in pods}
+            option = Option(node, tuple(one for one in sources if one.id in held), pods, may_stay, is_begun)
+            if policy.allows(option, waiting):
+                yield option
 
     def _pods_to_leave(self, waiting: Pod, sources: Iterable[Source], locks: _Locks) -> list[Pod]:
         """List the pods that would leave these devices, or nothing if a device has to keep its lock."""
@@ -228,7 +251,7 @@ class Options:
                 found.append(pods)
             else:
                 return []
-        return list({pod.key: pod for pod in chain(*found)}.values())
+        return list({pod.key: pod for pods in found for pod in pods}.values())
 
     def _pods_with_a_share_to_give(self, source: Source, waiting: Pod) -> list[Pod]:
         """List the pods of other workloads that may leave a device, the highest priority first."""
@@ -239,45 +262,26 @@ class Options:
             self.note_pinned([source])
         return found
 
-    def _steady_if_enough(self, waiting: Mover, node: Node, pods: list[Pod]) -> list[Pod]:
-        """Leave out the pods that cannot begin to move now, if ``waiting`` fits although they stay."""
-        free = (pod for pod in pods if workload_of(pod) not in self._progress.moving)
-        steady = [pod for pod in free if not self._objection(pod)]
-        return steady if steady and steady != pods and self.fits_without(waiting, node, steady) else pods
+    def _steady_if_enough(self, need: Need, node: Node, pods: list[Pod]) -> list[Pod]:
+        """Leave out the pods that cannot begin to move now, if the pod in need fits although they stay."""
+        free = (pod for pod in pods if workload_of(pod) not in self._underway.moving)
+        steady = [pod for pod in free if not self._policy.objection(pod)]
+        return steady if steady and steady != pods and self._fits_without(need, node, steady) else pods
 
-    def _fewest(self, waiting: Mover, node: Node, pods: list[Pod]) -> list[Pod]:
+    def _fewest(self, need: Need, node: Node, pods: list[Pod]) -> list[Pod]:
         """Leave out the pods that are not in the way. Those that come first are the first to stay."""
-        for pod in sorted(pods, key=self.can_start_first):
+        for pod in sorted(pods, key=self._policy.starts_first):
             fewer = [other for other in pods if other is not pod]
-            if fewer and self.fits_without(waiting, node, fewer):
+            if fewer and self._fits_without(need, node, fewer):
                 pods = fewer
         return pods
 
-    def _objection(self, pod: Pod) -> Stay | None:
-        if pod.key not in self._objections:
-            self._objections[pod.key] = self._movers.objection([pod])
-        return self._objections[pod.key]
-
     def _those_that_may_move(self, pods: Iterable[Pod], waiting: Pod) -> list[Pod]:
-        moving = self._progress.moving
+        moving = self._underway.moving
         return [pod for pod in pods if workload_of(pod) in moving or self._may_move(pod, waiting)]
 
     def _may_move(self, pod: Pod, waiting: Pod) -> bool:
-        """Check whether a pod may move for ``waiting``, now or when its workload is steady."""
-        state = self._state
-        if self._progress.lacks_place(pod, state.devices_of(pod)):
-            return False
-        if self._limits.is_left_alone(pod, self._movers.now):
-            return False
-        if is_doomed(state, pod) or Allowance(state).obstacle([pod]):
-            return False
-        # This has the Deployment read, which says whether the move has downtime.
-        objection = self._objection(pod)
-        if objection and objection not in _PASSING:
-            return False
-        if objection is Stay.OPEN_MOVE or self.can_start_first(pod):
-            return True
-        return state.options.repack and pod.priority <= waiting.priority
+        return not self.lacks_place(pod) and self._policy.may_leave(pod, waiting)
 
 
 def _round_of(source: Source, locks: _Locks) -> int:
@@ -289,14 +293,3 @@ def _round_of(source: Source, locks: _Locks) -> int:
 
 def _having(sets: Iterable[_Set], devices: Container[DeviceId]) -> Iterator[_Set]:
     return ((node, sources) for node, sources in sets if any(one.id in devices for one in sources))
-
-
-def attempt_of(state: Handle, waiting: Mover, world: WhatIf, now: float) -> Attempt | None:
-    """Begin a simulated scheduling attempt for a pod that has no devices yet."""
-    attempt = state.relocation(world, now, state.soon(now)).attempt(waiting, lambda _: False)
-    return attempt and attempt.packing()
-
-
-def on_node(attempt: Attempt, node: Node) -> Winner | None:
-    solution = attempt.search(node) if attempt.fits(node) else None
-    return Winner(node, solution) if solution else None

@@ -9,16 +9,15 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import is_released
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import durations
-from sharing_affinity.engine.features.take_back.emptying import Emptying
 from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.scenario import Scenario
 from sharing_affinity.engine.state.assumptions import ClaimKey
-from sharing_affinity.engine.state.what_if import WhatIf
 
 
 def take_away_leaving(
-    state: Handle, world: WhatIf, emptyings: Iterable[Emptying], now: float
+    state: Handle, world: Scenario, moved: Iterable[Pod], now: float
 ) -> dict[DeviceId, list[Pod]]:
-    """Simulate that these pods have left. Returns the released pods among them, by device."""
+    """Simulate that these pods have left, and the ``moved`` ones. Returns the released pods, by device."""
     leaving = {pod.key: pod for pod in map(state.pods.__getitem__, state.terminating)}
     leaving = {key: pod for key, pod in leaving.items() if _ends_soon(state, pod, now)}
     released: dict[DeviceId, list[Pod]] = defaultdict(list)
@@ -29,8 +28,7 @@ def take_away_leaving(
                 leaving[pod.key] = pod
                 for device in state.devices_of(pod):
                     released[device].append(pod)
-    for emptying in emptyings:
-        leaving |= {pod.key: state.pods[pod.key] for pod in emptying.leaving if pod.key in state.pods}
+    leaving |= {pod.key: state.pods[pod.key] for pod in moved if pod.key in state.pods}
     for pod in leaving.values():
         world.leave(*state.mover_of(pod))
     without_pods = state.claims.keys() - state.pods_of_claim.keys()
