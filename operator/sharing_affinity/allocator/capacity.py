@@ -45,7 +45,7 @@ def of_request(spec: RequestSpec, device: Device, driver: str, version: Kubernet
             if amount.nano < 0:
                 raise CapacityError(f"capacity {name}: the amount {amount} is negative")
         if spec.admin:
-            short = fits(requested, capacities)
+            short = lacking(requested, capacities)
             return Demand({}, f"has less than {requested[short]} of {short}" if short else "")
     return demand(requested, capacities)
 
@@ -92,8 +92,8 @@ def share(amounts: Amounts, device: Device) -> int:
     return most if most < DEVICE else DEVICE
 
 
-def fits(amounts: Amounts, capacities: Mapping[str, Capacity], *used: Amounts) -> str:
-    """The first capacity that is too small for ``amounts`` beside ``used``; empty if all fit."""
+def lacking(amounts: Amounts, capacities: Mapping[str, Capacity], *used: Amounts) -> str:
+    """Name the first capacity that is too small for ``amounts`` beside ``used``; empty if all fit."""
     for name, amount in amounts.items():
         total = amount.nano
         for consumed in used:

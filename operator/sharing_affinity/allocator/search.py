@@ -343,7 +343,7 @@ class Search:
         if demand.problem:
             return False
         before = self._shares.get(candidate.id)
-        full = not admin and capacity.fits(
+        full = not admin and capacity.lacking(
             demand.amounts, device.capacity, occupancy.consumed, before or _NOTHING
         )
         # In mode All a broken constraint is an error, also on a full device.

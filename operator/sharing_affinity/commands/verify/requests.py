@@ -63,7 +63,7 @@ def amounts(given: Sequence[Amounts], device: Device, driver: str) -> tuple[Amou
     for demand in demands:
         if demand.problem:
             return demand.problem
-        if short := capacity.fits(demands[0].amounts, capacities, demand.amounts):
+        if short := capacity.lacking(demands[0].amounts, capacities, demand.amounts):
             need = f"{demands[0].amounts[short]} and {demand.amounts[short]} of {short}"
             return f"has no room for two claims: they need {need}, and it has {capacities[short].value}"
     return first, second

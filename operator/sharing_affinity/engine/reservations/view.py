@@ -159,7 +159,9 @@ class View:
         own, used = self.own(device), list(self.table.ledger.occupancy(device).holds)
         for reservation, hold in sorted(found, key=lambda one: (-one[0].priority, one[0] is not own)):
             amounts = {name: amount for name, amount in hold.consumed.items() if name in totals}
-            lacks_room = own is not None and capacity.fits(amounts, totals, derive(used, device[0]).consumed)
+            lacks_room = own is not None and capacity.lacking(
+                amounts, totals, derive(used, device[0]).consumed
+            )
             if not lacks_room and (reservation is own or self._is_in_the_way(reservation)):
                 used.append(hold)
                 if reservation is not own:

@@ -187,7 +187,7 @@ class _Candidates:
                 except CapacityError as error:
                     raise NodeError(f"{where}: {error}") from None
                 # Static capacity only: what is used up stays in "all" and makes the request fail.
-                if demand.problem or capacity.fits(demand.amounts, device.capacity):
+                if demand.problem or capacity.lacking(demand.amounts, device.capacity):
                     continue
                 if not spec.admin and node_pool.pool.affinity != self.affinity:
                     raise NodeError(

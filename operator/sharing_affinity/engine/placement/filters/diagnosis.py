@@ -120,7 +120,7 @@ def _reason(
     if demand.problem:
         return Cause.REQUEST_POLICY(problem=demand.problem)
     # First what no other pod can change by its end.
-    if not admin and (never := capacity.fits(demand.amounts, device.capacity)):
+    if not admin and (never := capacity.lacking(demand.amounts, device.capacity)):
         return Cause.TOO_LARGE(capacity=never)
     if problem.lacks_feature_for(candidate):
         return Cause.NODE_OPERATIONS()
@@ -129,7 +129,7 @@ def _reason(
             return reason
         if candidate.id in problem.closed:
             return reserved.get(candidate.id) or Cause.KEPT_OUT()
-    if not admin and (short := capacity.fits(demand.amounts, device.capacity, occupancy.consumed)):
+    if not admin and (short := capacity.lacking(demand.amounts, device.capacity, occupancy.consumed)):
         return Cause.NO_CAPACITY(capacity=short)
     for taint in candidate.entry.taints:
         tolerated = any(t.tolerates(taint) for t in leaf.spec.tolerations)

@@ -244,7 +244,7 @@ def _offers(
 def _of_amounts(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
     """Yield advice on a request's capacity amounts, based on the device that comes closest to serving it."""
     allowed = (offer for offer in offers if not offer.demand.problem)
-    if suitable := [one for one in allowed if not capacity.fits(one.demand.amounts, one.device.capacity)]:
+    if suitable := [one for one in allowed if not capacity.lacking(one.demand.amounts, one.device.capacity)]:
         yield from _too_full(subject, [offer for offer in suitable if offer.used is not None])
     elif known := [offer for offer in offers if offer.demand.amounts]:
         yield from _too_large(subject, known)
@@ -253,7 +253,9 @@ def _of_amounts(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
 
 
 def _too_full(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
-    short = [(capacity.fits(one.demand.amounts, one.device.capacity, one.used or {}), one) for one in offers]
+    short = [
+        (capacity.lacking(one.demand.amounts, one.device.capacity, one.used or {}), one) for one in offers
+    ]
     if not short or not all(name for name, _ in short):
         return
     name, offer = max(short, key=lambda pair: (pair[0], pair[1].free(pair[0])))
