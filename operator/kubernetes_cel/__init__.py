@@ -43,7 +43,7 @@ from kubernetes_cel.errors import (
     NonStringError,
     ParseError,
 )
-from kubernetes_cel.program import COST_LIMIT, Outcome, Program
+from kubernetes_cel.program import COST_LIMIT, Program, RunResult
 from kubernetes_cel.values import from_json
 
 __all__ = [
@@ -59,8 +59,8 @@ __all__ = [
     "Issue",
     "LengthError",
     "NonStringError",
-    "Outcome",
     "ParseError",
     "Program",
+    "RunResult",
     "from_json",
 ]

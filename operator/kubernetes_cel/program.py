@@ -22,7 +22,7 @@ from kubernetes_cel.values import type_name
 COST_LIMIT = 1_000_000
 
 
-class Outcome(NamedTuple):
+class RunResult(NamedTuple):
     """The result of an evaluation: a value or an error, and the cost."""
 
     value: Any
@@ -62,7 +62,7 @@ class Program:
         """
         return self.run(variables, cost_limit).unwrap()
 
-    def run(self, variables: Mapping[str, Any], cost_limit: int = COST_LIMIT) -> Outcome:
+    def run(self, variables: Mapping[str, Any], cost_limit: int = COST_LIMIT) -> RunResult:
         """Like `evaluate`, but errors are returned, always with the cost."""
         run = Run(variables, cost_limit, self.plan.slots)
         try:
@@ -71,7 +71,7 @@ class Program:
             # A copy: the exception may stand in a slot that other code raises again.
             return _failed(error.message, run.cost)
         except CostLimitExceeded as error:
-            return Outcome(None, error.with_traceback(None), error.cost)
+            return RunResult(None, error.with_traceback(None), error.cost)
         except RecursionError:
             try:
                 return on_fresh_stack(lambda: self.run(variables, cost_limit))
@@ -81,14 +81,14 @@ class Program:
             return _failed(f"internal error: {type(problem).__name__}: {problem}", run.cost)
         if self.wants_string and type(value) is not str:
             message = f"expected a string, but the expression yielded {type_name(value)}"
-            return Outcome(None, NonStringError(message, run.cost), run.cost)
-        return Outcome(value, None, run.cost)
+            return RunResult(None, NonStringError(message, run.cost), run.cost)
+        return RunResult(value, None, run.cost)
 
 
-def _failed(message: str, cost: int) -> Outcome:
+def _failed(message: str, cost: int) -> RunResult:
     error = EvaluationError(message)
     error.cost = cost
-    return Outcome(None, error, cost)
+    return RunResult(None, error, cost)
 
 
 def on_fresh_stack[T](work: Callable[[], T]) -> T:

@@ -9,7 +9,7 @@ from typing import Final, override
 
 from sharing_affinity.affinity.locks import Ledger
 from sharing_affinity.allocator.model import Problem, Solution
-from sharing_affinity.allocator.progress import Progress, step_weight
+from sharing_affinity.allocator.progress import PodSearches, step_weight
 from sharing_affinity.allocator.search import Search
 
 MAX_STEPS: Final = 200_000
@@ -20,11 +20,11 @@ _TRIAL_STEPS: Final = 1000
 
 
 class Budget:
-    def __init__(self, nodes: int, progress: Progress | None = None) -> None:
+    def __init__(self, nodes: int, progress: PodSearches | None = None) -> None:
         self._own, self._reserve = (MAX_ALL_STEPS - MAX_STEPS) // max(nodes, 1), MAX_STEPS
         self._progress = progress
         self.tried = 0
-        """The weighted steps of the searches that `Progress` does not count."""
+        """The weighted steps of the searches that `PodSearches` does not count."""
 
     def search(self, problem: Problem, ledger: Ledger) -> Solution | None:
         """As `Search.run`, with at most the steps that the problem allows."""

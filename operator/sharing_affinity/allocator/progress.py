@@ -36,7 +36,7 @@ class _Earlier(NamedTuple):
     path: Path = ()
 
 
-class Progress:
+class PodSearches:
     """The searches for one pod."""
 
     def __init__(self) -> None:
@@ -45,7 +45,7 @@ class Progress:
         self.tried = 0
         """The weighted steps of this turn, with those of pruning."""
 
-    def begin_turn(self) -> Progress:
+    def begin_turn(self) -> PodSearches:
         self._left, self.tried = TURN, 0
         return self
 

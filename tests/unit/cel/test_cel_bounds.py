@@ -13,8 +13,8 @@ from kubernetes_cel import (
     CostLimitExceeded,
     Environment,
     EvaluationError,
-    Outcome,
     ParseError,
+    RunResult,
     patterns,
 )
 
@@ -28,7 +28,7 @@ OBJECT = {
 }
 
 
-def run(expression: str) -> Outcome:
+def run(expression: str) -> RunResult:
     return ENVIRONMENT.compile(expression).run({"object": OBJECT})
 
 

@@ -42,7 +42,7 @@ _LAST: Final = "9999-01-01T00:00:00Z"
 _NO_NODE: Final = "no other node fits the pod"
 
 
-class Outcome(StrEnum):
+class PodFate(StrEnum):
     """What the drain means for one pod. The answer lists the pods in this order."""
 
     PENDING = "Pending"
@@ -88,12 +88,12 @@ class _NodeDrain:
             if pod.key in blocked:
                 rows.append(self._blocked_row(pod))
             elif pod.key in causes and pod.key not in self._unknown:
-                rows.append(_row(pod, Outcome.PENDING, _why_pending(causes[pod.key])))
+                rows.append(_row(pod, PodFate.PENDING, _why_pending(causes[pod.key])))
             else:
                 rows.append(self._evicted_row(pod))
-        rows.sort(key=lambda row: list(Outcome).index(row["outcome"]))
+        rows.sort(key=lambda row: list(PodFate).index(row["outcome"]))
         moves = [pod_fields((one["namespace"], one["name"])) for one in simulation.moves[earlier_moves:]]
-        is_fine = not obstacle and all(row["outcome"] in (Outcome.PLACED, Outcome.UNKNOWN) for row in rows)
+        is_fine = not obstacle and all(row["outcome"] in (PodFate.PLACED, PodFate.UNKNOWN) for row in rows)
 
         for key in sorted(blocked):
             self._evict(simulation.every_pod[key])
@@ -223,7 +223,7 @@ class _NodeDrain:
         else:
             message = f"PodDisruptionBudget {names[0]} allows no eviction"
         return {
-            **_row(pod, Outcome.BLOCKED, message),
+            **_row(pod, PodFate.BLOCKED, message),
             "budgets": names,
             "awaitsReplacement": awaits_replacement,
         }
@@ -240,17 +240,17 @@ class _NodeDrain:
 
     def _evicted_row(self, pod: Pod) -> JSON:
         if pod.key in self._failing:
-            return _row(pod, Outcome.DELETED, self._failing[pod.key])
+            return _row(pod, PodFate.DELETED, self._failing[pod.key])
         if not pod.controller:
-            return _row(pod, Outcome.DELETED, "no controller replaces the pod; kubectl drain needs --force")
+            return _row(pod, PodFate.DELETED, "no controller replaces the pod; kubectl drain needs --force")
         if node := self._simulation.every_pod[pod.key].node_name:
             decision = self._simulation.decisions.get(pod.key)
             if isinstance(decision, Placed) and decision.victims:
-                return _row(pod, Outcome.PLACED, "preempts pods of lower priority", node)
-            return _row(pod, Outcome.PLACED, "the Job starts the pod's work again" * pod.ends_by_itself, node)
+                return _row(pod, PodFate.PLACED, "preempts pods of lower priority", node)
+            return _row(pod, PodFate.PLACED, "the Job starts the pod's work again" * pod.ends_by_itself, node)
         if pod.key in self._unknown:
-            return _row(pod, Outcome.UNKNOWN, "kube-scheduler allocates the pod's devices")
-        return _row(pod, Outcome.PENDING, self._simulation.notes.get(pod.key, _NO_NODE))
+            return _row(pod, PodFate.UNKNOWN, "kube-scheduler allocates the pod's devices")
+        return _row(pod, PodFate.PENDING, self._simulation.notes.get(pod.key, _NO_NODE))
 
     def _rivals(self, earlier: list[Pod]) -> list[JSON]:
         """List the pods that waited before the drain, and are ahead of a waiting replacement in the queue."""
@@ -285,5 +285,5 @@ def _why_pending(finding: Finding) -> str:
     return _NO_NODE if finding.cause is Cause.UNSCHEDULABLE else str(finding)
 
 
-def _row(pod: Pod, outcome: Outcome, message: str, node: str | None = None) -> JSON:
+def _row(pod: Pod, outcome: PodFate, message: str, node: str | None = None) -> JSON:
     return {**pod_fields(pod.key), "outcome": outcome.value, "newNode": node, "message": message}

@@ -18,7 +18,7 @@ _ANSWER: Final = re.compile(
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class PodState:
     """The state of a test pod.
 
     ``waits`` says that the operator found no device. ``refusals`` counts the driver's errors, and ``answer``
@@ -34,11 +34,11 @@ class Outcome:
     answer: str = ""
 
 
-def of(pod: ReadOnlyJSON | None, claim: ReadOnlyJSON | None, events: Iterable[ReadOnlyJSON]) -> Outcome:
+def of(pod: ReadOnlyJSON | None, claim: ReadOnlyJSON | None, events: Iterable[ReadOnlyJSON]) -> PodState:
     """Return the state of a test pod. ``events`` may have all Events of the namespace."""
     status = pod["status"] if pod else {}
     if not pod or "deletionTimestamp" in pod["metadata"] or status.get("phase") in ("Failed", "Succeeded"):
-        return Outcome(f"it has ended: {status.get('message') or 'something deleted it'}", ended=True)
+        return PodState(f"it has ended: {status.get('message') or 'something deleted it'}", ended=True)
     own = [event for event in events if event["regarding"].get("name") == pod["metadata"]["name"]]
     notes = {event["reason"]: event.get("note", "") for event in own}
     conditions = {entry["type"]: entry for entry in status.get("conditions") or ()}
@@ -46,10 +46,10 @@ def of(pod: ReadOnlyJSON | None, claim: ReadOnlyJSON | None, events: Iterable[Re
     allocation = ((claim or {}).get("status") or {}).get("allocation")
     if not allocation:
         said = next((notes[reason] for reason in POD_CONDITION_REASONS if reason in notes), scheduled)
-        return Outcome(said or "the operator has not allocated its claim", waits=Reason.NO_NODE in notes)
+        return PodState(said or "the operator has not allocated its claim", waits=Reason.NO_NODE in notes)
     # The kubelet prepares claims before it pulls the image, so the image does not matter.
     if conditions.get("PodReadyToStartContainers", {}).get("status") == "True" or "Pulling" in notes:
-        return Outcome("it got the devices", allocation, prepared=True)
+        return PodState("it got the devices", allocation, prepared=True)
     if not pod["spec"].get("nodeName"):
         awaited = {
             c for result in allocation["devices"]["results"] for c in result.get("bindingConditions", ())
@@ -57,15 +57,15 @@ def of(pod: ReadOnlyJSON | None, claim: ReadOnlyJSON | None, events: Iterable[Re
         said = (
             f"its devices have the binding conditions {', '.join(sorted(awaited))}" if awaited else scheduled
         )
-        return Outcome(f"kube-scheduler has not bound it: {said or 'no reason is given'}", allocation)
+        return PodState(f"kube-scheduler has not bound it: {said or 'no reason is given'}", allocation)
     if sandbox := notes.get("FailedCreatePodSandBox"):
-        return Outcome(sandbox, allocation)
+        return PodState(sandbox, allocation)
     failures = (event for event in own if event["reason"] == _NOT_PREPARED)
     answers = [(found[1], _count(e)) for e in failures if (found := _ANSWER.search(e.get("note", "")))]
     if not answers:
-        return Outcome(notes.get(_NOT_PREPARED, "the kubelet has not started it"), allocation)
+        return PodState(notes.get(_NOT_PREPARED, "the kubelet has not started it"), allocation)
     answer, refusals = answers[-1][0], sum(count for _, count in answers)
-    return Outcome(f"the driver refuses it: {answer}", allocation, refusals=refusals, answer=answer)
+    return PodState(f"the driver refuses it: {answer}", allocation, refusals=refusals, answer=answer)
 
 
 def _count(event: ReadOnlyJSON) -> int:

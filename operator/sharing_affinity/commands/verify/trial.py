@@ -18,7 +18,7 @@ from typing import Any, Final
 from sharing_affinity.api import names
 from sharing_affinity.checks.findings import OK, UNKNOWN, WRONG, CheckResult
 from sharing_affinity.commands.verify import outcomes, planning
-from sharing_affinity.commands.verify.outcomes import Outcome
+from sharing_affinity.commands.verify.outcomes import PodState
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import CLAIMS, ESSENTIAL, EVENTS, NAMESPACES, PODS, Kind
@@ -256,7 +256,7 @@ class Trial:
         if not await self.delete(PODS, pod):
             raise _InconclusiveError(f"pod {pod} does not end", "read the logs of kubelet and driver")
 
-    async def _decided(self, pod: str) -> Outcome:
+    async def _decided(self, pod: str) -> PodState:
         """Wait until the driver has prepared a test pod's claim or has refused it for good.
 
         Return the pod's state.
@@ -271,7 +271,7 @@ class Trial:
         before = await self._until(pod, lambda seen: seen.prepared or time.monotonic() > recovered)
         return await self._until(pod, lambda seen: seen.prepared or seen.refusals > before.refusals)
 
-    async def _until(self, pod: str, done: Callable[[Outcome], bool], rivals: bool = False) -> Outcome:
+    async def _until(self, pod: str, done: Callable[[PodState], bool], rivals: bool = False) -> PodState:
         """Wait until ``done`` accepts the state of a test pod, and return that state.
 
         Raises `_InconclusiveError` if the pod ends or the time runs out. With ``rivals``, also if it waits
@@ -292,7 +292,7 @@ class Trial:
                 raise _InconclusiveError(f"pod {pod}: {seen.message}", self._doctor)
             await asyncio.sleep(0.5)
 
-    async def _outcome(self, name: str) -> Outcome:
+    async def _outcome(self, name: str) -> PodState:
         # The claim comes last: what the Events say of the kubelet then has its allocation.
         namespace = self._namespace_of(name)
         events = (await self.client.request("GET", replace(EVENTS, within=namespace).path))["items"]
@@ -300,7 +300,7 @@ class Trial:
         claim = await snapshot.get(self.client, CLAIMS.item(namespace, name))
         return outcomes.of(pod, claim, events)
 
-    async def _beside(self, pod: str, seen: Outcome, holder: str) -> None:
+    async def _beside(self, pod: str, seen: PodState, holder: str) -> None:
         """Check that ``pod`` got a device of the pod ``holder``, and that ``holder`` still runs.
 
         Raises `_InconclusiveError` otherwise.

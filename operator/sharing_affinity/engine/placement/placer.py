@@ -29,7 +29,7 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.allocator import Abort, Solution
 from sharing_affinity.allocator.model import Chosen
-from sharing_affinity.allocator.progress import Progress
+from sharing_affinity.allocator.progress import PodSearches
 from sharing_affinity.allocator.result import allocation
 from sharing_affinity.allocator.search import Paused
 from sharing_affinity.api import Claim, Node, Pod, Record, RecordedResult
@@ -117,7 +117,7 @@ class Placer:
         self.reader = ClaimReader(state)
         self.turn_of: PodKey | None = None
         """The pod that the queue is processing. Only this pod's decision can pause (:mod:`progress`)."""
-        self._paused: dict[PodKey, Progress] = {}
+        self._paused: dict[PodKey, PodSearches] = {}
         """The paused decisions, at most `_PAUSED` of each namespace."""
 
     def read_pending_pods(self, evaluate: Callable[[int], int]) -> None:
@@ -156,7 +156,7 @@ class Placer:
         """Decide on a pod, and charge the work to its namespace. Paused device searches of the pod resume."""
         key, paused = pod_claims.pod.key, self._paused
         if key == self.turn_of:
-            pod_claims.progress = paused.pop(key).begin_turn() if key in paused else Progress()
+            pod_claims.progress = paused.pop(key).begin_turn() if key in paused else PodSearches()
         try:
             with WhatIf(self._state) as world:
                 view = self._prepare_view(pod_claims.pod, world, now)
@@ -169,7 +169,7 @@ class Placer:
             steps = pod_claims.progress.tried if pod_claims.progress else 0
             self._state.debts.add(key[0], pod_claims.cost + debts.DEVICE * steps)
 
-    def _keep_paused(self, key: PodKey, progress: Progress) -> None:
+    def _keep_paused(self, key: PodKey, progress: PodSearches) -> None:
         """Store the progress of a pod's paused device searches, so that its next turn can resume them.
 
         Nothing is stored if its namespace has too many paused pods already. The earlier pods keep their

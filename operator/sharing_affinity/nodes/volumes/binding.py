@@ -14,7 +14,7 @@ from sharing_affinity.nodes.volumes.reach import reaches
 from sharing_affinity.nodes.volumes.supply import Search
 
 
-class Outcome(NamedTuple):
+class VolumeFit(NamedTuple):
     reason: Finding | None = None
     score: int = 0
 
@@ -44,27 +44,27 @@ class Binding:
                 node = "" if volume else placed[other]
             self._unbound.append(_Unbound(claim, volume, node, Search(supply, claim, len(claims))))
 
-    def on(self, node: Node) -> Outcome:
+    def on(self, node: Node) -> VolumeFit:
         taken: set[str] = set()
         wanted: Counter[str] = Counter()
         offered: Counter[str] = Counter()
         new = []
         for claim, only, selected, search in self._unbound:
             if selected not in ("", node.name):
-                return Outcome(Cause.NO_VOLUME())
+                return VolumeFit(Cause.NO_VOLUME())
             volume = None if selected else only or search.smallest(node, taken)
             if volume and reaches(node, volume.node_affinity):
                 taken.add(volume.meta.name)
                 wanted[claim.shape.storage_class] += claim.shape.size
                 offered[claim.shape.storage_class] += volume.shape.size
             elif volume and volume.claim is None:
-                return Outcome(Cause.VOLUME_AFFINITY())
+                return VolumeFit(Cause.VOLUME_AFFINITY())
             else:
                 new.append(claim)
         provisioned = self._provision(new, node)
-        return Outcome(score=_score(wanted, offered)) if taken and not provisioned.reason else provisioned
+        return VolumeFit(score=_score(wanted, offered)) if taken and not provisioned.reason else provisioned
 
-    def _provision(self, claims: Sequence[VolumeClaim], node: Node) -> Outcome:
+    def _provision(self, claims: Sequence[VolumeClaim], node: Node) -> VolumeFit:
         inventory = self._inventory
         wanted: Counter[str] = Counter()
         offered: Counter[str] = Counter()
@@ -73,16 +73,16 @@ class Binding:
             name, size = claim.shape.storage_class, claim.shape.size
             storage_class = inventory.classes[name]
             if not storage_class.provisioner or not reaches(node, storage_class.topologies):
-                return Outcome(Cause.NO_VOLUME())
+                return VolumeFit(Cause.NO_VOLUME())
             driver = inventory.drivers.get(storage_class.provisioner)
             if driver and driver.publishes_capacity and knows_capacity:
                 largest = (shelf.items[-1] for shelf in inventory.capacities.shelves(name, node))
                 free = [capacity.free for capacity in largest if capacity.largest_volume >= size]
                 if not free:
-                    return Outcome(Cause.NO_STORAGE())
+                    return VolumeFit(Cause.NO_STORAGE())
                 wanted[name] += size
                 offered[name] = max(free)
-        return Outcome(score=_score(wanted, offered))
+        return VolumeFit(score=_score(wanted, offered))
 
 
 def _score(wanted: Counter[str], offered: Counter[str]) -> int:

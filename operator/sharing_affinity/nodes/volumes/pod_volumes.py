@@ -14,7 +14,7 @@ from sharing_affinity.api.core.storage import Handle
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.parsing.selectors import NodeSelector
 from sharing_affinity.nodes.usage import Load
-from sharing_affinity.nodes.volumes.binding import Binding, Outcome
+from sharing_affinity.nodes.volumes.binding import Binding, VolumeFit
 from sharing_affinity.nodes.volumes.inventory import Inventory
 from sharing_affinity.nodes.volumes.reach import reaches
 from sharing_affinity.nodes.volumes.users import Key, claim_keys
@@ -38,7 +38,7 @@ class PodVolumes:
         self._unbound: list[VolumeClaim] = []
         self.problem = next(filter(None, map(self._look_up, claim_keys(pod))), None)
         self._binding = Binding(pod, self._unbound, inventory)
-        self._outcomes: dict[str, Outcome] = {}
+        self._fits: dict[str, VolumeFit] = {}
         self._handles = set(handles(pod, inventory))
         self._rivals = rivals(pod, inventory)
 
@@ -57,7 +57,7 @@ class PodVolumes:
             return Cause.VOLUME_ZONE()
         if driver := missing_driver(self._handles, node, self._inventory):
             return Cause.NO_CSI_DRIVER(driver=driver)
-        return self._outcome(node).reason
+        return self._fit(node).reason
 
     def affinities(self) -> Iterator[NodeSelector]:
         """Yield what bound volumes, and the StorageClasses of the others, require of a node's labels."""
@@ -77,16 +77,16 @@ class PodVolumes:
 
     def score(self, node: Node) -> int:
         """The score of the plugin VolumeBinding, 0 to 100."""
-        return self._outcome(node).score
+        return self._fit(node).score
 
     def _others(self, load: Load) -> Iterator[Pod]:
         own = self._pod.key
         return (pod for key, pod in load.pods.items() if key != own)
 
-    def _outcome(self, node: Node) -> Outcome:
-        if node.name not in self._outcomes:
-            self._outcomes[node.name] = self._binding.on(node) if self._unbound else Outcome()
-        return self._outcomes[node.name]
+    def _fit(self, node: Node) -> VolumeFit:
+        if node.name not in self._fits:
+            self._fits[node.name] = self._binding.on(node) if self._unbound else VolumeFit()
+        return self._fits[node.name]
 
     def _look_up(self, key: Key) -> Finding | None:
         """Note a claim as bound or unbound, or return its problem."""

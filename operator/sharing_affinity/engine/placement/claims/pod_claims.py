@@ -20,7 +20,7 @@ from sharing_affinity.affinity.extraction import (
 )
 from sharing_affinity.affinity.key_inputs import KeyInputs, Pending, key_inputs, key_likeness
 from sharing_affinity.affinity.pools import Pool
-from sharing_affinity.allocator.progress import Progress
+from sharing_affinity.allocator.progress import PodSearches
 from sharing_affinity.api import Claim, DeviceClass, KeyMap, Pod, RequestSpec, names
 from sharing_affinity.api.dra.lenient import lenient_claim
 from sharing_affinity.api.dra.pod_labels import MAX_CONFIGS
@@ -85,7 +85,7 @@ class PodClaims:
     """The values of preferred keys by driver, claim UID and request; see `ClaimReader.read_preferred`."""
     cost: int = 0
     """The work spent on placing the pod so far, which is charged to its namespace (:mod:`debts`)."""
-    progress: Progress | None = None
+    progress: PodSearches | None = None
     """The state of the pod's device searches. If it is set, a long search pauses the decision."""
 
     def holding(self) -> Iterator[Alternative]:
