@@ -26,8 +26,8 @@ from sharing_affinity.api.parsing.raw_objects import is_custom_workload
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.checks.snapshot import WORKLOADS
 from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.engine.never_started import is_overdue
 from sharing_affinity.engine.reports.lock_table import affinity_pools, driver_statuses, slice_status
-from sharing_affinity.engine.state.never_started import is_overdue
 from sharing_affinity.engine.types import makes_plans, uses_evictions
 from sharing_affinity.simulator import (
     controller_manager,

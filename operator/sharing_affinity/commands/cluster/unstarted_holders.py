@@ -1,6 +1,6 @@
 """Finds the pods that hold a device but never started, for ``locks``, ``capacity`` and ``explain``.
 
-Such pods keep their devices locked, and do not end by themselves. `engine/state/never_started.py` has the
+Such pods keep their devices locked, and do not end by themselves. `engine/never_started.py` has the
 rule for one pod.
 """
 
@@ -11,8 +11,8 @@ from sharing_affinity.api import Claim, Pod, parse_claim
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.keys import some
 from sharing_affinity.engine import PodKey
+from sharing_affinity.engine.never_started import never_started
 from sharing_affinity.engine.reports.capacity import DeviceUse, device_uses
-from sharing_affinity.engine.state.never_started import never_started
 from sharing_affinity.engine.types import NodeVerdict
 from sharing_affinity.simulator.simulation import Simulation
 

@@ -10,7 +10,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.commands.explain.claim_creation import event_time, listed
-from sharing_affinity.engine.state.never_started import is_overdue
+from sharing_affinity.engine.never_started import is_overdue
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import CORE_EVENTS
 from sharing_affinity.simulator.simulation import Simulation

@@ -44,6 +44,7 @@ from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.stored.way_back import read_ways_back
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.extension_points import Feature
+from sharing_affinity.engine.never_started import never_started
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.reservations.exemptions import Exemptions
 from sharing_affinity.engine.reservations.table import Table
@@ -63,7 +64,6 @@ from sharing_affinity.engine.state.devices.scarcity import Scarcity
 from sharing_affinity.engine.state.failures import Failures
 from sharing_affinity.engine.state.generated_claims import GeneratedClaims
 from sharing_affinity.engine.state.large_pods import LargePods
-from sharing_affinity.engine.state.never_started import never_started
 from sharing_affinity.engine.state.nodes import NodeTracker
 from sharing_affinity.engine.state.pods import PodTracker
 from sharing_affinity.engine.state.routes import Route

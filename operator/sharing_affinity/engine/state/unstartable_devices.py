@@ -1,8 +1,8 @@
 """Finds the devices on which no pod starts. :mod:`never_started` has the rule for one pod."""
 
 from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.engine.never_started import never_started
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.state.never_started import never_started
 
 
 def starts_no_pod(state: ClusterState, device: DeviceId, now: float) -> bool:
