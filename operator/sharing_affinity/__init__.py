@@ -53,8 +53,8 @@ code, so both agree on what a claim asks for.
 The installed objects are in `manifests/` and `crds/`, from which the chart is generated. The folders of
 `tests/unit` follow the packages.
 
-`Engine` observes, decides, and learns the results of writes. Commands and reporters call `engine/reports/`
-and the planners directly.
+`Engine` observes, decides, and learns the results of writes. Commands and reporters ask `Engine.reports`,
+and call the planners directly.
 `engine/__init__.py` has the layers of the engine, and says where to add something.
 `engine/features/__init__.py` says where features attach.
 

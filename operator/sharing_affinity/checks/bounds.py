@@ -8,7 +8,6 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.api.sharing.bounds import ACCEPTED_VALUES, LOCK_LIMITS
 from sharing_affinity.checks.findings import WARNING, WRONG, CheckResult, driver_ref, on_field
 from sharing_affinity.checks.snapshot import LIVE, Snapshot
-from sharing_affinity.engine.reports.capacity import limit_uses
 from sharing_affinity.process.command_errors import suggestion
 
 CHECK: Final = "bounds"
@@ -54,7 +53,7 @@ def unknown_namespaces(snapshot: Snapshot) -> Iterator[CheckResult]:
 
 def exceeded(snapshot: Snapshot) -> Iterator[CheckResult]:
     for name in (driver.meta.name for driver in snapshot.declared if driver.lock_limits):
-        for _, namespace, devices, limit in limit_uses(snapshot.engine.state, name, snapshot.now):
+        for _, namespace, devices, limit in snapshot.engine.reports.limit_uses(name, snapshot.now):
             if devices > limit:
                 found = (
                     f"namespace {namespace} uses {devices} device(s) of driver {name}, and its limit is "

@@ -13,8 +13,7 @@ from sharing_affinity.checks.findings import WARNING, WRONG, CheckResult, driver
 from sharing_affinity.checks.snapshot import Snapshot
 from sharing_affinity.engine import DeviceLock, DeviceState, PoolLocks
 from sharing_affinity.engine.adoption.effects import SEPARATE
-from sharing_affinity.engine.reports.capacity import DeviceUse, device_uses
-from sharing_affinity.engine.reports.device_users import users_of
+from sharing_affinity.engine.reports.capacity import DeviceUse
 
 MIXED: Final = "mixed"
 _LISTED: Final = 10
@@ -99,9 +98,9 @@ def cordoned(snapshot: Snapshot) -> Iterator[CheckResult]:
     devices = filter(None, map(cordoned_device, snapshot.rules))
     if found := sorted(str(one) for one in devices if one.driver in snapshot.drivers):
         remedy = "when the maintenance is over, run `sharing-affinity uncordon device POOL/DEVICE`"
-        state = snapshot.engine.state
+        reports = snapshot.engine.reports
         uses = (use for use in _with_taints(snapshot) if any(one.key == CORDON.key for one in use.taints))
-        users = sorted({"/".join(user.ref[1:]) for use in uses for user in users_of(state, use)})
+        users = sorted({"/".join(user.ref[1:]) for use in uses for user in reports.users_of(use)})
         held = f"; in use by {some(users)}" if users else ""
         yield CheckResult(
             "cordons", WARNING, f"cordoned devices get no new pods: {some(found)}{held}", remedy
@@ -113,7 +112,7 @@ def tainted(snapshot: Snapshot) -> Iterator[CheckResult]:
     uses = [use for use in _with_taints(snapshot) if any(one.key != CORDON.key for one in use.taints)]
     uses.sort(key=lambda use: not use.occupancy.holds)
     remedy = "repair the device, or delete its DeviceTaintRule; `sharing-affinity drain` evicts its pods"
-    for row in unusable_devices.rows(snapshot.engine.state, uses[:_LISTED]):
+    for row in unusable_devices.rows(snapshot.engine.reports, uses[:_LISTED]):
         yield CheckResult("taints", WARNING, f"driver {row['driver']}: {unusable_devices.line(row)}", remedy)
     if rest := len(uses[_LISTED:]):
         found = f"{rest} more device(s) have a taint"
@@ -122,7 +121,7 @@ def tainted(snapshot: Snapshot) -> Iterator[CheckResult]:
 
 def _with_taints(snapshot: Snapshot) -> Iterator[DeviceUse]:
     pools = ((pool.driver, pool.pool) for table in snapshot.locks.values() for pool in table)
-    return (use for use in device_uses(snapshot.engine.state, pools) if use.taints)
+    return (use for use in snapshot.engine.reports.device_uses(pools) if use.taints)
 
 
 def _devices(snapshot: Snapshot) -> Iterator[tuple[PoolLocks, DeviceLock]]:

@@ -53,9 +53,7 @@ def _misnamed(snapshot: Snapshot) -> dict[str, list[str]]:
 
 def without_pools(snapshot: Snapshot) -> Iterator[CheckResult]:
     for driver in sorted(snapshot.locks.keys() - _misnamed(snapshot)):
-        if not (pools := snapshot.engine.state.pool_cache.published_by(driver)) and _is_scaled_to_zero(
-            snapshot, driver
-        ):
+        if not (pools := snapshot.engine.reports.pools_of(driver)) and _is_scaled_to_zero(snapshot, driver):
             yield CheckResult(CHECK, OK, f"driver {driver} has no pools while its node groups have no nodes")
         elif not pools:
             hint = _withdrawn(snapshot.locks[driver]) or suggestion(driver, sorted(snapshot.publishing))
@@ -79,7 +77,7 @@ def _is_scaled_to_zero(snapshot: Snapshot, driver: str) -> bool:
 
 def unusable_pools(snapshot: Snapshot) -> Iterator[CheckResult]:
     for driver, table in snapshot.locks.items():
-        published = snapshot.engine.state.pool_cache.published_by(driver)
+        published = snapshot.engine.reports.pools_of(driver)
         yield from _leftovers(driver, published, table)
         left = {pool.name for pool in published if pool.leftovers}
         yield from _pools(driver, table, snapshot.objects[names.SLICE_KIND], left)

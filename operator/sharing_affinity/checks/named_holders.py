@@ -12,9 +12,6 @@ from sharing_affinity.api.keys import render, some
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import DeviceLock, Engine
-from sharing_affinity.engine.reports.capacity import device_uses
-from sharing_affinity.engine.reports.lock_table import affinity_pools
-from sharing_affinity.engine.state.stuck import stuck_on
 
 type StuckHolders = Mapping[DeviceId, Sequence[JSON]]
 """By device, entries as `docs/schemas/locks.schema.json` describes them under ``stuck``."""
@@ -40,7 +37,7 @@ def named_first(device: DeviceLock) -> int:
 
 def stuck(engine: Engine, now: float, shift: float = 0.0, *, sees_all_pods: bool = True) -> StuckHolders:
     """Find the stuck holders of all affinity pools. ``shift`` is `Simulation.shift`."""
-    held = (use.id for use in device_uses(engine.state, affinity_pools(engine.state)) if use.occupancy.holds)
+    held = (use.id for use in engine.reports.device_uses() if use.occupancy.holds)
     found = stuck_entries(engine, held, now, shift)
     if sees_all_pods:
         return found
@@ -50,7 +47,7 @@ def stuck(engine: Engine, now: float, shift: float = 0.0, *, sees_all_pods: bool
 
 def stuck_entries(engine: Engine, devices: Iterable[DeviceId], now: float, shift: float) -> StuckHolders:
     found: dict[DeviceId, list[JSON]] = {}
-    for device, (claim, pod, node, node_down, due) in stuck_on(engine.state, devices, now):
+    for device, (claim, pod, node, node_down, due) in engine.reports.stuck_on(devices, now):
         entry = {
             "namespace": claim[0],
             "claim": claim[1],

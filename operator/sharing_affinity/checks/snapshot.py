@@ -25,8 +25,6 @@ from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.parsing.raw_objects import is_custom_workload, valid, values_at
 from sharing_affinity.checks.keys.samples import Samples, collect
 from sharing_affinity.engine import Applied, Engine, Options, PoolLocks
-from sharing_affinity.engine.reports.inventory import classes_and_pools, inventory
-from sharing_affinity.engine.reports.lock_table import affinity_pools, driver_statuses, lock_table
 from sharing_affinity.engine.workloads.objects import WorkloadObjects
 from sharing_affinity.engine.workloads.reader import Workloads
 
@@ -59,16 +57,16 @@ class Snapshot:
         self, engine: Engine, objects: Iterable[ReadOnlyJSON], lacks: Collection[str] = (), now: float = 0.0
     ) -> None:
         self.engine, self.lacks, self.now = engine, frozenset(lacks), now
-        self.inventory = inventory(engine.state)
+        self.inventory = engine.reports.inventory()
         if "ResourceClaim" in self.lacks:
             self.inventory = replace(self.inventory, claims=(), pods=())
-        classes, self.pools = classes_and_pools(engine.state)
+        classes, self.pools = engine.reports.classes_and_pools()
         self.classes = {one.meta.name: one for one in classes}
         views: dict[str, Any] = dict(self.inventory.setting)
         self.slices: Sequence[ResourceSlice] = views["ResourceSlice"]
         self.metadata: Sequence[MetadataSlice] = views[names.SLICE_KIND]
         self.rules: Sequence[TaintRule] = views["DeviceTaintRule"]
-        self.statuses = {one.name: one for one in driver_statuses(engine.state, now, brief=True)}
+        self.statuses = {one.name: one for one in engine.reports.driver_statuses(now, brief=True)}
         self.objects: dict[str, list[ReadOnlyJSON]] = defaultdict(list)
         for raw in objects:
             if is_custom_workload(raw):
@@ -94,9 +92,9 @@ class Snapshot:
     @cached_property
     def locks(self) -> dict[str, tuple[PoolLocks, ...]]:
         """The lock table of each driver."""
-        pools = affinity_pools(self.engine.state)
+        pools = self.engine.reports.affinity_pools()
         return {
-            name: lock_table(self.engine.state, (one for one in pools if one[0] == name))
+            name: self.engine.reports.lock_table(one for one in pools if one[0] == name)
             for name in self.drivers
         }
 

@@ -10,8 +10,8 @@ from sharing_affinity.api.dra.cordons import CORDON
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.engine.reports.capacity import DeviceUse, Obstacle
-from sharing_affinity.engine.reports.device_users import User, users_of
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.reports.device_users import User
+from sharing_affinity.engine.reports.interface import Reports
 
 _TEXTS: Final = {
     Obstacle.WITHHELD_POOL: "its pool is not usable",
@@ -33,10 +33,10 @@ def fields(use: DeviceUse, users: Iterable[User]) -> JSON:
     }
 
 
-def rows(state: ClusterState, uses: Iterable[DeviceUse]) -> list[JSON]:
+def rows(reports: Reports, uses: Iterable[DeviceUse]) -> list[JSON]:
     """Name and describe devices that have an obstacle."""
     return [
-        dict(zip(("driver", "pool", "device"), use.id, strict=True), **fields(use, users_of(state, use)))
+        dict(zip(("driver", "pool", "device"), use.id, strict=True), **fields(use, reports.users_of(use)))
         for use in uses
     ]
 

@@ -16,8 +16,6 @@ lazy from sharing_affinity.commands import capacity
 lazy from sharing_affinity.commands.cluster import down_nodes, partial_view, workloads
 lazy from sharing_affinity.commands.usage import Usage
 lazy from sharing_affinity.engine import Applied
-lazy from sharing_affinity.engine.reports.capacity import device_uses
-lazy from sharing_affinity.engine.reports.lock_table import affinity_pools
 lazy from sharing_affinity.engine.reports.usage import Field, Source
 lazy from sharing_affinity.kube.client import Client
 lazy from sharing_affinity.process.command_errors import CommandError, suggestion
@@ -111,8 +109,8 @@ def _of_files(args: argparse.Namespace) -> dict[str, Any]:
     engine = simulation.engine
     if not simulation.is_dump:
         foresight.apply_manifests(simulation)
-    devices = tuple(device_uses(engine.state, affinity_pools(engine.state)))
-    usage = Usage(engine.state, devices, args.group_by, args.namespace)
+    devices = tuple(engine.reports.device_uses())
+    usage = Usage(engine.reports, devices, args.group_by, args.namespace)
     if simulation.is_dump:
         foresight.check_stored(simulation)
         offline.settle(simulation)
@@ -137,8 +135,8 @@ def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
     warn([simulation.outage.sentence] if simulation.outage else [])
     engine = simulation.engine
     # Before the decisions: they may never come true, if no operator leads.
-    devices = tuple(device_uses(engine.state, affinity_pools(engine.state)))
-    usage = Usage(engine.state, devices, args.group_by, args.namespace)
+    devices = tuple(engine.reports.device_uses())
+    usage = Usage(engine.reports, devices, args.group_by, args.namespace)
     warn(usage.warnings)
     if simulation.unseen & {partial_view.SETTINGS, *partial_view.for_placing(*simulation.pods.values())}:
         warn([f"waiting pods and drains are left out; they need ClusterRole {_access.ADMIN_ROLE}"])

@@ -26,12 +26,6 @@ lazy from sharing_affinity.commands.cluster import last_settings, leadership, un
 lazy from sharing_affinity.commands.cluster.reader import ClusterReader, follow
 lazy from sharing_affinity.commands.lock_view import LockView
 lazy from sharing_affinity.engine import Applied, Engine
-lazy from sharing_affinity.engine.idle_devices import why_idle
-lazy from sharing_affinity.engine.reports.capacity import device_uses
-lazy from sharing_affinity.engine.reports.device_users import pool_users
-lazy from sharing_affinity.engine.reports.inventory import inventory
-lazy from sharing_affinity.engine.reports.lock_table import affinity_pools
-lazy from sharing_affinity.engine.reports.reservations import reserved_devices
 lazy from sharing_affinity.engine.types import LockPreemption, Options
 lazy from sharing_affinity.kube.client import Client
 lazy from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS
@@ -120,13 +114,11 @@ def _from_files(args: argparse.Namespace) -> None:
     engine = simulation.engine
     engine.settle()
     view = LockView(
-        pool_users(engine.state, args.driver, tuple(args.label_columns)),
-        unstarted_holders.among(simulation, tuple(device_uses(engine.state, affinity_pools(engine.state)))),
-        reserved_devices(engine.state, simulation.now),
+        engine.reports.pool_users(args.driver, tuple(args.label_columns)),
+        unstarted_holders.among(simulation, tuple(engine.reports.device_uses())),
+        engine.reports.reserved_devices(simulation.now),
         named_holders.stuck(engine, simulation.now, simulation.shift),
-        why_idle(engine.state, engine.placer, engine.extract, simulation.now)
-        if args.output not in _DATA
-        else {},
+        engine.why_idle(simulation.now) if args.output not in _DATA else {},
     )
     _select(view, engine, args)
     unplaced = sum(bool(pod.claims) and not simulation.settled_on(pod) for pod in simulation.pods.values())
@@ -196,7 +188,7 @@ def _select(view: LockView, engine: Engine, args: argparse.Namespace) -> None:
 
 
 def _drivers(engine: Engine) -> list[str]:
-    slices = dict(inventory(engine.state).setting)["ResourceSlice"]
+    slices = dict(engine.reports.inventory().setting)["ResourceSlice"]
     return sorted({one.driver for one in slices if isinstance(one, ResourceSlice)})
 
 
@@ -208,7 +200,7 @@ def _show(view: LockView, engine: Engine, unseen: list[dict[str, Any]], args: ar
         sys.stdout.write(formats.as_text(content, args.output, one_line=args.watch))
     elif view.pools:
         locks.show(view, args.label_columns, wide=args.output == "wide")
-    elif args.namespace and (args.driver or affinity_pools(engine.state)):
+    elif args.namespace and (args.driver or engine.reports.affinity_pools()):
         print(f'no devices found for namespace "{args.namespace}"')
     elif args.driver or args.pool or args.node:
         print("no such devices found")

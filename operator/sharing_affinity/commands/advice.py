@@ -4,30 +4,21 @@
 """
 
 from collections import Counter
-from collections.abc import Iterable
-from typing import NamedTuple
+from collections.abc import Iterable, Sequence
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.shell_words import word
-from sharing_affinity.engine import Engine, PodKey, Unplaced
+from sharing_affinity.engine import Engine, PodKey
 from sharing_affinity.engine.features.drains import Drain
 from sharing_affinity.engine.features.node_groups.group_nodes import own_pools
 from sharing_affinity.engine.features.node_groups.scale_up import NewNode
-from sharing_affinity.engine.reports.waiting import Category, Waiting, waiting_pods
-from sharing_affinity.engine.state.devices.fill import model_name, model_of
+from sharing_affinity.engine.reports.models import model_names
+from sharing_affinity.engine.reports.waiting import Category, Refused
 from sharing_affinity.simulator import offline
 from sharing_affinity.simulator.preemption import pod_fields
 from sharing_affinity.simulator.simulation import Simulation
-
-
-class Shortage(NamedTuple):
-    """Equal pending pods that wait for a device. ``is_served``: the operator makes room for them."""
-
-    driver: str
-    pods: list[Pod]
-    is_served: bool
 
 
 def plan_moves_again(simulation: Simulation) -> None:
@@ -39,32 +30,16 @@ def plan_moves_again(simulation: Simulation) -> None:
         offline.settle(simulation)
 
 
-def refused_groups(engine: Engine) -> list[tuple[Waiting, list[Pod]]]:
-    """List the groups of equal refused pods, each with its cause and its pods."""
-    state = engine.handle
-    groups = {min(keys): keys for _, keys, _ in state.pending.refused()}
-    return [(one, [state.pods[key] for key in groups[one.pod]]) for one in waiting_pods(engine.state)]
+def shortages(refused: Iterable[Refused]) -> list[Refused]:
+    """Select the groups of pending pods that more room would help."""
+    return [one for one in refused if one.group.category is Category.SHORTAGE]
 
 
-def shortages(engine: Engine) -> list[Shortage]:
-    """List the groups of pending pods that more room would help."""
-    state, found = engine.handle, []
-    for group, pods in refused_groups(engine):
-        if group.category is Category.SHORTAGE:
-            is_served = state.awaits_moves(group.pod) or any(map(state.reservations.awaits_victims, pods))
-            found.append(Shortage(group.driver, pods, is_served))
-    return found
-
-
-def uncordons(engine: Engine, driver: str) -> list[JSON]:
-    """List the cordons that keep pods of a driver waiting, each with its pods, the most important first."""
-    state, cordons = engine.handle, dict[PodKey, Finding]()
-    drivers = {one.pod: one.driver for one in waiting_pods(engine.state)}
-    for answer, keys, _ in state.pending.refused():
-        if isinstance(answer, Unplaced) and answer.diagnosis.cordon and drivers.get(min(keys)) == driver:
-            cordons |= dict.fromkeys(keys, answer.diagnosis.cordon)
+def uncordons(refused: Sequence[Refused]) -> list[JSON]:
+    """List the cordons that keep these pods waiting, each with its pods, the most important first."""
+    cordons = {pod.key: one.cordon for one in refused if one.cordon for pod in one.pods}
     waiting: dict[Finding, list[JSON]] = {}
-    for pod in by_importance(state.pods[key] for key in cordons):
+    for pod in by_importance(pod for one in refused if one.cordon for pod in one.pods):
         waiting.setdefault(cordons[pod.key], []).append(pod_fields(pod.key))
     return [{"for": pods, "reason": str(cordon), "advice": cordon.advice} for cordon, pods in waiting.items()]
 
@@ -88,20 +63,14 @@ def drain_fields(engine: Engine, drain: Drain) -> JSON:
 
 def _evicted(engine: Engine, key: PodKey, node: str) -> JSON:
     fields = {**pod_fields(key), "newNode": node}
-    if engine.handle.pods[key].ends_by_itself:
+    if engine.reports.pods[key].ends_by_itself:
         fields["losesWork"] = True
     return fields
 
 
-def has_several_models(engine: Engine, driver: str) -> bool:
-    pools = engine.handle.pool_cache.published_by(driver)
-    return len({model_of(pool.devices[0].device) for pool in pools if pool.devices}) > 1
-
-
 def node_kinds(engine: Engine, new_nodes: Iterable[NewNode]) -> list[JSON]:
     """Count the missing nodes by the existing node that they copy. The most important pod's kind is first."""
-    state = engine.handle
-    by_uid = {node.meta.uid: node for node in state.nodes.values()}
+    by_uid = {node.meta.uid: node for node in engine.reports.nodes.values()}
     nodes, pods = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
     for new in new_nodes:
         if new.origin in by_uid:
@@ -109,8 +78,7 @@ def node_kinds(engine: Engine, new_nodes: Iterable[NewNode]) -> list[JSON]:
             pods[new.driver, new.origin] += len(new.pods)
     kinds = []
     for (driver, origin), count in nodes.items():
-        pools = [pool for pool in own_pools(state, by_uid[origin]) if pool.driver == driver]
-        models = {model_name(entry.device) for pool in pools for entry in pool.devices} - {""}
-        like = {"like": by_uid[origin].name, "models": sorted(models)}
+        pools = [pool for pool in own_pools(engine.handle, by_uid[origin]) if pool.driver == driver]
+        like = {"like": by_uid[origin].name, "models": model_names(pools)}
         kinds.append({**like, "nodes": count, "pods": pods[driver, origin]})
     return kinds

@@ -14,20 +14,17 @@ from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.drains import DrainSearch
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
-from sharing_affinity.engine.placement.ranking.room import pods_short_of_room
 from sharing_affinity.engine.reports.capacity import (
     Availability,
     DeviceUse,
     Obstacle,
     Use,
     by_lock,
-    limit_uses,
     reported_as,
     tally,
 )
-from sharing_affinity.engine.reports.inventory import inventory
-from sharing_affinity.engine.reports.lock_table import affinity_pools
-from sharing_affinity.engine.reports.waiting import OUTAGES, Category, Waiting, waiting_pods
+from sharing_affinity.engine.reports.models import has_several_models
+from sharing_affinity.engine.reports.waiting import OUTAGES, Category, Refused, Waiting
 from sharing_affinity.simulator.preemption import pod_fields
 from sharing_affinity.simulator.simulation import Simulation
 
@@ -40,22 +37,17 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
     """
     engine, now = simulation.engine, simulation.now
     advice.plan_moves_again(simulation)
-    waiting = [*waiting_pods(engine.state), *_misfits(simulation)]
+    waiting = [*engine.reports.waiting_pods(), *_misfits(simulation)]
     listed = waiting
     if namespace:
         misfits = (group for group in _misfits(simulation) if group.pod[0] == namespace)
-        listed = [*waiting_pods(engine.state, namespace), *misfits]
-    shortages = advice.shortages(engine)
+        listed = [*engine.reports.waiting_pods(namespace), *misfits]
+    groups = engine.reports.refused_groups()
+    shortages = advice.shortages(groups)
     unserved = advice.by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
-    served_by_operator = {pod.key for one in shortages if one.is_served for pod in one.pods}
-    refused = [
-        (group.driver, pod)
-        for group, pods in advice.refused_groups(engine)
-        for pod in pods
-        if pod.key not in served_by_operator
-    ]
+    refused = [(one.group.driver, pod) for one in groups if not one.is_served for pod in one.pods]
     # Nodes and drains are only for the pods that still wait after `rebalance`.
-    with engine.handle.what_if() as world:
+    with engine.what_if() as world:
         remedy = Remedies(simulation).best(world) if refused else None
         unserved = [pod for pod in unserved if not (remedy and pod.key in remedy.served)]
         plan = at_once(engine.node_planner.plan(now))
@@ -63,7 +55,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
     served = Counter(plan.served.values())
     repacking = DrainSearch(engine.preemption.plans, now, repacking=True).run()
     names = (
-        {driver for driver, _ in affinity_pools(engine.state)}
+        {driver for driver, _ in engine.reports.affinity_pools()}
         | {group.driver for group in waiting}
         | plan.nodes.keys()
     )
@@ -71,7 +63,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
     for name in sorted(names, key=lambda name: (not name, name)):
         own = [device for device in devices if device.id[0] == name]
         emptied, drains = ([d for d in one.drains if d.device.id[0] == name] for one in (repacking, search))
-        spreads = any(pool.spreads for pool in engine.state.pool_cache.published_by(name))
+        spreads = any(pool.spreads for pool in engine.reports.pools_of(name))
         if spreads and not any(group.driver == name for group in waiting):
             emptied = []  # repacking would crowd the pods
         drivers.append(
@@ -84,8 +76,8 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
                 **_bounds(simulation, name, own),
                 "waiting": _waiting(simulation, (group for group in listed if group.driver == name)),
                 **_not_shareable(group for group in waiting if group.driver == name),
-                **_served_by_operator(one for one in shortages if one.driver == name),
-                **_cordons(simulation, name),
+                **_served_by_operator(one for one in shortages if one.group.driver == name),
+                **_cordons([one for one in groups if one.group.driver == name]),
                 **_rebalance(remedy, (pod for driver, pod in refused if driver == name)),
                 "scaleUp": {
                     "nodes": plan.nodes[name],
@@ -107,14 +99,14 @@ def devices_only(simulation: Simulation, devices: Sequence[DeviceUse], namespace
     """Build the report of ``capacity`` with only the devices, and no decisions on pending pods or drains."""
     empty = {"waiting": [], "scaleUp": {"nodes": 0, "pods": 0}, "drains": [], "repacking": _won(0, 0)}
     drivers = []
-    for name in sorted({driver for driver, _ in affinity_pools(simulation.engine.state)}):
+    for name in sorted({driver for driver, _ in simulation.engine.reports.affinity_pools()}):
         own = [device for device in devices if device.id[0] == name]
         troubles = _unusable(simulation, own) | _never_started(simulation, own, namespace)
         drivers.append({"driver": name, **_devices(own), **troubles, **empty})
     return {"drivers": drivers, "fittingPods": 0, "drainsComplete": False, "devicesOnly": True}
 
 
-def _served_by_operator(shortages: Iterable[advice.Shortage]) -> JSON:
+def _served_by_operator(shortages: Iterable[Refused]) -> JSON:
     pods = advice.by_importance(pod for one in shortages if one.is_served for pod in one.pods)
     return {"servedByOperator": [pod_fields(pod.key) for pod in pods]} if pods else {}
 
@@ -126,15 +118,15 @@ def _rebalance(remedy: Remedy | None, refused: Iterable[Pod]) -> JSON:
     return {"rebalance": {"for": pods, "moves": remedy.total_moves, "command": remedy.command}}
 
 
-def _cordons(simulation: Simulation, driver: str) -> JSON:
-    found = advice.uncordons(simulation.engine, driver)
+def _cordons(groups: Sequence[Refused]) -> JSON:
+    found = advice.uncordons(groups)
     return {"cordons": found} if found else {}
 
 
 def _kinds(simulation: Simulation, plan: ScaleUp, driver: str) -> JSON:
     """Return the field ``kinds``, if nodes are missing and the driver has devices of several models."""
     new_nodes = [new for new in plan.new_nodes if new.driver == driver]
-    if not (new_nodes and advice.has_several_models(simulation.engine, driver)):
+    if not (new_nodes and has_several_models(simulation.engine.reports.pools_of(driver))):
         return {}
     return {"kinds": advice.node_kinds(simulation.engine, new_nodes)}
 
@@ -150,11 +142,10 @@ def _short_of_room(simulation: Simulation, driver: str) -> JSON:
     Smaller pods are packed to keep room for these pods, so a smaller pod may get a device that has to change
     its setting.
     """
-    engine = simulation.engine
-    if not any(pool.keeps_setting for pool in engine.state.pool_cache.published_by(driver)):
+    reports = simulation.engine.reports
+    if not any(pool.keeps_setting for pool in reports.pools_of(driver)):
         return {}
-    options = inventory(engine.state).options
-    pods = pods_short_of_room(engine.state, driver) if options.scoring and options.packing else []
+    pods = reports.pods_short_of_room(driver) if reports.options.scoring and reports.options.packing else []
     return {"shortOfRoom": [*map(pod_fields, pods)]} if pods else {}
 
 
@@ -174,7 +165,7 @@ def _driver_of(simulation: Simulation, key: PodKey, drivers: Container[str]) -> 
 
 def _misfits(simulation: Simulation) -> Iterator[Waiting]:
     """Yield the pending pods whose claims are allocated on a node on which the pod does not fit."""
-    ours = {driver for driver, _ in affinity_pools(simulation.engine.state)}
+    ours = {driver for driver, _ in simulation.engine.reports.affinity_pools()}
     for key, finding in simulation.misfits.items():
         if driver := _driver_of(simulation, key, ours):
             is_shortage = finding.cause.actor is Actor.NOBODY or finding.cause in OUTAGES
@@ -205,7 +196,7 @@ def _devices(devices: Sequence[DeviceUse]) -> JSON:
 def _unusable(simulation: Simulation, devices: Sequence[DeviceUse]) -> JSON:
     """Return the field ``unusableDevices``, tainted devices first. An overlapped partition is no fault."""
     found = (one for one in devices if one.obstacle not in (None, Obstacle.OVERLAPPED))
-    rows = unusable_devices.rows(simulation.engine.state, sorted(found, key=lambda one: not one.taints))
+    rows = unusable_devices.rows(simulation.engine.reports, sorted(found, key=lambda one: not one.taints))
     return {"unusableDevices": rows} if rows else {}
 
 
@@ -235,7 +226,7 @@ def _capacity(devices: Iterable[DeviceUse], uses: Iterable[Use], consumed: Conta
 
 def _waiting(simulation: Simulation, groups: Iterable[Waiting]) -> list[JSON]:
     """Count the pending pods by cause. The example of a cause is its pod with the highest priority."""
-    pods = simulation.engine.handle.pods
+    pods = simulation.engine.reports.pods
     found: dict[tuple[Category, Cause], JSON] = {}
     for group in sorted(groups, key=lambda group: (-pods[group.pod].priority, group.pod)):
         entry = {
@@ -259,9 +250,9 @@ def _bounds(simulation: Simulation, driver: str, devices: Sequence[DeviceUse]) -
     The namespaces that are closest to their lock limit come first.
     """
     found: JSON = {}
-    declared = inventory(simulation.engine.state).drivers.get(driver)
+    declared = simulation.engine.reports.inventory().drivers.get(driver)
     if declared is not None and declared.lock_limits:
-        uses = limit_uses(simulation.engine.state, driver, simulation.now)
+        uses = simulation.engine.reports.limit_uses(driver, simulation.now)
         found["lockLimits"] = [
             {"namespace": use.namespace, "devices": use.devices, "limit": use.limit}
             for use in sorted(uses, key=lambda use: use.limit - use.devices)

@@ -8,8 +8,8 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.api.name_order import natural_order
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.engine.reports.capacity import DeviceUse
-from sharing_affinity.engine.reports.usage import Field, Group, Source, attributes_of, grouped
-from sharing_affinity.engine.state.cluster_state import ClusterState
+from sharing_affinity.engine.reports.interface import Reports
+from sharing_affinity.engine.reports.usage import Field, Group, Source, attributes_of
 from sharing_affinity.process.command_errors import suggestion
 
 
@@ -21,7 +21,7 @@ class Usage:
     """
 
     def __init__(
-        self, state: ClusterState, devices: Sequence[DeviceUse], fields: Sequence[Field], namespace: str
+        self, reports: Reports, devices: Sequence[DeviceUse], fields: Sequence[Field], namespace: str
     ) -> None:
         self._namespace = namespace
         self._fields = list(dict.fromkeys(fields))
@@ -32,9 +32,9 @@ class Usage:
             for device in devices:
                 self._devices[device.id[0]].append(device)
         self._groups = {
-            driver: grouped(state, own, self._fields, namespace) for driver, own in self._devices.items()
+            driver: reports.usage_by(own, self._fields, namespace) for driver, own in self._devices.items()
         }
-        self.warnings = list(self._missing_fields(state, devices))
+        self.warnings = list(self._missing_fields(reports, devices))
 
     def add_to(self, report: JSON) -> None:
         """Add the field ``usage`` to each driver of a report, and remove the entries of other namespaces."""
@@ -66,7 +66,7 @@ class Usage:
         if pods := [one for one in entry.pop("shortOfRoom", ()) if one["namespace"] == self._namespace]:
             entry["shortOfRoom"] = pods
 
-    def _missing_fields(self, state: ClusterState, devices: Sequence[DeviceUse]) -> Iterator[str]:
+    def _missing_fields(self, reports: Reports, devices: Sequence[DeviceUse]) -> Iterator[str]:
         groups = [pair for of_driver in self._groups.values() for pair in of_driver.items()]
         for index, field in enumerate(self._fields):
             if any(values[index] is not None for values, _ in groups):
@@ -74,7 +74,9 @@ class Usage:
             if field.source is Source.LABEL and any(group.pods for _, group in groups):
                 yield f'no pod with a device has the label "{field.name}"'
             elif field.source is Source.ATTRIBUTE:
-                known = sorted({name for one in attributes_of(state, devices).values() for name in one})
+                known = sorted(
+                    {name for one in attributes_of(reports.pools, devices).values() for name in one}
+                )
                 hint = suggestion(field.name, known)
                 if known and not hint:
                     hint = f" (found: {some(known, 20)})"

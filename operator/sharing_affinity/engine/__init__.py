@@ -3,8 +3,9 @@
 The engine does no I/O and has no clock and no randomness. Time and UUIDs are passed in, objects are decoded
 JSON, and decisions are values. So every decision can be repeated from files.
 
-`Engine` does three things: it observes, decides, and learns the results of writes. Callers pass its `state`
-to the functions of `reports/`, and call planners through its parts, such as `node_planner` and `handle`.
+`Engine` does three things: it observes, decides, and learns the results of writes. Commands and reporters
+read the cluster through `Engine.reports` (`reports/interface.py`), and call planners through its parts, such
+as `node_planner`. Only the modules that drive the engine use its `state`.
 
 `features/` and `adoption/` build on the core. There, `cycle.py`, `placement/` and `reports/` build on
 `state/`, `reservations/`, `queue/` and `workloads/`. Each folder of `placement/` is a phase, and imports only
@@ -21,8 +22,8 @@ Where to add something, with paths below `operator/sharing_affinity`:
 * A rule of a controller: `api/apps/controllers.py` and `engine/workloads/`.
 * A promise of capacity: a subclass of `Reservation`, in the folder of its feature.
 * A field of a pod: `api/core/pods.py` and `api/core/pod_fields.py`.
-* A report or planner: steps in `engine/`, and a task that uses `Controller.ask_later`. `Engine` gets no
-  method for it.
+* A report: a function in `engine/reports/`, and a line in `Reports`.
+* A planner: steps in `engine/`, and a task that uses `Controller.ask_later`. `Engine` gets no method for it.
 * A kind of object: `api/`, `engine/state/cluster_state.py` and `kube/kinds.py`.
 """
 

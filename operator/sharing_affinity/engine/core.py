@@ -3,8 +3,8 @@
 The caller observes events, extracts keys, lets the engine decide (:meth:`Engine.work`), writes the
 placements, and reports how each write ended: confirm, forget, reject or doubt.
 
-`Engine` has no method for a report or for the planner of a command. Callers pass its ``state`` to the
-functions of :mod:`reports`, and its ``handle`` to planners.
+Commands and reporters read the cluster through ``reports``, and pass ``handle`` whole to planners. Only the
+few modules that drive the engine use ``state``; `tests/unit/engine/test_interface.py` lists them.
 """
 
 from collections.abc import Callable, Iterator
@@ -31,12 +31,14 @@ from sharing_affinity.engine.features.rollouts.feature import Rollouts
 from sharing_affinity.engine.features.take_back.feature import TakeBack
 from sharing_affinity.engine.follow_ups import FollowUps
 from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.idle_devices import why_idle
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.reports import lock_table
+from sharing_affinity.engine.reports.interface import Reports
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.devices.device_index import NotReady
-from sharing_affinity.engine.state.what_if import any_share
+from sharing_affinity.engine.state.what_if import WhatIf, any_share
 from sharing_affinity.engine.types import (
     Changes,
     Deallocation,
@@ -71,6 +73,11 @@ class Engine:
         self.state = ClusterState(options, extractions, selectors)
         self._evaluations = Evaluations(self.state)
         self.placer = Placer(self.state)
+        self.reports = Reports(self.state, self.placer.reader)
+        self.why_idle = partial(why_idle, self.state, self.placer, self._evaluations.run)
+        self.what_if = partial(WhatIf, self.state)
+        self.workload_objects = self.state.workload_objects
+        """The controllers and templates that the engine wants. The caller reads them, and notes them here."""
         self.follow_ups = FollowUps(self.state)
         self._cycle = SchedulingCycle(self.state, self.placer)
         self.handle = handle = Handle(self.state, self.placer, self._evaluations)
@@ -88,6 +95,7 @@ class Engine:
         self.kept_nodes = KeptNodes(handle, self.node_groups)
         self._deallocations = Deallocations(self.state, self.placer.misfit)
         self._note = self.state.note
+        self.pods_go_first = self._evaluations.pods_go_first
 
     # --- observing ---
 

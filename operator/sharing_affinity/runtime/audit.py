@@ -18,7 +18,6 @@ import structlog
 
 from sharing_affinity.api import Node
 from sharing_affinity.engine.audit import audit, misplaced_steps
-from sharing_affinity.engine.reports.inventory import inventory
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError, RestoredError
 from sharing_affinity.kube.kinds import CLAIMS
@@ -102,7 +101,7 @@ async def once(client: Client, claims: Reflector, controller: Controller) -> tup
     if differences is None:
         return None
     if not controller.blind():
-        known = await controller.ask_later(lambda engine: inventory(engine.state))
+        known = await controller.ask_later(lambda engine: engine.reports.inventory())
         nodes = (node for node in dict(known.setting)["Node"] if isinstance(node, Node))
         steps = misplaced_steps(nodes, known.claims, known.pods)
         controller.tell(chain.from_iterable(await controller.in_steps(steps)))

@@ -46,7 +46,6 @@ from sharing_affinity.engine import (
     Placed,
 )
 from sharing_affinity.engine.gangs import is_of_gang
-from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.engine.types import FollowUp, Review
 from sharing_affinity.kube.kinds import PODS, Kind
 from sharing_affinity.kube.reflector import Change, ListBegun, ListEnded, Reflector, Upsert
@@ -336,7 +335,7 @@ class Controller:
 
     async def show_all(self) -> None:
         """Restore deleted SharingAffinityPools and slice conditions, if this replica is the leader."""
-        pools = await self.ask_later(lambda engine: affinity_pools(engine.state))
+        pools = await self.ask_later(lambda engine: engine.reports.affinity_pools())
         if self._leads():
             self.reporting.show_all(pools)
 
@@ -479,7 +478,7 @@ class Controller:
             before, until = engine.state.extractions.evaluations, began + SLICE
             result.remaining = engine.extract(0)
             while result.remaining and self._clock() < until:
-                if orders.decide and engine.handle.evaluations.pods_go_first(now):
+                if orders.decide and engine.pods_go_first(now):
                     break
                 result.remaining = engine.extract(1)
             result.evaluations = engine.state.extractions.evaluations - before
@@ -507,13 +506,13 @@ class Controller:
         is_due = orders.decide and engine.state.pending.next_at() <= now
         self.spare_time.behind = is_due or result.handled < len(items) or bool(result.remaining)
         result.postponed = bool(self._later) or not orders.report
-        wanted = engine.state.workload_objects.wanted
+        wanted = engine.workload_objects.wanted
         if not orders.decide:
             wanted.clear()  # nobody reads them
         # A standby follows the owners too, so that it has the same reservations as the leader.
-        result.wants_workloads = bool(wanted or engine.state.workload_objects.owners.wanted)
-        result.wants_costs = orders.decide and bool(engine.state.workload_objects.lacking_costs)
-        result.wants_templates = bool(engine.state.workload_objects.template_users)
+        result.wants_workloads = bool(wanted or engine.workload_objects.owners.wanted)
+        result.wants_costs = orders.decide and bool(engine.workload_objects.lacking_costs)
+        result.wants_templates = bool(engine.workload_objects.template_users)
         result.changes, result.notices = engine.settle(), engine.state.pop_notices()
         result.withdrawn = engine.state.pop_withdrawn()
         plans_at = self._plan_turns.next_at if orders.report else float("inf")

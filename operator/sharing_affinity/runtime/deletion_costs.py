@@ -34,7 +34,7 @@ async def run(client: Client, controller: Controller, pacer: Pacer) -> None:
         await controller.wants_costs.wait()
         await asyncio.sleep(GATHER)
         resting = {owner: until for owner, until in resting.items() if controller.now() < until}
-        for owner in await controller.ask(lambda engine: tuple(engine.state.workload_objects.lacking_costs)):
+        for owner in await controller.ask(lambda engine: tuple(engine.workload_objects.lacking_costs)):
             if owner not in resting and not await _write_all(client, controller, pacer, owner):
                 resting[owner] = controller.now() + RETRY
 

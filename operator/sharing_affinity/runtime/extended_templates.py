@@ -23,7 +23,6 @@ from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.sharing import extended_resources
 from sharing_affinity.api.sharing.extended_resources import MANAGED_BY, TURN_ON, shape_of
 from sharing_affinity.engine import Engine, Notice
-from sharing_affinity.engine.reports.inventory import classes_and_pools, inventory
 from sharing_affinity.engine.workloads.objects import needs_template
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import Client
@@ -198,11 +197,11 @@ class ExtendedTemplates:
 
 
 def _with_waiting_pods(engine: Engine) -> tuple[tuple[DeviceClass, ...], tuple[Pod, ...]]:
-    return classes_and_pools(engine.state)[0], tuple(engine.state.workload_objects.template_users.values())
+    return engine.reports.classes_and_pools()[0], tuple(engine.workload_objects.template_users.values())
 
 
 def _with_all_pods(engine: Engine) -> tuple[tuple[DeviceClass, ...], tuple[Pod, ...]]:
-    return classes_and_pools(engine.state)[0], inventory(engine.state).pods
+    return engine.reports.classes_and_pools()[0], tuple(engine.reports.pods.values())
 
 
 def _outdated(stored: Mapping[Key, dict[str, Any]], classes: Mapping[str, DeviceClass]) -> set[Key]:

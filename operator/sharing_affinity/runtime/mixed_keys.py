@@ -8,7 +8,6 @@ import asyncio
 from typing import Final
 
 from sharing_affinity.engine import Notice
-from sharing_affinity.engine.reports.mixed_keys import mixed_devices
 from sharing_affinity.kube.kinds import CLAIMS
 from sharing_affinity.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.controller import Controller
@@ -34,7 +33,7 @@ async def run(controller: Controller, lead: Lead, metrics: Metrics) -> None:
         # While claims are listed again, the engine has former and present holders side by side.
         elif not controller.blind():
             found, now = (
-                await controller.ask_later(lambda engine: mixed_devices(engine.state)),
+                await controller.ask_later(lambda engine: engine.reports.mixed_devices()),
                 controller.now(),
             )
             metrics.mixed_devices.set(len(found))

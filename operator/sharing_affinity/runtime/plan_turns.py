@@ -83,7 +83,7 @@ class PlanTurns:
             return owed_at
         share = VERDICTS_SHARE if busy else 1.0
         if not busy and engine.state.pending.next_at() <= now:
-            share = VERDICTS_SHARE if any(engine.state.pending.unanswered()) else BESIDE_RETRIES_SHARE
+            share = VERDICTS_SHARE if any(engine.reports.queue.unanswered()) else BESIDE_RETRIES_SHARE
         if now >= self._verdicts.due(share):
             until = self._clock() + SLICE
             judge = partial(engine.rollouts.stalls.review, more=lambda: self._clock() < until, only_owed=True)

@@ -170,7 +170,7 @@ class Replica:
         )
         self.views = Views(self.client, pacer=views_pacer, wall=_now, leading=lambda: self.elector.leading)
         self._engine = Engine(settings.engine)
-        self._engine.state.workload_objects.on_demand = True
+        self._engine.workload_objects.on_demand = True
         self.controller = Controller(
             self._engine,
             writer=Writer(

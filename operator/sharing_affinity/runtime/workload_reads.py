@@ -37,7 +37,7 @@ async def run(client: Client, controller: Controller, pacer: Pacer, metrics: Met
 
 
 async def _read(client: Client, controller: Controller, pacer: Pacer) -> None:
-    refs = await controller.ask(lambda engine: engine.state.workload_objects.most_wanted(BATCH))
+    refs = await controller.ask(lambda engine: engine.workload_objects.most_wanted(BATCH))
     asked_at = controller.now()
     answers = await workloads.read(client, refs, pacer)
     # A missing right is logged once, by `plan_rights`.
@@ -47,4 +47,4 @@ async def _read(client: Client, controller: Controller, pacer: Pacer) -> None:
 
 
 def _note(answers: Answers, asked_at: float, engine: Engine) -> None:
-    engine.state.workload_objects.note(answers, asked_at)
+    engine.workload_objects.note(answers, asked_at)

@@ -14,7 +14,6 @@ from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.sharing import extended_resources
 from sharing_affinity.api.stored import marks
 from sharing_affinity.engine import Applied, Gone, Placed, PodKey
-from sharing_affinity.engine.reports.inventory import classes_and_pools
 from sharing_affinity.simulator.api_server.inventory import EPOCH
 from sharing_affinity.simulator.files import claim_templates
 from sharing_affinity.simulator.simulation import Rollout, Simulation
@@ -59,7 +58,7 @@ def _template(simulation: Simulation, namespace: str, name: str) -> JSON | None:
     stored = simulation.templates.get((namespace, name))
     if extended_resources.shape_of(name) is None or (stored and not extended_resources.is_own(stored)):
         return stored
-    classes = extended_resources.converting(classes_and_pools(simulation.engine.state)[0])
+    classes = extended_resources.converting(simulation.engine.reports.classes_and_pools()[0])
     return extended_resources.template_named(namespace, name, classes) or stored
 
 

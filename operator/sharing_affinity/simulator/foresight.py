@@ -1,7 +1,6 @@
 """Lets a command's engine do what the leader does with plans: check the stored ones, and make new ones."""
 
 from sharing_affinity.engine.evaluations import final_answer
-from sharing_affinity.engine.state.what_if import any_share
 from sharing_affinity.engine.types import makes_plans
 from sharing_affinity.simulator import offline
 from sharing_affinity.simulator.offline import check_stored as check_stored
@@ -20,8 +19,8 @@ def apply_manifests(simulation: Simulation) -> None:
 def plan_all(simulation: Simulation) -> None:
     """Make the plans for the given state alone: no pending pod gets its devices."""
     engine = simulation.engine
-    if makes_plans(engine.state.options):
-        _refuse_pending_pods(simulation)
+    if makes_plans(engine.reports.options):
+        offline.refuse_pending_pods(simulation)
         final_answer(lambda: engine.plan(simulation.now), engine.extract)
 
 
@@ -29,17 +28,5 @@ def plan_moves(simulation: Simulation) -> None:
     """Plan only the moves that take devices back. The operator stores no such plan."""
     engine = simulation.engine
     if engine.take_back.is_active and simulation.pods:
-        _refuse_pending_pods(simulation)
+        offline.refuse_pending_pods(simulation)
         final_answer(lambda: engine.take_back.spare_time(simulation.now, lambda: True), engine.extract)
-
-
-def _refuse_pending_pods(simulation: Simulation) -> None:
-    """Give each pending pod its turn in the queue, because only that offers a refused pod for a plan."""
-    engine, now = simulation.engine, simulation.now
-    check_stored(simulation)
-    for key in engine.state.pending.in_order():
-        offline.decide(engine, key, now - offline.EPOCH)
-    while engine.work(now, any_share):
-        pass
-    for uid in tuple(engine.state.assumed):
-        engine.forget(uid)

@@ -27,7 +27,6 @@ from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.checks.snapshot import WORKLOADS
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.never_started import is_overdue
-from sharing_affinity.engine.reports.lock_table import affinity_pools, driver_statuses, slice_status
 from sharing_affinity.engine.types import makes_plans, uses_evictions
 from sharing_affinity.simulator import (
     controller_manager,
@@ -159,7 +158,7 @@ class _Loader:
         self._shift_ends(now)
         self._prepare_preemption(now)
         self._stop_start_times(now)
-        version = self._engine.state.options.kubernetes_version
+        version = self._engine.reports.options.kubernetes_version
         plans = workloads.plans(inventory, self._defaults, version, self._as_written)
         if inventory.problems:
             raise InputError(dict.fromkeys((*inventory.problems, *inventory.misplaced)))
@@ -207,7 +206,7 @@ class _Loader:
             found[key] = {**raw, "spec": {**raw["spec"], "replicas": plan.wanted}}
         for key, raw in found.items():
             if inventory.trusts_dumps and key[0] in _DEFERRED and key not in inventory.changed:
-                self._engine.state.workload_objects.views.defer(Ref(*key), partial(_parsed_later, raw))
+                self._engine.workload_objects.views.defer(Ref(*key), partial(_parsed_later, raw))
                 continue
             try:
                 view = parse_controller(raw)
@@ -231,10 +230,10 @@ class _Loader:
         self._claims = [preemption.ending(claim, shift) for claim in self._claims]
 
     def _prepare_preemption(self, now: float) -> None:
-        if makes_plans(self._engine.state.options):
+        if makes_plans(self._engine.reports.options):
             now = now or self._inventory.later()
             self._pods = [preemption.moved(pod, now, EPOCH) for pod in self._pods]
-        if uses_evictions(self._engine.state.options):
+        if uses_evictions(self._engine.reports.options):
             for raw in budgets.with_status(self._inventory, self._pods):
                 self._engine.observe(Applied(raw), EPOCH)
 
@@ -243,7 +242,7 @@ class _Loader:
         for index, pod in enumerate(self._pods):
             if pod.starting_since is not None:
                 now = now or self._inventory.later()
-                overdue = is_overdue(pod, now, self._engine.state.options.grace)
+                overdue = is_overdue(pod, now, self._engine.reports.options.grace)
                 since = EPOCH - (now - pod.starting_since) if overdue else None
                 self._pods[index] = replace(pod, starting_since=since)
 
@@ -335,21 +334,21 @@ class _Loader:
     def _fence(self) -> None:
         """Act on the SharingAffinityDrivers as the operator does, and note all extractors that it refuses."""
         inventory, engine = self._inventory, self._engine
-        for status in driver_statuses(engine.state, EPOCH, brief=True):
+        for status in engine.reports.driver_statuses(EPOCH, brief=True):
             document = inventory.objects[names.DRIVER_KIND, "", status.name]
             if not status.accepted:
                 self._refuse(document, status.accepted_message)
             elif not status.fenced:
                 engine.observe(Applied(fence_of(status.name, status.uid)), EPOCH)
         for document in inventory.of_kind(names.SLICE_KIND):
-            found = slice_status(engine.state, document.raw["metadata"]["name"])
+            found = engine.reports.slice_status(document.raw["metadata"]["name"])
             if found is not None and not found.accepted:
                 self._refuse(document, found.accepted_message)
 
     def _assume_native_feature(self) -> None:
         """Let the engine stand in for kube-scheduler in the native pools of the files."""
         slices = [d for d in self._inventory.of_kind("ResourceSlice") if d.origin and has_native_field(d.raw)]
-        fenced = set(affinity_pools(self._engine.state)) if slices else set()
+        fenced = set(self._engine.reports.affinity_pools()) if slices else set()
         for document in slices:
             spec = document.raw["spec"]
             if (pool := (spec["driver"], spec["pool"]["name"])) not in fenced:

@@ -4,7 +4,6 @@ from collections.abc import Iterator
 
 from sharing_affinity.api import names
 from sharing_affinity.api.keys import some
-from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.simulator.api_server.inventory import identity_of
 from sharing_affinity.simulator.files.request_keys import has_extractors
 from sharing_affinity.simulator.simulation import Simulation
@@ -18,7 +17,7 @@ def warnings(simulation: Simulation) -> Iterator[str]:
     if not any(has_extractors(document.raw) for document in simulation.documents):
         missing.append(names.DRIVER_KIND)
     # Without a DeviceClass, an extended resource does not become a claim.
-    has_pools = bool(affinity_pools(simulation.engine.state))
+    has_pools = bool(simulation.engine.reports.affinity_pools())
     if missing and any(pod.claims or not has_pools for pod in simulation.pods.values()):
         yield (
             f"the files have no {', no '.join(missing)}. Add these objects, "

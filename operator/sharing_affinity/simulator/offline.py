@@ -29,6 +29,7 @@ from sharing_affinity.engine import (
     Unplaced,
 )
 from sharing_affinity.engine.evaluations import final_answer
+from sharing_affinity.engine.state.what_if import any_share
 from sharing_affinity.simulator import pod_affinity, repacking, rollout_steps
 from sharing_affinity.simulator.api_server.inventory import EPOCH as EPOCH
 from sharing_affinity.simulator.api_server.inventory import identity_of
@@ -147,6 +148,18 @@ def check_stored(simulation: Simulation) -> None:
         engine.review_plans(simulation.now)
 
 
+def refuse_pending_pods(simulation: Simulation) -> None:
+    """Give each pending pod its turn in the queue, because only that offers a refused pod for a plan."""
+    engine, now = simulation.engine, simulation.now
+    check_stored(simulation)
+    for key in engine.state.pending.in_order():
+        decide(engine, key, now - EPOCH)
+    while engine.work(now, any_share):
+        pass
+    for uid in tuple(engine.state.assumed):
+        engine.forget(uid)
+
+
 def settle(simulation: Simulation) -> None:
     """Decide until nothing changes. No pod is created or deleted."""
     engine, decisions, now = simulation.engine, simulation.decisions, simulation.now
@@ -247,7 +260,7 @@ def schedule(simulation: Simulation, keys: Iterable[PodKey]) -> bool:
     engine, joined = simulation.engine, simulation.joined
     before = len(joined)
     pods = [
-        simulation.pods[key] for key in keys if key in simulation.pods and engine.state.pinned_if_whole(key)
+        simulation.pods[key] for key in keys if key in simulation.pods and engine.reports.pinned_node(key)
     ]
     for pod in sorted(pods, key=lambda pod: (-pod.priority, pod.meta.created, pod.key)):
         if pod.key in joined or pod.gates or isinstance(simulation.decisions.get(pod.key), Placed):
@@ -257,7 +270,7 @@ def schedule(simulation: Simulation, keys: Iterable[PodKey]) -> bool:
             continue
         simulation.misfits.pop(pod.key, None)
         joined.add(pod.key)
-        engine.take("Pod", replace(pod, nominated_node=engine.state.pinned_if_whole(pod.key)), simulation.now)
+        engine.take("Pod", replace(pod, nominated_node=engine.reports.pinned_node(pod.key)), simulation.now)
     return len(joined) > before
 
 

@@ -10,8 +10,6 @@ from dataclasses import replace
 from sharing_affinity.api import Pod
 from sharing_affinity.api.keys import some
 from sharing_affinity.engine import PodKey, Reason
-from sharing_affinity.engine.placement.ranking.scores import ranked_nodes
-from sharing_affinity.engine.reports.inventory import inventory
 from sharing_affinity.nodes.selection import Selection, selected_by
 from sharing_affinity.simulator.simulation import Simulation
 
@@ -28,8 +26,8 @@ def bind_awaited(simulation: Simulation, followers: Iterable[Pod]) -> bool:
     """Bind the pods without claims that these pods wait for. Returns whether any got a node."""
     engine, before = simulation.engine, len(simulation.bound)
     for pod in _awaited(simulation, followers, simulation.plain):
-        served = pod.scheduler in engine.state.options.scheduler_names and not (pod.gates or pod.group)
-        if served and (nodes := ranked_nodes(engine.state, engine.placer.reader, pod.key)):
+        served = pod.scheduler in engine.reports.options.scheduler_names and not (pod.gates or pod.group)
+        if served and (nodes := engine.reports.ranked_nodes(pod.key)):
             simulation.plain.remove(pod.key)
             simulation.bound[pod.key] = nodes[0], len(nodes) > 1
             engine.take("Pod", replace(pod, node_name=nodes[0]), simulation.now)
@@ -62,7 +60,7 @@ def _awaited(simulation: Simulation, followers: Iterable[Pod], among: set[PodKey
     wanted = _selections(followers)
     if not wanted or not among:
         return []
-    namespaces, asked = inventory(simulation.engine.state).namespaces, set(wanted)
+    namespaces, asked = simulation.engine.reports.inventory().namespaces, set(wanted)
     found: dict[PodKey, Pod] = {}
     while wanted:
         pods = (simulation.pods[key] for key in among if key not in found)

@@ -9,7 +9,6 @@ from collections.abc import Iterable, Iterator
 
 from sharing_affinity.api import Pod, parse_claim
 from sharing_affinity.api.dra.pod_labels import NO_LABELS
-from sharing_affinity.engine.reports.inventory import classes_and_pools
 from sharing_affinity.engine.workloads.held_labels import held_labels
 from sharing_affinity.simulator.simulation import Simulation
 
@@ -17,7 +16,7 @@ from sharing_affinity.simulator.simulation import Simulation
 def warnings(simulation: Simulation) -> Iterator[str]:
     """Warn once for each such workload, claim and label."""
     rollouts = [rollout for rollout in simulation.applied if rollout.plan.replaces]
-    pools = {pool.id: pool for pool in classes_and_pools(simulation.engine.state)[1]} if rollouts else {}
+    pools = simulation.engine.reports.pools
     for rollout in rollouts:
         old = _by_claim((*rollout.plan.old, *rollout.plan.surplus))
         new = _by_claim(simulation.every_pod[key] for key in rollout.made)

@@ -20,7 +20,6 @@ from itertools import groupby
 from math import inf
 
 from sharing_affinity.api import Pod
-from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.engine.workloads.removal_order import health, removal_key
 from sharing_affinity.simulator.simulation import Rollout, Simulation
 
@@ -87,7 +86,7 @@ class _Chance:
     ) -> None:
         self._barred_nodes, self._lucky = barred_nodes, lucky
         claims = {pod.key: [(pod.meta.namespace, entry.claim) for entry in pod.claims] for pod in pods}
-        own, pools = {*of_pod for of_pod in claims.values()}, set(affinity_pools(simulation.engine.state))
+        own, pools = {*of_pod for of_pod in claims.values()}, set(simulation.engine.reports.affinity_pools())
         staying = set(_shared_devices(simulation, simulation.claims.keys() - own))
         self._devices = {
             key: sorted(d for d in set(_shared_devices(simulation, names)) - staying if d[:2] in pools)

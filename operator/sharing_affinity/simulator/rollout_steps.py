@@ -105,7 +105,7 @@ def _scale_up(simulation: Simulation, rollout: Rollout) -> bool:
 
 def _replace_members(simulation: Simulation, rollout: Rollout, update: StatefulUpdate) -> None:
     """Take the steps of a StatefulSet. Outside of a rollout, all its pods are made at once."""
-    version, new = simulation.engine.state.options.kubernetes_version, rollout.new
+    version, new = simulation.engine.reports.options.kubernetes_version, rollout.new
     in_order = rollout.plan.replaces and not update.parallel
     while True:
         unavailable = {*rollout.unready, *(ordinal_of(name) for _, name in rollout.starting)}

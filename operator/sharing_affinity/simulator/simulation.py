@@ -9,8 +9,6 @@ from sharing_affinity.api.apps.controllers import Controller, Ref
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.engine import Decision, DeviceState, Engine, Placed, PodKey, Reason
-from sharing_affinity.engine.reports.inventory import classes_and_pools
-from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.simulator import mixing, preemption
 from sharing_affinity.simulator.api_server.inventory import EPOCH
@@ -149,7 +147,7 @@ class Simulation:
 
     def keeps_settings(self) -> bool:
         """Whether any pool keeps its setting."""
-        return any(pool.keeps_setting for pool in classes_and_pools(self.engine.state)[1])
+        return any(pool.keeps_setting for pool in self.engine.reports.pools.values())
 
     def as_json(self) -> JSON:
         """The output of ``simulate -o json``."""
@@ -173,7 +171,7 @@ class Simulation:
                 for key in sorted(self.claims)
             ],
             "devices": list(devices.values()),
-            **({"moves": self.moves} if self.moves or self.engine.state.options.repack else {}),
+            **({"moves": self.moves} if self.moves or self.engine.reports.options.repack else {}),
             **({"starts": starts} if self.keeps_settings() else {}),
         }
 
@@ -207,7 +205,7 @@ class Simulation:
         claims = (self.claims.get((pod.meta.namespace, e.claim)) for e in pod.claims if not e.not_needed)
         if pod.node_name and all(claim and (claim.get("status") or {}).get("allocation") for claim in claims):
             return pod.node_name
-        return self.engine.state.pinned_if_whole(pod.key) or None
+        return self.engine.reports.pinned_node(pod.key) or None
 
 
 def elsewhere(node: str) -> str:
@@ -217,7 +215,7 @@ def elsewhere(node: str) -> str:
 def device_rows(engine: Engine) -> list[JSON]:
     """All devices of affinity pools, with state and lock."""
     rows = []
-    for pool in lock_table(engine.state):
+    for pool in engine.reports.lock_table():
         for device in pool.devices:
             # A held device without its pool accepts no new claims, like an Unreconstructable one.
             known = device.state is not DeviceState.UNKNOWN

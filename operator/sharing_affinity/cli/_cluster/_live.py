@@ -13,7 +13,6 @@ from sharing_affinity.cli._flags._engine_options import options_of
 from sharing_affinity.commands.cluster import last_settings, leadership, partial_view, workloads
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine import Applied, Engine, Options
-from sharing_affinity.engine.reports.inventory import inventory
 from sharing_affinity.kube import kinds
 from sharing_affinity.kube.client import Client
 from sharing_affinity.process.command_errors import NO_ACCESS, CommandError
@@ -67,7 +66,7 @@ async def load(
 def of_objects(objects: list[dict[str, Any]], options: Options, now: float) -> Simulation:
     """Build the state. An object that the engine does not understand is left out, as in the operator."""
     engine = Engine(options)
-    engine.state.workload_objects.on_demand = True
+    engine.workload_objects.on_demand = True
     simulation = Simulation(engine, {}, {}, {}, now=now)
     pods = []
     for raw in objects:
@@ -85,7 +84,7 @@ def of_objects(objects: list[dict[str, Any]], options: Options, now: float) -> S
         elif raw["kind"] == "ResourceClaim":
             simulation.claims[raw["metadata"]["namespace"], raw["metadata"]["name"]] = raw
     # The engine also knows the generated claims that a pod's status does not name yet.
-    claims = {pod.key: pod.claims for pod in inventory(engine.state).pods}
+    claims = {pod.key: pod.claims for pod in engine.reports.pods.values()}
     for pod in pods:
         simulation.add(pod if pod.claims == claims[pod.key] else replace(pod, claims=claims[pod.key]))
     engine.resume_plans(now)

@@ -22,11 +22,10 @@ from sharing_affinity.commands.cluster import (
 )
 from sharing_affinity.commands.lock_view import LockView
 from sharing_affinity.engine import Applied, Engine, Gone
-from sharing_affinity.engine.idle_devices import IdleReason, why_idle
+from sharing_affinity.engine.idle_devices import IdleReason
 from sharing_affinity.engine.reports.capacity import DeviceUse, Obstacle
-from sharing_affinity.engine.reports.device_users import PoolUsers, pool_users
-from sharing_affinity.engine.reports.inventory import inventory
-from sharing_affinity.engine.reports.reservations import Reserved, reserved_devices
+from sharing_affinity.engine.reports.device_users import PoolUsers
+from sharing_affinity.engine.reports.reservations import Reserved
 from sharing_affinity.engine.types import Options, makes_plans
 from sharing_affinity.kube import snapshot, workloads
 from sharing_affinity.kube.client import Client
@@ -58,10 +57,10 @@ class LockPods:
 
     async def read(self, options: Options) -> None:
         """Read nodes, and pods if a plan or holder can exist. Raises `ApiError`, `NoAnswerError`."""
-        claims = [claim for claim in inventory(self._engine.state).claims if claim.allocation is not None]
+        claims = [claim for claim in self._engine.reports.inventory().claims if claim.allocation is not None]
         means = ["devices may be closed for pods that are not seen here"] if makes_plans(options) else []
         means += ["workloads, restarts, and holders that never started, may not be shown"] if claims else []
-        drivers = inventory(self._engine.state).drivers.values()
+        drivers = self._engine.reports.inventory().drivers.values()
         if claims and (self._columns or any(label_keys(driver.extractors) for driver in drivers)):
             means.append("values from pod labels may be wrong")
         nodes = list(valid(parse_node, await down_nodes.nodes(self._client)))
@@ -76,11 +75,11 @@ class LockPods:
         )
         if ending or any(node.is_down for node in nodes):
             engine = reservations.with_pods(self._engine, options, pods, now, nodes)
-            objects = engine.state.workload_objects
+            objects = engine.workload_objects
             objects.note(await workloads.read(self._client, [*objects.wanted]), float("inf"))
-            reserved = reserved_devices(engine.state, now)
+            reserved = engine.reports.reserved_devices(now)
             stuck = named_holders.stuck(engine, now, sees_all_pods=not unseen)
-            table = (pool.locks for pool in pool_users(engine.state, self._driver, ()))
+            table = (pool.locks for pool in engine.reports.pool_users(self._driver, ()))
             down = {(t.driver, t.pool, d.device) for t in table for d in t.devices if d.node_down}
         self._why_idle = {} if unseen else await self._read_why_idle(options, pods, now, nodes)
         self._cordoned = {node.meta.name for node in nodes if node.unschedulable}
@@ -94,19 +93,19 @@ class LockPods:
     async def _read_why_idle(
         self, options: Options, pods: list[Pod], now: float, nodes: list[Node]
     ) -> dict[DeviceId, IdleReason]:
-        if not (pods and any(driver.spreads for driver in inventory(self._engine.state).drivers.values())):
+        if not (pods and any(driver.spreads for driver in self._engine.reports.inventory().drivers.values())):
             return {}
         if (further := await unless_forbidden(snapshot.read(self._client, [CLASSES, NODE_GROUPS]))) is None:
             return {}
         engine = reservations.with_pods(self._engine, options, pods, now, nodes)
         for raw in further:
             engine.observe(Applied(raw), now)
-        return why_idle(engine.state, engine.placer, engine.extract, now)
+        return engine.why_idle(now)
 
     def _take(self, pods: list[Pod], now: float) -> None:
         """Replace the pods of the engine, whose labels can give locks and mix devices."""
         present = {pod.meta.uid for pod in pods}
-        for pod in inventory(self._engine.state).pods:
+        for pod in self._engine.reports.inventory().pods:
             if pod.meta.uid not in present:
                 self._engine.observe(Gone("Pod", *pod.key, pod.meta.uid), now)
         for pod in pods:
@@ -151,7 +150,7 @@ class LockPods:
             uses = {name: self._with_node(use) for name, use in pool.uses.items()}
             return replace(pool, locks=replace(pool.locks, devices=devices), uses=uses)
 
-        pools = pool_users(self._engine.state, self._driver, tuple(self._columns))
+        pools = self._engine.reports.pool_users(self._driver, tuple(self._columns))
         return LockView([*map(marked, pools)], self.unstarted, self.reserved, self.stuck, self._why_idle)
 
     def _with_node(self, use: DeviceUse) -> DeviceUse:

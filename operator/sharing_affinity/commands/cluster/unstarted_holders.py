@@ -12,7 +12,7 @@ from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.keys import some
 from sharing_affinity.engine import PodKey
 from sharing_affinity.engine.never_started import never_started
-from sharing_affinity.engine.reports.capacity import DeviceUse, device_uses
+from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.types import NodeVerdict
 from sharing_affinity.simulator.simulation import Simulation
 
@@ -53,7 +53,7 @@ def among(simulation: Simulation, devices: Iterable[DeviceUse]) -> Unstarted:
         if key in simulation.claims and any(pod.node_name and pod.phase == "Pending" for pod in users):
             claims.append(parse_claim(simulation.claims[key]))
             pods += users
-    return find(claims, pods, simulation.now, simulation.engine.state.options.grace)
+    return find(claims, pods, simulation.now, simulation.engine.reports.options.grace)
 
 
 def hold_alone(found: Unstarted, device: DeviceUse) -> bool:
@@ -77,7 +77,7 @@ def in_the_way(
     causes = {(d.driver, d.pool, d.device): d.reason.cause for node in nodes for d in node.devices}
     any_counts = {device for device, cause in causes.items() if cause is Cause.NO_CAPACITY}.union(closed)
     wanted = any_counts.union(device for device, cause in causes.items() if cause in _NEEDS_ALL_GONE)
-    uses = [use for use in device_uses(simulation.engine.state, {d[:2] for d in wanted}) if use.id in wanted]
+    uses = [use for use in simulation.engine.reports.device_uses({d[:2] for d in wanted}) if use.id in wanted]
     found = among(simulation, uses)
     devices = sorted(u.id for u in uses if u.id in found and (u.id in any_counts or hold_alone(found, u)))
     if not devices:

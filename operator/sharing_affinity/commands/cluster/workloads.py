@@ -8,8 +8,6 @@ from sharing_affinity.api.sharing.extended_resources import shape_of
 from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.take_back.survey import survey_steps
 from sharing_affinity.engine.relocation import loose_among
-from sharing_affinity.engine.reports.capacity import device_uses
-from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.engine.workloads.reader import references
 from sharing_affinity.simulator.simulation import Simulation
 lazy from sharing_affinity.kube import workloads  # commands on files would pay 20 MiB for the HTTP client
@@ -25,29 +23,26 @@ async def read(client: Client, simulation: Simulation) -> list[Kind]:
 
     Returns the kinds that cannot be read.
     """
-    engine, reader = simulation.engine, simulation.engine.state.workloads()
+    engine, objects = simulation.engine, simulation.engine.workload_objects
     await read_owners(client, simulation, {namespace for namespace, _ in simulation.pods})
-    locks = loose_among(tuple(device_uses(engine.state, affinity_pools(engine.state))))
-    devices = [device.id for lock in locks for device in lock.emptiable]
+    uses = {use.id: use for use in engine.reports.device_uses()}
+    devices = [device.id for lock in loose_among(tuple(uses.values())) for device in lock.emptiable]
     if any(pod.claims for pod in simulation.pods.values()):
         # The operator or `rebalance` may move only some pods of a device. A plan needs their workloads.
-        drivers = {driver for driver, _ in affinity_pools(engine.state)}
+        drivers = {driver for driver, _ in engine.reports.affinity_pools()}
         survey = at_once(survey_steps(engine.handle, lambda _: True, drivers))
         devices += (source.id for source in survey.sources)
-    holds = (
-        hold for device in dict.fromkeys(devices) for hold in engine.handle.ledger.occupancy(device).holds
-    )
+    holds = (hold for device in dict.fromkeys(devices) for hold in uses[device].occupancy.holds)
     holders = [key for hold in holds for key in simulation.users.get((hold.namespace, hold.claim), ())]
     pods = [simulation.every_pod[key] for key in (*holders, *simulation.pods)] if holders else []
     # Whether a rollout can finish depends on its strategy, and on those of other rollouts.
-    objects = reader.objects
     if any(key[0] in objects.rolling for key in simulation.pods):
         pods += (pod for one in set[Ref]().union(*objects.rolling.values()) for pod in objects.pods_of(one))
     ending = (pod for pod in simulation.every_pod.values() if pod.meta.deleting)
     pods += (pod for pod in ending if pod.controller.startswith(("StatefulSet/", "DaemonSet/")))
-    refs = [*reader.objects.wanted, *(ref for pod in pods if pod.claims for ref in references(pod))]
+    refs = [*objects.wanted, *(ref for pod in pods if pod.claims for ref in references(pod))]
     answers = await workloads.read(client, [*refs, *_of_named_claims(simulation)])
-    reader.objects.note(answers, float("inf"))  # a command reads once
+    objects.note(answers, float("inf"))  # a command reads once
     return workloads.unread(answers)
 
 
@@ -65,14 +60,14 @@ def _of_named_claims(simulation: Simulation) -> Iterator[Ref]:
 
 async def read_owners(client: Client, simulation: Simulation, namespaces: Container[str]) -> None:
     """Read the chain of owners of each pod in these namespaces, up to the topmost controller."""
-    objects = simulation.engine.state.workload_objects
+    objects = simulation.engine.workload_objects
     while refs := [ref for ref in objects.owners.wanted if ref.namespace in namespaces]:
         objects.note(await workloads.read(client, refs), float("inf"))
 
 
 def missing(simulation: Simulation) -> Iterator[str]:
     """Yield a warning that names the controllers and templates that were needed but are not known."""
-    objects = simulation.engine.state.workload_objects
+    objects = simulation.engine.workload_objects
     # The operator makes the templates of extended resources itself.
     if names := sorted(str(ref) for ref in objects.wanted if not shape_of(ref.name)):
         yield f"pods stay on their devices, because these objects are not known: {some(names)}"

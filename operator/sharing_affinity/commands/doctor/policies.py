@@ -19,7 +19,6 @@ from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.reports import fenced_drivers
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
-from sharing_affinity.engine.reports.inventory import classes_and_pools, inventory
 from sharing_affinity.kube import kinds
 from sharing_affinity.kube.client import JSON_CONTENT, MERGE_PATCH, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
@@ -91,8 +90,8 @@ def _fenced(objects: Sequence[dict[str, Any]], options: Options) -> tuple[frozen
     The third result has the drivers of which a device has the fence taint.
     """
     engine, _ = load(objects, options)
-    classes, pools = classes_and_pools(engine.state)
-    found = fenced_drivers.find(fenced_drivers.Declarations.of(inventory(engine.state)), pools, ())
+    classes, pools = engine.reports.classes_and_pools()
+    found = fenced_drivers.find(fenced_drivers.Declarations.of(engine.reports.inventory()), pools, ())
     drivers = {driver.name for driver in fenced_drivers.in_force(found, ())}
     # Only the parameter shows which self-tainting drivers are named.
     for raw in objects:

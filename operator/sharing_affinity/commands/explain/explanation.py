@@ -25,8 +25,6 @@ from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.features.advice import own_group
 from sharing_affinity.engine.features.node_groups.planning.requests import request_for
 from sharing_affinity.engine.placement.refusals.hidden import hidden_device
-from sharing_affinity.engine.reports.inventory import classes_and_pools
-from sharing_affinity.engine.reports.reservations import reserved_devices
 from sharing_affinity.process.command_errors import CommandError, suggestion
 from sharing_affinity.simulator import kueue, offline, preemption
 from sharing_affinity.simulator.simulation import Simulation, elsewhere
@@ -133,11 +131,11 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
     decision = placed if isinstance(placed, Placed) else offline.decide(simulation.engine, key, after)
     if isinstance(decision, Placed):
         content.update(node=decision.node, reason="Allocatable")
-        if simulation.engine.state.options.ranked:
+        if simulation.engine.reports.options.ranked:
             content["ranking"] = decision.ranking
         if outage := simulation.outage:
             content.update(reason=OUTAGE, message=outage.sentence, finding=finding_fields(outage))
-        elif decision.node in simulation.engine.state.down_nodes:
+        elif decision.node in simulation.engine.reports.down_nodes:
             content["finding"] = finding_fields(Cause.ON_DOWN_NODE(node=decision.node))
         content["devices"] = pod_devices.devices(simulation, pod, decision)
         return content
@@ -177,7 +175,7 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
             for node in (odd_holders.with_holders(simulation.engine, n) for n in decision.diagnosis.nodes)
         ]
         if reserved := reservations.in_the_way(
-            reserved_devices(simulation.engine.state, simulation.now), pod, decision.diagnosis
+            simulation.engine.reports.reserved_devices(simulation.now), pod, decision.diagnosis
         ):
             content["reservations"] = [
                 dict(zip(("driver", "pool", "device"), one.device, strict=True), **reservations.fields(one))
@@ -207,7 +205,7 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
             if holders := unstarted_holders.in_the_way(simulation, decision.diagnosis.nodes, closed):
                 content["neverStartedHolders"] = finding_fields(holders)
         if advice := decision.advice or own_group(
-            pod, decision.diagnosis.nodes, simulation.engine.state.options
+            pod, decision.diagnosis.nodes, simulation.engine.reports.options
         ):
             content["suggestion"] = finding_fields(advice)
         by_nodes = decision.finding is None and not brief
@@ -254,7 +252,7 @@ def _with_allocation(simulation: Simulation, pod: Pod, node: str) -> dict[str, A
 
 def _after_allocation(simulation: Simulation, pod: Pod, finding: Finding | None) -> dict[str, Any]:
     content = {"devices": pod_devices.devices(simulation, pod)}
-    if changed := simulation.engine.state.workloads().changed_labels(pod):
+    if changed := simulation.engine.reports.changed_labels(pod):
         content["changedLabels"] = [
             {
                 "claim": held.claim,
@@ -279,7 +277,7 @@ def _similar(simulation: Simulation, pod: Pod, finding: Finding) -> str:
     """Return a "did you mean" hint if a finding is about a missing DeviceClass or claim."""
     names = dict(finding.names)
     if finding.cause is Cause.MISSING_CLASS:
-        known = [found.meta.name for found in classes_and_pools(simulation.engine.state)[0]]
+        known = [found.meta.name for found in simulation.engine.reports.classes_and_pools()[0]]
         return suggestion(names["device_class"], known)
     if finding.cause is Cause.MISSING_CLAIM:
         here = [name for namespace, name in simulation.claims if namespace == pod.meta.namespace]

@@ -82,4 +82,4 @@ def _is_starting(pod: Pod) -> bool:
 
 
 def _is_overdue(simulation: Simulation, pod: Pod) -> bool:
-    return is_overdue(pod, simulation.now, simulation.engine.state.options.grace)
+    return is_overdue(pod, simulation.now, simulation.engine.reports.options.grace)

@@ -174,7 +174,7 @@ def suspect(simulation: Simulation, requests: Iterable[RequestKeys]) -> Finding 
     for request in requests:
         if not isinstance(request.extraction, Unsatisfied):
             continue
-        if not any(pool.declared for pool in simulation.engine.state.pool_cache.published_by(request.driver)):
+        if not any(pool.declared for pool in simulation.engine.reports.pools_of(request.driver)):
             continue  # a driver knows its own configs
         in_scope = in_scope_configs(request.configs, request.driver, request.request)
         own = [found for config in in_scope if isinstance(found := config.parameters, dict)]

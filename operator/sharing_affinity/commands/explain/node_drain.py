@@ -29,7 +29,6 @@ from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.drains import DrainSearch
 from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.node_groups.node_holders import is_overhead
-from sharing_affinity.engine.placement.ranking.scores import ranked_nodes
 from sharing_affinity.process.command_errors import CommandError, suggestion
 from sharing_affinity.simulator import controller_manager, offline, repacking
 from sharing_affinity.simulator.api_server import budgets
@@ -54,7 +53,7 @@ class PodFate(StrEnum):
 
 def prediction(simulation: Simulation, node: str) -> JSON:
     """Simulate the drain of a node, and return the answer. The simulation is of no other use afterwards."""
-    nodes = simulation.engine.handle.nodes
+    nodes = simulation.engine.reports.nodes
     if node not in nodes:
         raise CommandError(f'node "{node}" not found{suggestion(node, list(nodes))}')
     return _NodeDrain(simulation, node).run()
@@ -63,7 +62,7 @@ def prediction(simulation: Simulation, node: str) -> JSON:
 class _NodeDrain:
     def __init__(self, simulation: Simulation, node: str) -> None:
         self._simulation, self._node = simulation, node
-        self._engine, self._state = simulation.engine, simulation.engine.handle
+        self._engine, self._reports = simulation.engine, simulation.engine.reports
         self._replaced: list[PodKey] = []
         self._unknown: set[PodKey] = set()
         """The replacements whose devices kube-scheduler allocates. They count as ready."""
@@ -74,15 +73,17 @@ class _NodeDrain:
         simulation = self._simulation
         self._play()
         self._start_pending_pods()
-        self._engine.take("Node", replace(self._state.nodes[self._node], unschedulable=True), simulation.now)
+        self._engine.take(
+            "Node", replace(self._reports.nodes[self._node], unschedulable=True), simulation.now
+        )
         here = (pod for pod in simulation.every_pod.values() if pod.node_name == self._node)
         pods = advice.by_importance(p for p in here if not (p.finished or p.meta.deleting or is_overhead(p)))
         self._failing, obstacle = self._pods_of_failing_jobs(pods), self._obstacle(pods)
-        earlier = [pod for one in advice.shortages(self._engine) for pod in one.pods]
+        earlier = [pod for one in advice.shortages(self._reports.refused_groups()) for pod in one.pods]
         earlier_moves = len(simulation.moves)
         blocked = self._evict_in_rounds(pods)
 
-        causes = {pod.key: one.finding for one, group in advice.refused_groups(self._engine) for pod in group}
+        causes = {pod.key: one.group.finding for one in self._reports.refused_groups() for pod in one.pods}
         rows = []
         for pod in pods:
             if pod.key in blocked:
@@ -109,7 +110,7 @@ class _NodeDrain:
 
     def _obstacle(self, pods: list[Pod]) -> str | None:
         """Return what defeats the drain, wherever the replacements would fit."""
-        if pods and self._node in self._state.down_nodes:
+        if pods and self._node in self._reports.down_nodes:
             return "the node is down, so no kubelet ends its pods"
         if self._simulation.outage and any(pod.claims for pod in pods):
             return str(self._simulation.outage)
@@ -123,7 +124,7 @@ class _NodeDrain:
                 by_job.setdefault(job, []).append(pod)
         failing: dict[PodKey, str] = {}
         for job, members in by_job.items():
-            view, _ = self._state.workload_objects.controller(job, -inf)
+            view, _ = self._engine.workload_objects.controller(job, -inf)
             if view is None or view.retries is None:
                 continue
             retries = replace(view.retries, has_deadline=False)  # such a Job does replace its pods
@@ -140,7 +141,7 @@ class _NodeDrain:
             evicted: list[Pod] = []
             remaining: list[Pod] = []
             for pod in pods:
-                if Allowance(self._state, evicted).obstacle([pod]) is None:
+                if Allowance(self._engine.handle, evicted).obstacle([pod]) is None:
                     evicted.append(pod)
                 else:
                     remaining.append(pod)
@@ -179,7 +180,7 @@ class _NodeDrain:
             return False
         node = simulation.node_of(pod.key)
         if node is None and not pod.claims:
-            node = next(iter(ranked_nodes(engine.state, engine.placer.reader, pod.key)), None)
+            node = next(iter(engine.reports.ranked_nodes(pod.key)), None)
         if node is None:
             if self._needs_ordinary_devices(pod):
                 self._unknown.add(pod.key)
@@ -190,8 +191,8 @@ class _NodeDrain:
 
     def _needs_ordinary_devices(self, pod: Pod) -> bool:
         if not pod.claims:
-            return bool(pod.requests.keys() & self._engine.state.extended.keys())
-        answer = self._state.pending.answer(pod.key)
+            return bool(pod.requests.keys() & self._reports.extended_resources.keys())
+        answer = self._reports.queue.answer(pod.key)
         return answer is not None and answer.reason is Reason.NOT_OURS
 
     def _update_budgets(self) -> None:
@@ -214,7 +215,7 @@ class _NodeDrain:
     # --- the answer ---
 
     def _blocked_row(self, pod: Pod) -> JSON:
-        names = [budget.meta.name for budget in Allowance(self._state).of(pod)]
+        names = [budget.meta.name for budget in Allowance(self._engine.handle).of(pod)]
         awaits_replacement = len(names) == 1 and self._has_waiting_replacement(pod)
         if len(names) > 1:
             message = f"pod has more than one PodDisruptionBudget: {', '.join(names)}"
@@ -230,7 +231,7 @@ class _NodeDrain:
 
     def _has_waiting_replacement(self, blocked: Pod) -> bool:
         """Check whether the budget of a blocked pod also selects a replacement without a node."""
-        guarding = self._state.budgets.guarding
+        guarding = self._reports.budgets_of
         pending = (self._simulation.every_pod[key] for key in self._waiting())
         return any(guarding(pod) == guarding(blocked) for pod in pending)
 
@@ -265,9 +266,8 @@ class _NodeDrain:
         waiting = set(self._waiting())
         if not waiting:
             return {"drains": [], "newNodes": []}
-        short = advice.by_importance(
-            p for one in advice.shortages(engine) if not one.is_served for p in one.pods
-        )
+        shortages = advice.shortages(self._reports.refused_groups())
+        short = advice.by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
         pods = [pod for pod in short if pod.key in waiting]
         drains = DrainSearch(engine.preemption.plans, now, repacking=False).run_for(pods).drains
         plan = at_once(engine.node_planner.plan(now))

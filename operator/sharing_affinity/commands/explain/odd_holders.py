@@ -5,8 +5,6 @@ from dataclasses import replace
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.checks.named_holders import by_keys, named_first
 from sharing_affinity.engine import DeviceLock, Engine, PodKey
-from sharing_affinity.engine.reports.lock_table import lock_table
-from sharing_affinity.engine.reports.mixed_keys import mixed_devices
 from sharing_affinity.engine.types import NodeVerdict
 
 
@@ -16,7 +14,7 @@ def of_device(engine: Engine, driver: str, pool: str, name: str) -> str:
 
 
 def _lock_of(engine: Engine, driver: str, pool: str, name: str) -> DeviceLock:
-    (locks,) = lock_table(engine.state, [(driver, pool)])
+    (locks,) = engine.reports.lock_table([(driver, pool)])
     return next(device for device in locks.devices if device.device == name)
 
 
@@ -39,7 +37,7 @@ def with_holders(engine: Engine, node: NodeVerdict) -> NodeVerdict:
 
 def mixed_with(engine: Engine, pod: PodKey) -> Finding | None:
     """Return a finding if the pod shares a device with claims that have other key values."""
-    for mixed in mixed_devices(engine.state):
+    for mixed in engine.reports.mixed_devices():
         if any((notice.namespace, notice.name) == pod for notice in mixed.notices):
             lock = _lock_of(engine, mixed.driver, mixed.pool, mixed.device)
             name = f"{mixed.pool}/{mixed.device}"

@@ -18,9 +18,7 @@ from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.stored.record import RecordedResult, all_keys
 from sharing_affinity.commands.cluster import partial_view
 from sharing_affinity.engine import Placed
-from sharing_affinity.engine.reports.capacity import DeviceUse, device_uses
-from sharing_affinity.engine.reports.lock_table import lock_table
-from sharing_affinity.engine.reports.mixing import pods_of
+from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.simulator.simulation import Simulation
 
 
@@ -41,8 +39,7 @@ def devices(simulation: Simulation, pod: Pod, placed: Placed | None = None) -> l
 
 def _decided(simulation: Simulation, pod: Pod, result: RecordedResult) -> KeyMap:
     by_namespace = any(
-        p.by_namespace and p.name == result.pool
-        for p in simulation.engine.state.pool_cache.published_by(result.driver)
+        p.by_namespace and p.name == result.pool for p in simulation.engine.reports.pools_of(result.driver)
     )
     return with_namespace(all_keys(result), pod.meta.namespace) if by_namespace else all_keys(result)
 
@@ -61,11 +58,13 @@ def _allocated(simulation: Simulation, pod: Pod, claim: Claim) -> Iterator[JSON]
 
 def _sharing(simulation: Simulation, pod: Pod, result: AllocationResult) -> JSON:
     """Return the fields that say how full a device is, and who else uses it."""
-    state, pool = simulation.engine.state, (result.driver, result.pool)
-    use = next((one for one in device_uses(state, [pool], every=True) if one.id[2] == result.device), None)
+    reports, pool = simulation.engine.reports, (result.driver, result.pool)
+    use = next((one for one in reports.device_uses([pool], every=True) if one.id[2] == result.device), None)
     if use is None:  # a claim with admin access holds nothing
         return {}
-    is_published = pool in state.pools and any(one.name == result.device for one in state.pools[pool].listed)
+    is_published = pool in reports.pools and any(
+        one.name == result.device for one in reports.pools[pool].listed
+    )
     # Files without the device are what a team can dump of its own namespace.
     is_partial = (bool(simulation.documents) and not is_published) or _lacks_claims(simulation, use)
     capacity = {
@@ -84,7 +83,7 @@ def _lacks_claims(simulation: Simulation, use: DeviceUse) -> bool:
     """Check whether a claim that the caller has not seen could hold the device."""
     if not simulation.documents:
         return "ResourceClaim" in simulation.unseen
-    near = simulation.engine.state.usage.load(use.node).pods if use.node else simulation.every_pod
+    near = simulation.engine.reports.pods_on_node(use.node) if use.node else simulation.every_pod
     return any(
         entry.claim and (other.meta.namespace, entry.claim) not in simulation.claims
         for other in near.values()
@@ -98,7 +97,7 @@ def _neighbours(simulation: Simulation, pod: Pod, use: DeviceUse) -> list[JSON]:
     found: dict[tuple[str, str, str], JSON] = {}
     own = {(pod.meta.namespace, entry.claim) for entry in pod.claims}
     for hold in use.occupancy.holds:
-        users = pods_of(simulation.engine.state, hold)
+        users = simulation.engine.reports.pods_of(hold)
         for user in (user for user in users if user.key != pod.key):
             workload = workload_of(user)
             found[*user.key, "Pod"] = {
@@ -116,7 +115,7 @@ def _neighbours(simulation: Simulation, pod: Pod, use: DeviceUse) -> list[JSON]:
 def _extracted(simulation: Simulation, claim: Claim, result: AllocationResult) -> KeyMap | None:
     if not partial_view.can_decide(simulation.unseen):
         return None
-    pools = lock_table(simulation.engine.state, [(result.driver, result.pool)])
+    pools = simulation.engine.reports.lock_table([(result.driver, result.pool)])
     holders = (h for pool in pools for d in pool.devices if d.device == result.device for h in d.holders)
     return next((h.keys for h in holders if (h.uid, h.request) == (claim.meta.uid, result.request)), ())
 

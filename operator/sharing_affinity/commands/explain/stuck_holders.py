@@ -15,8 +15,6 @@ from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.checks.named_holders import describe, listing, stuck_entries
 from sharing_affinity.engine import Unplaced
 from sharing_affinity.engine.placement.refusals.outages import device_of, held_for_ever, with_stuck_holders
-from sharing_affinity.engine.reports.capacity import device_uses
-from sharing_affinity.engine.state.stuck import stuck_on
 from sharing_affinity.simulator.simulation import Simulation
 
 ADVICE: Final = Cause.HOLDERS_STUCK.advice
@@ -32,9 +30,9 @@ def blamed(simulation: Simulation, refusal: Unplaced) -> Unplaced:
     """
     engine, nodes = simulation.engine, refusal.diagnosis.nodes
     devices = {device_of(one) for node in nodes for one in node.devices}
-    if not (stuck := tuple(stuck_on(engine.state, devices, simulation.now))):
+    if not (stuck := tuple(engine.reports.stuck_on(devices, simulation.now))):
         return refusal
-    uses = {use.id: use.occupancy for use in device_uses(engine.state, {device[:2] for device, _ in stuck})}
+    uses = {use.id: use.occupancy for use in engine.reports.device_uses({device[:2] for device, _ in stuck})}
     held = held_for_ever(uses.__getitem__, stuck)
     nodes = tuple(with_stuck_holders(node, held) for node in nodes)
     return replace(refusal, diagnosis=replace(refusal.diagnosis, nodes=nodes))

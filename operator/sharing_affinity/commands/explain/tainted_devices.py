@@ -9,7 +9,6 @@ from typing import Any
 
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.checks import unusable_devices
-from sharing_affinity.engine.reports.capacity import device_uses
 from sharing_affinity.simulator.simulation import Simulation
 
 
@@ -19,7 +18,8 @@ def of_answer(simulation: Simulation, answer: Mapping[str, Any]) -> JSON:
         *answer["devices"],
         *(one for node in answer["nodes"] for one in node["devices"]),
     )
-    devices, state = {(one["driver"], one["pool"], one["device"]) for one in named}, simulation.engine.state
-    uses = device_uses(state, sorted({device[:2] for device in devices}), every=True)
-    rows = unusable_devices.rows(state, (use for use in uses if use.taints and use.id in devices))
+    reports = simulation.engine.reports
+    devices = {(one["driver"], one["pool"], one["device"]) for one in named}
+    uses = reports.device_uses(sorted({device[:2] for device in devices}), every=True)
+    rows = unusable_devices.rows(reports, (use for use in uses if use.taints and use.id in devices))
     return {"taintedDevices": rows} if rows else {}

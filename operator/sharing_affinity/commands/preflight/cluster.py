@@ -15,7 +15,6 @@ from sharing_affinity.commands.preflight import pods, upgrade
 from sharing_affinity.commands.preflight.workloads import Workload
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
-from sharing_affinity.engine.reports.inventory import classes_and_pools
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import CLAIMS, CLASSES, POLICIES, SLICES, TAINT_RULES, TEMPLATES
 from sharing_affinity.runtime import preflight
@@ -86,7 +85,7 @@ async def _permissions(client: Client) -> AsyncIterator[CheckResult]:
 async def _claims(reader: ClusterReader) -> AsyncIterator[CheckResult]:
     """Yield a finding for each existing claim or template that the admission policies would refuse."""
     engine, _ = load(await reader.read((CLASSES, SLICES, TAINT_RULES)), Options(), time.time())
-    params = policy_parameter.encode(FencedClasses().find(*classes_and_pools(engine.state)))
+    params = policy_parameter.encode(FencedClasses().find(*engine.reports.classes_and_pools()))
     policies, accepted = admission.policies(await reader.read([POLICIES])), True
     for kind in (CLAIMS, TEMPLATES):
         for raw in await reader.read([kind]):

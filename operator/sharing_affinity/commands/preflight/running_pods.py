@@ -14,12 +14,7 @@ from sharing_affinity.engine import DeviceState
 from sharing_affinity.engine.adoption import replacements
 from sharing_affinity.engine.features.rebalancing import density
 from sharing_affinity.engine.features.rebalancing.scope import Scope
-from sharing_affinity.engine.placement.candidates.extra_devices import (
-    max_extra_devices,
-    spare_devices,
-)
-from sharing_affinity.engine.reports.capacity import Availability, device_uses
-from sharing_affinity.engine.state.devices.fill import model_name, model_of
+from sharing_affinity.engine.reports.capacity import Availability
 from sharing_affinity.engine.workloads.objects import Answers, WorkloadObjects
 
 
@@ -58,11 +53,8 @@ def _without_clean_device(after: Snapshot, today: AffinityDriver) -> Iterator[Ch
     """
     driver = after.inventory.drivers[name := today.meta.name]
     labels = label_keys(driver.required).keys() - label_keys(today.required).keys()
-    uses = tuple(
-        device_uses(
-            after.engine.state, (pool.id for pool in after.engine.state.pool_cache.published_by(name))
-        )
-    )
+    reports = after.engine.reports
+    uses = tuple(reports.device_uses(pool.id for pool in reports.pools_of(name)))
     has_room = any(used < total.nano for use in uses for _, total, used in use.capacity)
     has_clean = any(use.availability is Availability.CLEAN for use in uses)
     if (labels or driver.by_namespace > today.by_namespace) and has_room and not has_clean:
@@ -78,7 +70,7 @@ def may_refuse(after: Snapshot, today: Sequence[AffinityDriver]) -> bool:
     return (
         any(one.required or one.by_namespace or one.lock_limits or one.accepted_values for one in drivers)
         or bool(after.metadata)
-        or any(True for _ in after.engine.state.ledger.unreconstructable())
+        or after.engine.reports.has_unknown_lock()
     )
 
 
@@ -90,7 +82,7 @@ def moves(
     They also give the pods per device for each setting, before and after the moves, and the devices that then
     stay clean. Disruption budgets and volumes are not known here.
     """
-    after.engine.state.workload_objects.note(controllers, after.now)
+    after.engine.workload_objects.note(controllers, after.now)
     scope = Scope(name, allow_downtime=True, idle_workloads=idle)
     with planner_of(after.engine, after.now, scope).planned(explains=False) as plan:
         kept_clean = list(_kept_clean(after, name, has_moves=bool(plan.moves)))
@@ -112,28 +104,24 @@ def moves(
 
 def _kept_clean(after: Snapshot, name: str, *, has_moves: bool) -> Iterator[CheckResult]:
     """Yield a finding for each model of a driver with `Spread`, on the devices that its limit keeps clean."""
-    state = after.engine.state
-    pools = [pool for pool in state.pool_cache.published_by(name) if pool.spreads]
-    limit = max_extra_devices(state, name)
+    pools = [pool for pool in after.engine.reports.pools_of(name) if pool.spreads]
+    limit = after.inventory.drivers[name].max_extra_devices
     if not any(pool.has_locks for pool in pools):
         if pools and limit != DEFAULT_MAX_EXTRA_DEVICES:
             found = f"driver {name}: {MAX_EXTRA_DEVICES} has no effect without a required key or shareWithin"
             yield CheckResult("placement", OK, found)
         return
-    usable = frozenset(use.id for use in device_uses(state, (pool.id for pool in pools)) if not use.obstacle)
-    devices = state.model_usage.of(name, usable, lambda pool, one: (*pool.id, one.name) in usable)
-    names = {model_of(one.device): model_name(one.device) for pool in pools for one in pool.devices}
-    for model, usage in sorted(devices.by_model.items()):
-        spare = max(0, spare_devices(usage, limit))
-        noun = f"devices of model {names[model]}" if names[model] and len(devices.by_model) > 1 else "devices"
+    models = after.engine.reports.spare_by_model(name, pools)
+    for model, devices, clean, spare, counts_lent in models:
+        noun = f"devices of model {model}" if model and len(models) > 1 else "devices"
         found = (
             f"driver {name}: {MAX_EXTRA_DEVICES} is {limit}, which keeps "
-            f"{usage.clean - spare} of {usage.devices} {noun} clean for other values"
+            f"{clean - spare} of {devices} {noun} clean for other values"
         )
         if has_moves:
             found += " after rebalance"
         if spare:
             found += f"; pods can spread to {spare} more"
-        if state.model_usage.lent:
+        if counts_lent:
             found += "; devices whose pods the operator can move count as clean"
         yield CheckResult("placement", OK, found)

@@ -12,7 +12,6 @@ from sharing_affinity.commands.cluster import holder_pods, leadership
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine import Options
 from sharing_affinity.engine.features.moves.unfinished import FINISH_MOVES
-from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS, LEASES, TEMPLATES
@@ -51,7 +50,7 @@ async def size_limits(reader: ClusterReader) -> AsyncIterator[CheckResult]:
     """Yield findings for the pods and claims that exceed the size limits of this version."""
     objects = await reader.read(replace(kind, optional=True) for kind in (*FOR_LOCKS, CLASSES, TEMPLATES))
     engine, _ = load(objects, Options())
-    if not affinity_pools(engine.state):
+    if not engine.reports.affinity_pools():
         return
     for pod in await holder_pods.read_all(reader):
         engine.take("Pod", pod)

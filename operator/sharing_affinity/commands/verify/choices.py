@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from enum import IntEnum, auto
 from itertools import islice
-from typing import Final, NamedTuple, cast
+from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.pools import Pool, PoolDevice, describe, device_serves, serves
 from sharing_affinity.allocator import Selectors
@@ -13,8 +13,6 @@ from sharing_affinity.commands.verify import requests, samples
 from sharing_affinity.commands.verify.samples import Pair, Sample
 from sharing_affinity.engine import Engine
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
-from sharing_affinity.engine.reports.inventory import classes_and_pools, inventory
-from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.process.command_errors import FINDINGS, CommandError
 
 PER_NODE: Final = 4
@@ -56,13 +54,13 @@ class Choices:
 
     def __init__(self, engine: Engine, driver: str) -> None:
         self._driver = driver
-        self._classes = {found.meta.name: found for found in classes_and_pools(engine.state)[0]}
-        published = engine.state.pool_cache.published_by(driver)
+        self._classes = {found.meta.name: found for found in engine.reports.classes_and_pools()[0]}
+        published = engine.reports.pools_of(driver)
         self._pools = _testable(driver, published)
         self._on_node: dict[str, list[Pool]] = defaultdict(list)
         for pool in published:
             self._on_node[pool.node_name].append(pool)
-        tables = lock_table(engine.state, (pool.id for pool in published))
+        tables = engine.reports.lock_table(pool.id for pool in published)
         self._used = {(t.pool, d.device) for t in tables for d in t.devices if d.holders or d.closed_for}
         # The partitions of one physical device may have settings in common.
         self._used_counters = {
@@ -73,7 +71,7 @@ class Choices:
             for use in device.device.counters
         }
         busy = {table.node for table in tables if any(device.holders for device in table.devices)}
-        nodes = cast("Sequence[Node]", dict(inventory(engine.state).setting)["Node"])
+        nodes = engine.reports.nodes.values()
         self._nodes = sorted(nodes, key=lambda node: (node.name in busy, len(node.taints), node.name))
         self._selectors = Selectors()
         self._furthest = 0

@@ -17,7 +17,7 @@ from sharing_affinity.api import KeyMap, Quantity
 from sharing_affinity.api.dra.cordons import CORDON
 from sharing_affinity.api.dra.taints import Taint
 from sharing_affinity.api.parsing import quantity
-from sharing_affinity.engine.reports.lock_table import accepts
+from sharing_affinity.engine.reports.lock_table import accepts, affinity_pools
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.devices.withdrawals import unpublished
 from sharing_affinity.engine.types import PoolId
@@ -139,13 +139,15 @@ def surplus(devices: int, capacities: Iterable[tuple[int, int]]) -> int:
     return min([devices - 1, *((total - used) * devices // total for total, used in capacities if total)])
 
 
-def device_uses(state: ClusterState, pools: Iterable[PoolId], *, every: bool = False) -> Iterator[DeviceUse]:
-    """Yield the state and the used capacity of each device in these pools.
+def device_uses(
+    state: ClusterState, pools: Iterable[PoolId] | None = None, *, every: bool = False
+) -> Iterator[DeviceUse]:
+    """Yield the state and the used capacity of each device in these pools, or in all affinity pools.
 
     Held devices that are no longer published count too. Unless ``every`` is true, these are skipped: pools
     that kube-scheduler allocates from, and idle devices that are not offered to ordinary claims.
     """
-    for pool_id in pools:
+    for pool_id in affinity_pools(state) if pools is None else pools:
         pool = state.pools.get(pool_id)
         if pool is not None and not (pool.affinity or every):
             continue

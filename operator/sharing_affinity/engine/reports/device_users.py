@@ -8,10 +8,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.engine.reports import capacity, lock_table, mixing
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.types import PoolId, PoolLocks
+from sharing_affinity.engine.types import PodKey, PoolId, PoolLocks
 
 
 class User(NamedTuple):
@@ -67,3 +68,8 @@ def users_of(state: ClusterState, use: capacity.DeviceUse) -> tuple[User, ...]:
             ref = Ref("ResourceClaim", hold.namespace, hold.claim)
             found[ref] = User(ref, ref, None)
     return tuple(found.values())
+
+
+def pods_on_node(state: ClusterState, node: str) -> Mapping[PodKey, Pod]:
+    """Return the pods that count for the load of a node."""
+    return state.usage.load(node).pods

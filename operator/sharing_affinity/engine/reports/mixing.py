@@ -22,6 +22,7 @@ from sharing_affinity.api.extractors import LabelExtractor, label_keys
 from sharing_affinity.api.keys import ABSENT
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import EXTRACTING, MixedValue
+from sharing_affinity.engine.workloads.held_labels import HeldLabel
 
 type _Users = Iterator[tuple[str, dict[str, str]]]
 
@@ -51,6 +52,16 @@ def with_unknown_lock(state: ClusterState, pools: Iterable[Pool]) -> list[Device
     usable = {pool.id for pool in pools if pool.usable}
     devices = (one for one in state.ledger.unreconstructable() if one[:2] in usable)
     return [one for one in devices if state.ledger.occupancy(one).doubt != EXTRACTING]
+
+
+def has_unknown_lock(state: ClusterState) -> bool:
+    """Check whether the claims on any device give no lock, also for a moment or in a withheld pool."""
+    return any(True for _ in state.ledger.unreconstructable())
+
+
+def changed_labels(state: ClusterState, pod: Pod) -> list[HeldLabel]:
+    """List the keys from labels that a pod had with another value when its claims were allocated."""
+    return state.workloads().changed_labels(pod)
 
 
 def with_labels(state: ClusterState, device: DeviceId, labels: Sequence[str]) -> tuple[MixedValue, ...]:

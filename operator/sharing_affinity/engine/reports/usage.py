@@ -11,12 +11,13 @@ from enum import StrEnum
 from typing import Any, NamedTuple, override
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
+from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import Quantity
 from sharing_affinity.api.dra import capacity_names
 from sharing_affinity.engine.reports.capacity import DeviceUse, Use, tally
 from sharing_affinity.engine.reports.mixing import pods_of
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.types import PodKey
+from sharing_affinity.engine.types import PodKey, PoolId
 
 type Values = tuple[str | None, ...]
 """One value for each `Field`. None stands for a missing label or attribute."""
@@ -63,10 +64,12 @@ def consumed_by(hold: Hold, device: DeviceUse) -> Iterator[tuple[str, int]]:
             yield name, amount.nano
 
 
-def attributes_of(state: ClusterState, devices: Iterable[DeviceUse]) -> dict[DeviceId, Mapping[str, Any]]:
+def attributes_of(
+    pools: Mapping[PoolId, Pool], devices: Iterable[DeviceUse]
+) -> dict[DeviceId, Mapping[str, Any]]:
     """Return the raw attributes of the published devices in the pools of ``devices``."""
-    pools = {device.id[:2] for device in devices} & state.pools.keys()
-    return {(*pool, one.name): one.device.attributes for pool in pools for one in state.pools[pool].listed}
+    wanted = {device.id[:2] for device in devices} & pools.keys()
+    return {(*pool, one.name): one.device.attributes for pool in wanted for one in pools[pool].listed}
 
 
 def grouped(
@@ -76,7 +79,7 @@ def grouped(
 
     Attribute values that only unused devices have get an empty group, so that no device model is missing.
     """
-    attributes = attributes_of(state, devices)
+    attributes = attributes_of(state.pools, devices)
     alike: dict[Values, list[DeviceUse]] = defaultdict(list)
     for device in devices:
         published = attributes.get(device.id, {})

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from enum import StrEnum
 from typing import Final, NamedTuple
 
-from sharing_affinity.api import RequestSpec
+from sharing_affinity.api import Pod, RequestSpec
 from sharing_affinity.api.findings import Actor, Cause, Finding
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -36,6 +36,18 @@ class Waiting(NamedTuple):
     finding: Finding
     pods: int
     pod: PodKey
+
+
+class Refused(NamedTuple):
+    """All ``pods`` of a group that waits, with the ``cordon`` that keeps them waiting, if any.
+
+    ``is_served``: the operator makes room for them.
+    """
+
+    group: Waiting
+    pods: list[Pod]
+    cordon: Finding | None
+    is_served: bool
 
 
 _OF_ACTOR: Final = {
@@ -113,6 +125,25 @@ def waiting_pods(state: ClusterState, namespace: str = "") -> Iterator[Waiting]:
             ):
                 category = Category.USER  # as without a node group
             yield Waiting(driver, category, finding, number, key)
+
+
+def refused_groups(state: ClusterState) -> list[Refused]:
+    """List the groups of equal refused pods, each with its cause and its pods."""
+    refusals = {min(keys): (answer, keys) for answer, keys, _ in state.pending.refused()}
+    found = []
+    for group in waiting_pods(state):
+        answer, keys = refusals[group.pod]
+        pods = [state.pods[key] for key in keys]
+        cordon = answer.diagnosis.cordon if isinstance(answer, Unplaced) else None
+        is_served = group.category is Category.SHORTAGE and _gets_room(state, group.pod, pods)
+        found.append(Refused(group, pods, cordon, is_served))
+    return found
+
+
+def _gets_room(state: ClusterState, first: PodKey, pods: list[Pod]) -> bool:
+    """Check whether the operator moves or evicts other pods for a group of equal pods."""
+    awaits_moves = any(feature.moves_pods_for(first) for feature in state.features)
+    return awaits_moves or any(map(state.reservations.awaits_victims, pods))
 
 
 def _specs(state: ClusterState, key: PodKey) -> Iterator[RequestSpec]:

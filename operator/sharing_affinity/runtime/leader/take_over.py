@@ -16,8 +16,6 @@ from typing import Protocol
 import structlog
 
 from sharing_affinity.engine import Engine, PoolId
-from sharing_affinity.engine.reports.inventory import classes_and_pools
-from sharing_affinity.engine.reports.lock_table import affinity_pools
 from sharing_affinity.kube.kinds import CLAIMS
 from sharing_affinity.kube.reflector import Reflector
 from sharing_affinity.runtime.leader.stored_hints import StoredHints
@@ -114,11 +112,11 @@ class TakeOver:
 
 
 def _pools(engine: Engine) -> tuple[tuple[PoolId, ...], bool]:
-    keeps_setting = any(pool.keeps_setting for pool in classes_and_pools(engine.state)[1])
-    return affinity_pools(engine.state), keeps_setting or engine.state.has_keys_from_pods()
+    keeps_setting = any(pool.keeps_setting for pool in engine.reports.pools.values())
+    return engine.reports.affinity_pools(), keeps_setting or engine.state.has_keys_from_pods()
 
 
 def _begin(engine: Engine, now: float) -> tuple[tuple[tuple[str, str], ...], int]:
     engine.state.pending.renew()
     engine.resume_plans(now)
-    return affinity_pools(engine.state), len(engine.state.unsettled())
+    return engine.reports.affinity_pools(), len(engine.state.unsettled())

@@ -19,7 +19,6 @@ from sharing_affinity.api import names, reasons
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.reasons import DriverReason, NoticeReason, PoolState
 from sharing_affinity.engine import DriverStatus, Engine
-from sharing_affinity.engine.reports.lock_table import driver_statuses
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import CLAIMS, DRIVERS, METADATA, SLICES, TAINT_RULES
@@ -203,7 +202,7 @@ class DriverConditions:
                 self._failing(0)
                 self._mixed({})
             elif not self._blind():
-                found = await self._ask(lambda engine: driver_statuses(engine.state, self._now()))
+                found = await self._ask(lambda engine: engine.reports.driver_statuses(self._now()))
                 self._failing(sum(bool(status.failures) for status in found))
                 self._mixed({(status.name,): len(status.with_mixed_pods) for status in found})
                 self._written = {s.uid: self._written[s.uid] for s in found if s.uid in self._written}

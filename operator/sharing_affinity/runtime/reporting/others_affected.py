@@ -29,8 +29,7 @@ from sharing_affinity.engine.adoption import idle_workloads
 from sharing_affinity.engine.adoption.effects import Effect, summary, unconverted
 from sharing_affinity.engine.adoption.replay import Outlook, controllers_to_read, replay
 from sharing_affinity.engine.adoption.stranded import stranded_workloads
-from sharing_affinity.engine.reports.inventory import Inventory, inventory
-from sharing_affinity.engine.reports.lock_table import driver_statuses
+from sharing_affinity.engine.reports.inventory import Inventory
 from sharing_affinity.kube import snapshot, workloads
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
@@ -155,7 +154,7 @@ class OthersAffected:
                 continue
             if self._has_changed(seen):
                 seen = self._latest()
-                statuses = await self._ask(lambda engine: driver_statuses(engine.state, self._now()))
+                statuses = await self._ask(lambda engine: engine.reports.driver_statuses(self._now()))
                 current = {(s.uid, s.generation): s.name for s in statuses if s.accepted and s.fenced}
             self._due = {key: due for key, due in self._due.items() if key in current}
             self._last = {key: last for key, last in self._last.items() if key in current}
@@ -205,7 +204,7 @@ class OthersAffected:
             return min(self._now() - rested - started, time.process_time() - cpu)
 
         try:
-            known = await self._ask(lambda engine: inventory(engine.state))
+            known = await self._ask(lambda engine: engine.reports.inventory())
             refs = await asyncio.to_thread(controllers_to_read, known.pods)
             controllers = await workloads.read(self._client, refs)
             unwatched = [*templates, *controllers.found.values(), *listed]

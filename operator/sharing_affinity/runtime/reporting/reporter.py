@@ -29,9 +29,7 @@ from sharing_affinity.engine import (
     SliceStatus,
     Unplaced,
 )
-from sharing_affinity.engine.reports.capacity import DeviceUse, device_uses
-from sharing_affinity.engine.reports.lock_table import lock_table, slice_status
-from sharing_affinity.engine.reports.waiting import count_pending
+from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.kube.events import About
 from sharing_affinity.kube.kinds import CLAIMS, METADATA, NODES, PODS, Kind
 from sharing_affinity.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
@@ -105,17 +103,17 @@ class Wanted:
 
         Pools and slices that are not reached by the time ``until`` are left for the next turn.
         """
-        shown = Shown(waiting=engine.state.pending.reasons(), pending=count_pending(engine.state))
+        shown = Shown(waiting=engine.reports.queue.reasons(), pending=engine.reports.count_pending())
         for pool in self.pools:
             if self.clock() >= until:
                 break
-            shown.pools[pool] = lock_table(engine.state, [pool])
+            shown.pools[pool] = engine.reports.lock_table([pool])
             if shown.pools[pool]:
-                shown.devices[pool] = tuple(device_uses(engine.state, [pool]))
+                shown.devices[pool] = tuple(engine.reports.device_uses([pool]))
         for name in self.slices:
             if self.clock() >= until:
                 break
-            shown.slices[name] = slice_status(engine.state, name)
+            shown.slices[name] = engine.reports.slice_status(name)
         shown.causes = self.count.advance(engine)
         return shown
 

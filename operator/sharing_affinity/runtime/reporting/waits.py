@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import Decided, Engine, Placed, PodKey, Reason
-from sharing_affinity.engine.reports.waiting import Waiting, waiting_pods
+from sharing_affinity.engine.reports.waiting import Waiting
 from sharing_affinity.runtime.reporting.capacity_metrics import WaitingPods
 
 SLICE: Final = 0.005
@@ -37,7 +37,7 @@ class WaitingCount:
         """
         until = self._clock() + SLICE
         if self._steps is None:
-            self._steps, self._pods = waiting_pods(engine.state), Counter()
+            self._steps, self._pods = engine.reports.waiting_pods(), Counter()
         for group in self._steps:
             self._pods[group.driver, group.category, group.finding.cause] += group.pods
             if self._clock() >= until:
@@ -68,7 +68,7 @@ class Delays:
                     for pod in one.pods:
                         self._undecided.pop(pod, None)
         if not (now := self._clock()) - LOOK < self._looked_at <= now:
-            pods = tuple(engine.state.pending.unanswered()) if deciding else ()
+            pods = tuple(engine.reports.queue.unanswered()) if deciding else ()
             self._undecided = {pod: self._undecided.get(pod, now) for pod in pods}
             self._looked_at, self._oldest = now, min(self._undecided.values(), default=inf)
 

@@ -45,7 +45,7 @@ def queue_revision(engine: Engine) -> int:
 
     A change means that new nodes have to be planned soon.
     """
-    return engine.state.pending.revision + engine.preemption.admission.revision
+    return engine.reports.queue.revision + engine.preemption.admission.revision
 
 
 class Planning:
@@ -94,7 +94,7 @@ class Planning:
                 seen = latest
                 before, has_pending_pods = (
                     self.latest,
-                    bool(await controller.ask(lambda engine: engine.state.pending.reasons())),
+                    bool(await controller.ask(lambda engine: engine.reports.queue.reasons())),
                 )
                 self.latest, spent = await self._plan()
                 if self.latest is not None:

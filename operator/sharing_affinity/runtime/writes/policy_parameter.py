@@ -17,7 +17,6 @@ from sharing_affinity.engine import Engine
 from sharing_affinity.engine.reports import fenced_drivers
 from sharing_affinity.engine.reports.fenced_classes import FencedClasses
 from sharing_affinity.engine.reports.fenced_drivers import Declarations
-from sharing_affinity.engine.reports.inventory import classes_and_pools, inventory
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import APPLY, MERGE_PATCH, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
@@ -137,7 +136,11 @@ def _look(engine: Engine) -> tuple[bool, tuple[DeviceClass, ...], tuple[Pool, ..
 
     Work can be left because a DeviceTaintRule for many pools is applied to them step by step.
     """
-    return engine.extract(0) > 0, *classes_and_pools(engine.state), Declarations.of(inventory(engine.state))
+    return (
+        engine.extract(0) > 0,
+        *engine.reports.classes_and_pools(),
+        Declarations.of(engine.reports.inventory()),
+    )
 
 
 def _ours(stored: Mapping[str, Any]) -> dict[str, str]:
