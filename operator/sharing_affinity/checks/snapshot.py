@@ -24,7 +24,7 @@ from sharing_affinity.api.dra.claim_templates import TEMPLATE, parse_template
 from sharing_affinity.api.parsing.json_types import ReadOnlyJSON
 from sharing_affinity.api.parsing.raw_objects import is_custom_workload, valid, values_at
 from sharing_affinity.checks.keys.samples import Samples, collect
-from sharing_affinity.engine import Applied, Engine, Options, PoolLocks
+from sharing_affinity.engine import Engine, Options, PoolLocks, loading
 from sharing_affinity.engine.workloads.objects import WorkloadObjects
 from sharing_affinity.engine.workloads.reader import Workloads
 
@@ -198,21 +198,11 @@ def load(
     objects: Iterable[ReadOnlyJSON], options: Options, now: float = 0.0, adopted: Iterable[str] = ()
 ) -> tuple[Engine, list[str]]:
     """Make a settled engine, in which the ``adopted`` drivers are fenced. Also names unreadable objects."""
-    engine = Engine(options)
     own = [
         raw for raw in (*objects, *(fence_of(one, "") for one in adopted)) if raw["kind"] in _FOR_THE_ENGINE
     ]
     own.sort(key=lambda raw: _FOR_THE_ENGINE.index(raw["kind"]))
-    problems = [str(problem) for raw in own if (problem := engine.observe(Applied(raw), now).problem)]
-    settle(engine)
-    return engine, problems
-
-
-def settle(engine: Engine) -> None:
-    """Run all extractions that locks wait for."""
-    while engine.extract(100):
-        pass
-    engine.settle()
+    return loading.load(own, options, now)
 
 
 def ref_of(raw: ReadOnlyJSON) -> Ref:

@@ -17,7 +17,6 @@ lazy from sharing_affinity.api import ResourceSlice
 lazy from sharing_affinity.api.extractors import check_label
 lazy from sharing_affinity.api.keys import some
 lazy from sharing_affinity.checks import named_holders
-lazy from sharing_affinity.checks.snapshot import settle
 lazy from sharing_affinity.cli import simulate
 lazy from sharing_affinity.cli._cluster import _access, _lock_pods, _outage
 lazy from sharing_affinity.cli._flags import _arguments
@@ -25,7 +24,8 @@ lazy from sharing_affinity.cli._printing import formats, locks
 lazy from sharing_affinity.commands.cluster import last_settings, leadership, unstarted_holders
 lazy from sharing_affinity.commands.cluster.reader import ClusterReader, follow
 lazy from sharing_affinity.commands.lock_view import LockView
-lazy from sharing_affinity.engine import Applied, Engine
+lazy from sharing_affinity.engine import Engine
+lazy from sharing_affinity.engine.loading import load, settle
 lazy from sharing_affinity.engine.types import LockPreemption, Options
 lazy from sharing_affinity.kube.client import Client
 lazy from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS
@@ -135,16 +135,15 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     options = await leadership.options(client, args.lease)
     version = args.kubernetes_version or options.kubernetes_version
     fences = args.rule_fences or options.rule_fences
-    engine = Engine(replace(options, rule_fences=fences, kubernetes_version=version))
     namespace = args.namespace or await client.login.namespace()
     sight = await ClusterReader(client).look([*FOR_LOCKS, CLASSES], namespace)
     # Without DeviceClasses, all devices count as offered.
     sight = replace(sight, unseen=tuple(kind for kind in sight.unseen if kind.kind != CLASSES.kind))
     _access.require(sight.unseen, [kind.kind for kind in FOR_LOCKS])
     sight = await last_settings.add(client, sight)
-    for raw in sight.objects:
-        engine.observe(Applied(raw), time.time())
-    settle(engine)
+    engine, _ = load(
+        sight.objects, replace(options, rule_fences=fences, kubernetes_version=version), time.time()
+    )
     pods = _lock_pods.LockPods(client, namespace, engine, args.driver, args.label_columns)
     await pods.read(options)
     shown: object = None

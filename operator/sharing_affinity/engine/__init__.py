@@ -7,6 +7,8 @@ JSON, and decisions are values. So every decision can be repeated from files.
 read the cluster through `Engine.reports` (`reports/interface.py`), and call planners through its parts, such
 as `node_planner`. Only the modules that drive the engine use its `state`.
 
+`loading.py` builds an engine for a command.
+
 `features/` and `adoption/` build on the core. There, `cycle.py`, `placement/` and `reports/` build on
 `state/`, `reservations/`, `queue/` and `workloads/`. Each folder of `placement/` is a phase, and imports only
 earlier ones.

@@ -26,6 +26,7 @@ from sharing_affinity.api.parsing.raw_objects import is_custom_workload
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.checks.snapshot import WORKLOADS
 from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.engine.loading import extract_all
 from sharing_affinity.engine.never_started import is_overdue
 from sharing_affinity.engine.types import makes_plans, uses_evictions
 from sharing_affinity.simulator import (
@@ -117,11 +118,6 @@ def build(
     if simulation.rollouts or sum(bool(rollout.made) for rollout in simulation.applied) > 1:
         simulation.reload = lambda: _Loader(inventory, options).load(now, apply=False)
     return simulation
-
-
-def extract_all(engine: Engine) -> None:
-    while engine.extract(1000):
-        pass
 
 
 def _without_min_ready(view: Controller) -> Controller:

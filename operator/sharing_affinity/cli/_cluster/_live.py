@@ -7,12 +7,12 @@ from typing import Any
 
 from sharing_affinity.api import parse_pod
 from sharing_affinity.api.parsing.raw_objects import valid
-from sharing_affinity.checks.snapshot import settle
 from sharing_affinity.cli._cluster import _access
 from sharing_affinity.cli._flags._engine_options import options_of
 from sharing_affinity.commands.cluster import last_settings, leadership, partial_view, workloads
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.engine import Applied, Engine, Options
+from sharing_affinity.engine.loading import settle
 from sharing_affinity.kube import kinds
 from sharing_affinity.kube.client import Client
 from sharing_affinity.process.command_errors import NO_ACCESS, CommandError

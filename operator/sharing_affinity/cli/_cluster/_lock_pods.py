@@ -13,16 +13,11 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod, parse_node
 from sharing_affinity.api.extractors import label_keys
 from sharing_affinity.checks import named_holders
-from sharing_affinity.commands.cluster import (
-    down_nodes,
-    holder_pods,
-    leadership,
-    reservations,
-    unstarted_holders,
-)
+from sharing_affinity.commands.cluster import down_nodes, holder_pods, leadership, unstarted_holders
 from sharing_affinity.commands.lock_view import LockView
 from sharing_affinity.engine import Applied, Engine, Gone
 from sharing_affinity.engine.idle_devices import IdleReason
+from sharing_affinity.engine.loading import with_pods
 from sharing_affinity.engine.reports.capacity import DeviceUse, Obstacle
 from sharing_affinity.engine.reports.device_users import PoolUsers
 from sharing_affinity.engine.reports.reservations import Reserved
@@ -74,7 +69,7 @@ class LockPods:
             c.meta.deleting for c in claims
         )
         if ending or any(node.is_down for node in nodes):
-            engine = reservations.with_pods(self._engine, options, pods, now, nodes)
+            engine = with_pods(self._engine, options, pods, now, nodes)
             objects = engine.workload_objects
             objects.note(await workloads.read(self._client, [*objects.wanted]), float("inf"))
             reserved = engine.reports.reserved_devices(now)
@@ -97,7 +92,7 @@ class LockPods:
             return {}
         if (further := await unless_forbidden(snapshot.read(self._client, [CLASSES, NODE_GROUPS]))) is None:
             return {}
-        engine = reservations.with_pods(self._engine, options, pods, now, nodes)
+        engine = with_pods(self._engine, options, pods, now, nodes)
         for raw in further:
             engine.observe(Applied(raw), now)
         return engine.why_idle(now)

@@ -12,8 +12,8 @@ from typing import Final
 
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.unseen import marker
-from sharing_affinity.checks.snapshot import settle
 from sharing_affinity.engine import Applied, Changes, Engine, Gone
+from sharing_affinity.engine.loading import settle
 from sharing_affinity.kube import kinds, snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError, unless_forbidden
