@@ -58,8 +58,6 @@ class Snapshot:
     ) -> None:
         self.engine, self.lacks, self.now = engine, frozenset(lacks), now
         self.inventory = engine.reports.inventory()
-        if "ResourceClaim" in self.lacks:
-            self.inventory = replace(self.inventory, claims=(), pods=())
         classes, self.pools = engine.reports.classes_and_pools()
         self.classes = {one.meta.name: one for one in classes}
         views: dict[str, Any] = dict(self.inventory.setting)

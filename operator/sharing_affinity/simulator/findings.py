@@ -29,12 +29,18 @@ def of_documents(documents: Iterable[Document]) -> list[CheckResult]:
 
 
 def of_simulation(simulation: Simulation, lacks: Collection[str] = ()) -> tuple[Snapshot, list[CheckResult]]:
-    """Check the drivers that the files have to do with. Notes the manifests that would not work."""
+    """Check the drivers that the files have to do with. Notes the manifests that would not work.
+
+    A report on a dump leaves out the many claims, pods and workloads. `lint` and `simulate` check them.
+    """
+    lacks = [*lacks, *_MANY] if simulation.is_dump else lacks
     documents = [one for one in simulation.objects if one.raw["kind"] not in lacks]
     written = {ref_of(one.raw): one for one in documents if one.origin}
     of_cluster = ["CronJob"] if len(written) < len(documents) else []
     objects = (one.raw for one in documents)
     snapshot = Snapshot(simulation.engine, objects, [LIVE, *of_cluster, *lacks], simulation.now)
+    if simulation.is_dump:
+        snapshot.inventory = replace(snapshot.inventory, claims=(), pods=())
     snapshot.controllers = simulation.controllers
     found = _checked(snapshot, written)
     for one in found:
@@ -45,12 +51,8 @@ def of_simulation(simulation: Simulation, lacks: Collection[str] = ()) -> tuple[
 
 
 def for_report(simulation: Simulation) -> list[CheckResult]:
-    """Run the checks for a command that only reports, such as `locks`.
-
-    In a dump of a running cluster without any manifest, the many claims, pods and workloads are left out.
-    `lint` and `simulate` check them.
-    """
-    return of_simulation(simulation, [LOCKS, *_MANY] if simulation.is_dump else [LOCKS])[1]
+    """Run the checks for a command that only reports, such as `locks`."""
+    return of_simulation(simulation, [LOCKS])[1]
 
 
 def identified(documents: Iterable[Document], namespace: str) -> Iterator[Document]:

@@ -120,12 +120,10 @@ def build(
     return simulation
 
 
-def _without_min_ready(view: Controller) -> Controller:
+def _without_min_ready(workload: Controller | JSON) -> Controller:
+    """Return the view of a workload whose pods are available at once. A raw workload is parsed first."""
+    view = workload if isinstance(workload, Controller) else parse_controller(workload)
     return replace(view, min_ready=0) if view.min_ready else view
-
-
-def _parsed_later(raw: JSON) -> Controller:
-    return _without_min_ready(parse_controller(raw))
 
 
 class _Loader:
@@ -202,7 +200,7 @@ class _Loader:
             found[key] = {**raw, "spec": {**raw["spec"], "replicas": plan.wanted}}
         for key, raw in found.items():
             if inventory.trusts_dumps and key[0] in _DEFERRED and key not in inventory.changed:
-                self._engine.workload_objects.views.defer(Ref(*key), partial(_parsed_later, raw))
+                self._engine.workload_objects.views.defer(Ref(*key), partial(_without_min_ready, raw))
                 continue
             try:
                 view = parse_controller(raw)

@@ -116,7 +116,7 @@ class Simulation:
     documents: Sequence[Document] = ()
     """The objects of the files as written, if there is no cluster."""
     is_dump: bool = False
-    """Whether the files are the dump of a running cluster, without any manifest."""
+    """Whether a report reads the dump of a running cluster, without any manifest."""
     objects: list[Document] = field(default_factory=list)
     """Those of the files and the cluster, as an API server would have them."""
     controllers: dict[Ref, Controller] = field(default_factory=dict)

@@ -33,6 +33,7 @@ class Inventory:
     With the ``version`` of the API server, each manifest that it would refuse gets a warning. Such a manifest
     is left out if it has a misplaced field or a wrong reference, because the result would mislead.
     With ``trusts_dumps``, an object with a UID counts as accepted, like one that is ``stored``.
+    If all objects come from a running cluster, ``is_dump`` then says that most of them need no checks.
     """
 
     def __init__(
@@ -64,7 +65,8 @@ class Inventory:
         self._namespace, self._version, self.trusts_dumps = namespace, version, trusts_dumps
         documents, stored = list(documents), list(stored or ())
         self.is_dump = (
-            not self.is_cluster
+            trusts_dumps
+            and not self.is_cluster
             and all(one.is_dumped for one in documents)
             and any(claim_rules.is_generated(one.raw) for one in documents)
         )
