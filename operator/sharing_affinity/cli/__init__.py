@@ -14,16 +14,14 @@ Exit codes: 0 good, 1 findings or not placed, 2 bad input, 3 no access to the cl
 """
 
 import argparse
-import atexit
 import errno
-import gc
 import importlib
 import io
 import os
 import pkgutil
 import sys
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import nullcontext
 from typing import Any, NoReturn, Protocol, cast, override
 
 lazy from argcomplete import autocomplete
@@ -33,6 +31,7 @@ from sharing_affinity.cli._flags import _help
 from sharing_affinity.process._boolean_flags import BooleanParser
 from sharing_affinity.process.command_errors import BAD_INPUT, GOOD, CommandError, suggestion
 from sharing_affinity.process.terminal import escaped_output
+lazy from sharing_affinity.cli._garbage import few_collections
 
 _EPILOG = """\
 examples:
@@ -46,7 +45,6 @@ _GLOBAL_FLAGS = ("--kubeconfig", "--context", "--as", "--as-group", "--as-uid", 
 _WITHOUT_CLUSTER = ("completion", "eval", "help", "lint", "version")
 _OUT_OF_MEMORY = -1
 _REPORTS = ("capacity", "explain", "locks")
-_YOUNG_OBJECTS = 20_000_000
 
 
 class Subcommand(Protocol):
@@ -145,21 +143,6 @@ def _reads_once(args: argparse.Namespace) -> bool:
     return bool(given.get("filename") or (is_report and not given.get("watch")))
 
 
-@contextmanager
-def _few_collections() -> Iterator[None]:
-    """Pause the garbage collector. The input becomes millions of objects that stay until the command ends."""
-    before = gc.get_threshold()
-    gc.set_threshold(_YOUNG_OBJECTS)
-    try:
-        yield
-    finally:
-        # Count all objects as old without a look at them, and leave them to the system at the exit.
-        gc.freeze()
-        gc.unfreeze()
-        atexit.register(gc.freeze)
-        gc.set_threshold(*before)
-
-
 def _command_first(argv: Sequence[str], commands: Collection[str]) -> list[str]:
     """Move the flags before the command behind its words. As in kubectl, a command ignores the global flags
     that it has no use for."""
@@ -207,7 +190,7 @@ def _run(argv: Sequence[str] | None) -> int:
         args.target += more
     code = GOOD
     try:
-        with _few_collections() if _reads_once(args) else nullcontext():
+        with few_collections() if _reads_once(args) else nullcontext():
             code = known[args.command].run(args)
         sys.stdout.flush()
     except CommandError as error:

@@ -11,6 +11,7 @@ lazy from sharing_affinity.api.keys import key_map, render, some
 lazy from sharing_affinity.checks.keys.counts import counts
 lazy from sharing_affinity.cli._cluster import _what_if
 lazy from sharing_affinity.cli._flags import _arguments, _preemption
+lazy from sharing_affinity.cli._garbage import leave_to_the_system
 lazy from sharing_affinity.cli._printing import formats, plans, pods, rankings
 lazy from sharing_affinity.commands.cluster import workloads
 lazy from sharing_affinity.engine import Placed
@@ -103,17 +104,8 @@ def load_files(args: argparse.Namespace, options: Any, *, places: bool = True) -
     """Load the files that the flags name, for a report. ``places``: the command places their pods."""
     simulation = _load(args, options, places=places, trusts_dumps=True)
     warn(map(str, findings.for_report(simulation)))
-    _leave_to_the_system(simulation)
+    leave_to_the_system(simulation)
     return simulation
-
-
-def _leave_to_the_system(objects: object) -> None:
-    """Keep objects until the process ends. Freeing a large dump object by object takes half a second.
-
-    Only the garbage collector frees a cycle, and it is paused while a command reads files.
-    """
-    cycle = [objects]
-    cycle.append(cycle)
 
 
 def _load(
