@@ -6,7 +6,7 @@
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from sharing_affinity.api import Pod
+from sharing_affinity.api.core.pods import by_importance
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.shell_words import word
@@ -42,11 +42,6 @@ def uncordons(refused: Sequence[Refused]) -> list[JSON]:
     for pod in by_importance(pod for one in refused if one.cordon for pod in one.pods):
         waiting.setdefault(cordons[pod.key], []).append(pod_fields(pod.key))
     return [{"for": pods, "reason": str(cordon), "advice": cordon.advice} for cordon, pods in waiting.items()]
-
-
-def by_importance(pods: Iterable[Pod]) -> list[Pod]:
-    """Sort pods as the scheduling queue does: the highest priority first, and then the oldest."""
-    return sorted(pods, key=lambda pod: (-pod.priority, pod.meta.created, pod.key))
 
 
 def drain_fields(engine: Engine, drain: Drain) -> JSON:

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Container, Iterable, Iterator, Sequence
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.core.pods import by_importance
 from sharing_affinity.api.findings import Actor, Cause, Variant
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.checks import unusable_devices
@@ -44,7 +45,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
         listed = [*engine.reports.waiting_pods(namespace), *misfits]
     groups = engine.reports.refused_groups()
     shortages = advice.shortages(groups)
-    unserved = advice.by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
+    unserved = by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
     refused = [(one.group.driver, pod) for one in groups if not one.is_served for pod in one.pods]
     # Nodes and drains are only for the pods that still wait after `rebalance`.
     with engine.what_if() as world:
@@ -107,12 +108,12 @@ def devices_only(simulation: Simulation, devices: Sequence[DeviceUse], namespace
 
 
 def _served_by_operator(shortages: Iterable[Refused]) -> JSON:
-    pods = advice.by_importance(pod for one in shortages if one.is_served for pod in one.pods)
+    pods = by_importance(pod for one in shortages if one.is_served for pod in one.pods)
     return {"servedByOperator": [pod_fields(pod.key) for pod in pods]} if pods else {}
 
 
 def _rebalance(remedy: Remedy | None, refused: Iterable[Pod]) -> JSON:
-    waiting = advice.by_importance(refused)
+    waiting = by_importance(refused)
     if remedy is None or not (pods := [pod_fields(pod.key) for pod in waiting if pod.key in remedy.served]):
         return {}
     return {"rebalance": {"for": pods, "moves": remedy.total_moves, "command": remedy.command}}
@@ -155,11 +156,7 @@ def _won(devices: int, moves: int) -> JSON:
 
 def _driver_of(simulation: Simulation, key: PodKey, drivers: Container[str]) -> str:
     """Return the first of ``drivers`` that has a device allocated to the pod, or an empty string."""
-    claims = (simulation.claims.get((key[0], entry.claim), {}) for entry in simulation.pods[key].claims)
-    allocations = filter(None, ((claim.get("status") or {}).get("allocation") for claim in claims))
-    results = (
-        result for found in allocations for result in (found.get("devices") or {}).get("results") or ()
-    )
+    results = simulation.results_of(simulation.pods[key])
     return next((result["driver"] for result in results if result["driver"] in drivers), "")
 
 

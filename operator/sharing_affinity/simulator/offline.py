@@ -14,6 +14,7 @@ from typing import Final
 
 from sharing_affinity.affinity.extraction import RequestKeys
 from sharing_affinity.api import names
+from sharing_affinity.api.core.pods import by_importance
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.reader import format_time
@@ -262,7 +263,7 @@ def schedule(simulation: Simulation, keys: Iterable[PodKey]) -> bool:
     pods = [
         simulation.pods[key] for key in keys if key in simulation.pods and engine.reports.pinned_node(key)
     ]
-    for pod in sorted(pods, key=lambda pod: (-pod.priority, pod.meta.created, pod.key)):
+    for pod in by_importance(pods):
         if pod.key in joined or pod.gates or isinstance(simulation.decisions.get(pod.key), Placed):
             continue
         if (misfit := final_answer(partial(engine.placer.misfit, pod.key), engine.extract)) is not None:

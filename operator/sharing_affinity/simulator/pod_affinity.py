@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.core.pods import by_importance
 from sharing_affinity.api.keys import some
 from sharing_affinity.engine import PodKey, Reason
 from sharing_affinity.nodes.selection import Selection, selected_by
@@ -68,7 +69,7 @@ def _awaited(simulation: Simulation, followers: Iterable[Pod], among: set[PodKey
         found |= {pod.key: pod for pod in selected}
         wanted = _selections(selected) - asked
         asked |= wanted
-    return sorted(found.values(), key=lambda pod: (-pod.priority, pod.meta.created, pod.key))
+    return by_importance(found.values())
 
 
 def _selections(pods: Iterable[Pod]) -> set[Selection]:

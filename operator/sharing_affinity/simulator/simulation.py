@@ -1,7 +1,7 @@
 """The state of a simulation, and its result as data."""
 
 from collections import Counter, deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from sharing_affinity.api import Pod
@@ -163,11 +163,7 @@ class Simulation:
         return {
             "pods": list(pods.values()),
             "claims": [
-                {
-                    "namespace": key[0],
-                    "name": key[1],
-                    "allocation": (self.claims[key].get("status") or {}).get("allocation"),
-                }
+                {"namespace": key[0], "name": key[1], "allocation": self._allocation(key)}
                 for key in sorted(self.claims)
             ],
             "devices": list(devices.values()),
@@ -202,10 +198,22 @@ class Simulation:
 
     def settled_on(self, pod: Pod) -> str | None:
         """The node of a pod that needs no decision, because all its claims are allocated."""
-        claims = (self.claims.get((pod.meta.namespace, e.claim)) for e in pod.claims if not e.not_needed)
-        if pod.node_name and all(claim and (claim.get("status") or {}).get("allocation") for claim in claims):
+        if pod.node_name and self.is_allocated(pod):
             return pod.node_name
         return self.engine.reports.pinned_node(pod.key) or None
+
+    def is_allocated(self, pod: Pod) -> bool:
+        """Whether all claims that a pod needs are allocated."""
+        return all(self._allocation((pod.meta.namespace, e.claim)) for e in pod.claims if not e.not_needed)
+
+    def results_of(self, pod: Pod) -> Iterator[JSON]:
+        """Yield the allocated devices of a pod, as the status of its claims lists them."""
+        for entry in pod.claims:
+            allocation = self._allocation((pod.meta.namespace, entry.claim)) or {}
+            yield from (allocation.get("devices") or {}).get("results") or ()
+
+    def _allocation(self, claim: tuple[str, str]) -> JSON | None:
+        return (self.claims.get(claim, {}).get("status") or {}).get("allocation")
 
 
 def elsewhere(node: str) -> str:

@@ -10,7 +10,7 @@ holder like any other.
 """
 
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from operator import attrgetter, is_
@@ -331,6 +331,11 @@ def _volumes(spec: Reader) -> tuple[tuple[str, ...], PodStorage]:
 
 def forbids_moves(annotations: Mapping[str, object]) -> bool:
     return any(annotations.get(key, may) != may for key, may in MAY_MOVE.items())
+
+
+def by_importance(pods: Iterable[Pod]) -> list[Pod]:
+    """Sort pods as the scheduling queue does: the highest priority first, and then the oldest."""
+    return sorted(pods, key=lambda pod: (-pod.priority, pod.meta.created, pod.key))
 
 
 def counted_by(pod: Pod, version: KubernetesVersion) -> Pod:

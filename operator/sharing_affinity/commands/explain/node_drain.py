@@ -20,6 +20,7 @@ from typing import Final
 from sharing_affinity.api import BadObject, Pod
 from sharing_affinity.api.apps.controllers import Ref, controller_of
 from sharing_affinity.api.apps.jobs import Evicted
+from sharing_affinity.api.core.pods import by_importance
 from sharing_affinity.api.core.surroundings import parse_disruption_budget
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.parsing.json_types import JSON
@@ -77,7 +78,7 @@ class _NodeDrain:
             "Node", replace(self._reports.nodes[self._node], unschedulable=True), simulation.now
         )
         here = (pod for pod in simulation.every_pod.values() if pod.node_name == self._node)
-        pods = advice.by_importance(p for p in here if not (p.finished or p.meta.deleting or is_overhead(p)))
+        pods = by_importance(p for p in here if not (p.finished or p.meta.deleting or is_overhead(p)))
         self._failing, obstacle = self._pods_of_failing_jobs(pods), self._obstacle(pods)
         earlier = [pod for one in advice.shortages(self._reports.refused_groups()) for pod in one.pods]
         earlier_moves = len(simulation.moves)
@@ -258,7 +259,7 @@ class _NodeDrain:
         pods = self._simulation.every_pod
         lowest = min((pods[key].priority for key in self._waiting()), default=inf)
         ahead = (pod for pod in earlier if pod.priority >= lowest and not pods[pod.key].node_name)
-        return [pod_fields(pod.key) for pod in advice.by_importance(ahead)]
+        return [pod_fields(pod.key) for pod in by_importance(ahead)]
 
     def _advice(self) -> JSON:
         """Return the drains of devices and the new nodes that would serve the waiting replacements."""
@@ -267,7 +268,7 @@ class _NodeDrain:
         if not waiting:
             return {"drains": [], "newNodes": []}
         shortages = advice.shortages(self._reports.refused_groups())
-        short = advice.by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
+        short = by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
         pods = [pod for pod in short if pod.key in waiting]
         drains = DrainSearch(engine.preemption.plans, now, repacking=False).run_for(pods).drains
         plan = at_once(engine.node_planner.plan(now))

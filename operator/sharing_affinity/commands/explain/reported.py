@@ -58,12 +58,7 @@ def _last_seen(event: JSON) -> str:
 
 def is_settled(simulation: Simulation, pod: Pod) -> bool:
     """Check whether a pod is bound to a node, and all its claims are allocated."""
-    return bool(pod.node_name) and _is_allocated(simulation, pod)
-
-
-def _is_allocated(simulation: Simulation, pod: Pod) -> bool:
-    claims = (simulation.claims.get((pod.key[0], e.claim), {}) for e in pod.claims if not e.not_needed)
-    return all((claim.get("status") or {}).get("allocation") for claim in claims)
+    return bool(pod.node_name) and simulation.is_allocated(pod)
 
 
 def why_waiting(simulation: Simulation, pod: Pod) -> Report:
@@ -76,7 +71,7 @@ def why_waiting(simulation: Simulation, pod: Pod) -> Report:
     conditions = simulation.conditions.get(pod.key, {})
     refusal = conditions.get("PodScheduled", {}).get("message") or ""
     scheduler = refusal and f"the scheduler's last answer: {refusal}"
-    if pod.claims and _is_allocated(simulation, pod):
+    if pod.claims and simulation.is_allocated(pod):
         return Report(
             Reason.NOT_OURS, binding_conditions.unmet(simulation, pod) or Cause.ALLOCATED(values=scheduler)
         )

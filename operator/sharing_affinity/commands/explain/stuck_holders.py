@@ -59,10 +59,7 @@ def in_the_way(simulation: Simulation, refusal: Unplaced) -> tuple[Finding, list
 
 def of_pod(simulation: Simulation, pod: Pod) -> Finding | None:
     """Return a finding if the pod itself is stuck on its device: it does not end, or its node is down."""
-    claims = (simulation.claims.get((pod.meta.namespace, entry.claim), {}) for entry in pod.claims)
-    allocations = ((claim.get("status") or {}).get("allocation") or {} for claim in claims)
-    results = (result for one in allocations for result in (one.get("devices") or {}).get("results") or ())
-    devices = {(result["driver"], result["pool"], result["device"]) for result in results}
+    devices = {(result["driver"], result["pool"], result["device"]) for result in simulation.results_of(pod)}
     for entries in stuck_entries(simulation.engine, devices, simulation.now, simulation.shift).values():
         for entry in (one for one in entries if (one["namespace"], one["pod"]) == pod.key):
             if entry["state"] == "Unreachable":

@@ -20,7 +20,7 @@ from sharing_affinity.affinity.key_inputs import key_likeness
 from sharing_affinity.affinity.locks import LockState
 from sharing_affinity.api import Claim, Node, Pod, RequestSpec
 from sharing_affinity.api.apps.controllers import Ref
-from sharing_affinity.api.core.pods import PodClaim
+from sharing_affinity.api.core.pods import PodClaim, by_importance
 from sharing_affinity.api.dra.claim_templates import TEMPLATE
 from sharing_affinity.api.dra.claims import DeviceRequest
 from sharing_affinity.api.dra.taints import FENCE
@@ -121,7 +121,7 @@ class Replay:
             known, self._claims, trial.state.classes, inventory.namespaces, pools=trial.state.pools
         )
         live = self._successors([pod for pod in inventory.pods if not pod.finished and not pod.meta.deleting])
-        self._pods = sorted(live, key=lambda pod: (-pod.priority, pod.meta.created, pod.key))
+        self._pods = by_importance(live)
         self._idle = [(kind, self._first_pod(template)) for kind, template in inventory.idle]
         self._subjects = [*(("pod", pod) for pod in self._pods), *self._idle]
         self._templates = {one.key: one for one in known.views.values() if isinstance(one, Claim)}
