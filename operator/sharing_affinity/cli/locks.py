@@ -25,6 +25,7 @@ lazy from sharing_affinity.commands.cluster import last_settings, leadership, un
 lazy from sharing_affinity.commands.cluster.reader import ClusterReader, follow
 lazy from sharing_affinity.commands.lock_view import LockView
 lazy from sharing_affinity.engine import Engine
+lazy from sharing_affinity.engine.idle_devices import why_idle
 lazy from sharing_affinity.engine.loading import load, settle
 lazy from sharing_affinity.engine.types import LockPreemption, Options
 lazy from sharing_affinity.kube.client import Client
@@ -118,7 +119,7 @@ def _from_files(args: argparse.Namespace) -> None:
         unstarted_holders.among(simulation, tuple(engine.reports.device_uses())),
         engine.reports.reserved_devices(simulation.now),
         named_holders.stuck(engine, simulation.now, simulation.shift),
-        engine.why_idle(simulation.now) if args.output not in _DATA else {},
+        why_idle(engine, simulation.now) if args.output not in _DATA else {},
     )
     _select(view, engine, args)
     unplaced = sum(bool(pod.claims) and not simulation.settled_on(pod) for pod in simulation.pods.values())
@@ -141,9 +142,8 @@ async def _from_cluster(client: Client, args: argparse.Namespace) -> None:
     sight = replace(sight, unseen=tuple(kind for kind in sight.unseen if kind.kind != CLASSES.kind))
     _access.require(sight.unseen, [kind.kind for kind in FOR_LOCKS])
     sight = await last_settings.add(client, sight)
-    engine, _ = load(
-        sight.objects, replace(options, rule_fences=fences, kubernetes_version=version), time.time()
-    )
+    with_flags = replace(options, rule_fences=fences, kubernetes_version=version)
+    engine, _ = load(sight.objects, with_flags, time.time())
     pods = _lock_pods.LockPods(client, namespace, engine, args.driver, args.label_columns)
     await pods.read(options)
     shown: object = None

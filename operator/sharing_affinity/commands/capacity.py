@@ -48,7 +48,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
     unserved = by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
     refused = [(one.group.driver, pod) for one in groups if not one.is_served for pod in one.pods]
     # Nodes and drains are only for the pods that still wait after `rebalance`.
-    with engine.what_if() as world:
+    with engine.reports.what_if() as world:
         remedy = Remedies(simulation).best(world) if refused else None
         unserved = [pod for pod in unserved if not (remedy and pod.key in remedy.served)]
         plan = at_once(engine.node_planner.plan(now))

@@ -22,7 +22,6 @@ from sharing_affinity.engine.deallocations import Deallocations
 from sharing_affinity.engine.evaluations import Evaluations, final_answer
 from sharing_affinity.engine.features.advice import advice
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
-from sharing_affinity.engine.features.node_groups.kept_nodes import KeptNodes
 from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
 from sharing_affinity.engine.features.preemption.feature import Preemption
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
@@ -31,14 +30,13 @@ from sharing_affinity.engine.features.rollouts.feature import Rollouts
 from sharing_affinity.engine.features.take_back.feature import TakeBack
 from sharing_affinity.engine.follow_ups import FollowUps
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.engine.idle_devices import why_idle
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.reports import lock_table
 from sharing_affinity.engine.reports.interface import Reports
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.devices.device_index import NotReady
-from sharing_affinity.engine.state.what_if import WhatIf, any_share
+from sharing_affinity.engine.state.what_if import any_share
 from sharing_affinity.engine.types import (
     Changes,
     Deallocation,
@@ -73,9 +71,7 @@ class Engine:
         self.state = ClusterState(options, extractions, selectors)
         self._evaluations = Evaluations(self.state)
         self.placer = Placer(self.state)
-        self.reports = Reports(self.state, self.placer.reader)
-        self.why_idle = partial(why_idle, self.state, self.placer, self._evaluations.run)
-        self.what_if = partial(WhatIf, self.state)
+        self.reports = Reports(self.state, self.placer.reader, self._evaluations)
         self.workload_objects = self.state.workload_objects
         """The controllers and templates that the engine wants. The caller reads them, and notes them here."""
         self.follow_ups = FollowUps(self.state)
@@ -92,10 +88,8 @@ class Engine:
         self.state.routes[NODE_GROUP_KIND] = self.node_groups.route
         helps = self.preemption.plans.helps if isinstance(self.preemption, Repacking) else None
         self.node_planner = NodePlanner(handle, self.node_groups, helps)
-        self.kept_nodes = KeptNodes(handle, self.node_groups)
         self._deallocations = Deallocations(self.state, self.placer.misfit)
         self._note = self.state.note
-        self.pods_go_first = self._evaluations.pods_go_first
 
     # --- observing ---
 
@@ -245,20 +239,16 @@ class Engine:
     def _preempts(self) -> bool:
         return self.preemption in self.state.features
 
-    def deallocations(self, now: float) -> tuple[Deallocation, ...]:
+    def deallocations(self, now: float, *, only_urgent: bool = False) -> tuple[Deallocation, ...]:
         """Return the due steps to deallocate claims that no running pod uses.
 
         Those that a pod of higher priority waits for come first. Call this after changes, and regularly.
+        With ``only_urgent``, the call is quick and returns only those.
         """
+        if only_urgent:
+            return tuple(self._giving_way.deallocations(now))
         others = self._deallocations.due(now, lambda pod: self.decide(pod, now, any_share))
-        return (*self.urgent_deallocations(now), *others)
-
-    def urgent_deallocations(self, now: float) -> tuple[Deallocation, ...]:
-        """Return only the deallocations that a pod of higher priority waits for.
-
-        This is the quick part of :meth:`deallocations`.
-        """
-        return tuple(self._giving_way.deallocations(now))
+        return (*self._giving_way.deallocations(now), *others)
 
     # --- results of writes ---
 

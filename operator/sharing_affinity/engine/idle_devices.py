@@ -4,7 +4,7 @@ The placement of each sharing pod is simulated again. If a pod would get an idle
 badly distributed, and the driver's devices get no reason. So the answer comes from the code that decides.
 """
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from enum import IntEnum, auto
@@ -17,6 +17,7 @@ from sharing_affinity.allocator import Abort, NodeError, device_use
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.apps.controllers import workload_of
 from sharing_affinity.api.core.storage import NO_STORAGE
+from sharing_affinity.engine.core import Engine
 from sharing_affinity.engine.evaluations import final_answer
 from sharing_affinity.engine.placement.candidates.extra_devices import SpreadLimit
 from sharing_affinity.engine.placement.candidates.node_order import choose
@@ -58,15 +59,13 @@ class IdleReason(NamedTuple):
     """The value of `maxExtraDevices`."""
 
 
-def why_idle(
-    state: ClusterState, placer: Placer, evaluate: Callable[[int], int], now: float
-) -> dict[DeviceId, IdleReason]:
+def why_idle(engine: Engine, now: float) -> dict[DeviceId, IdleReason]:
     """Return the reason for each device that `allocationPolicy: Spread` leaves idle while pods share others.
 
-    Waits for the CEL evaluations that this needs. ``evaluate`` runs them, as `Engine.extract` does.
+    Waits for the CEL evaluations that this needs.
     """
-    placer.read_pending_pods(evaluate)
-    return final_answer(partial(idle_reasons, state, placer, now), evaluate)
+    engine.placer.read_pending_pods(engine.extract)
+    return final_answer(partial(idle_reasons, engine.state, engine.placer, now), engine.extract)
 
 
 def idle_reasons(state: ClusterState, placer: Placer, now: float) -> dict[DeviceId, IdleReason]:

@@ -478,7 +478,7 @@ class Controller:
             before, until = engine.state.extractions.evaluations, began + SLICE
             result.remaining = engine.extract(0)
             while result.remaining and self._clock() < until:
-                if orders.decide and engine.pods_go_first(now):
+                if orders.decide and engine.reports.pods_go_first(now):
                     break
                 result.remaining = engine.extract(1)
             result.evaluations = engine.state.extractions.evaluations - before
@@ -497,7 +497,7 @@ class Controller:
         if orders.report:
             self._report(result, orders.shown, now if decides else None)
         if decides:
-            result.deallocations += engine.urgent_deallocations(now)
+            result.deallocations += engine.deallocations(now, only_urgent=True)
             result.remaining = engine.extract(0)
         result.decided_requests = [
             request for request, pod in orders.delayed.items() if engine.state.is_decided(*pod)

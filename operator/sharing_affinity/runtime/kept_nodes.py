@@ -9,7 +9,7 @@ from typing import Final
 import structlog
 
 from sharing_affinity.api.stored import scale_down
-from sharing_affinity.engine.features.node_groups.kept_nodes import Annotating
+from sharing_affinity.engine.features.node_groups.kept_nodes import Annotating, KeptNodes
 from sharing_affinity.kube.client import MERGE_PATCH, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import NODE_GROUPS, NODES, PODS
@@ -37,9 +37,8 @@ async def run(client: Client, controller: Controller, lead: Lead, pacer: Pacer) 
         seen, pause = controller.revisions.latest, INTERVAL
         if not lead.leading or controller.blind():
             continue
-        steps = await controller.in_steps(
-            await controller.ask_later(lambda engine: engine.kept_nodes.review())
-        )
+        kept = await controller.ask_later(lambda engine: KeptNodes(engine.handle, engine.node_groups))
+        steps = await controller.in_steps(kept.review())
         pause = max(INTERVAL, SECONDS_PER_STEP * len(steps))
         problems = [await _write(client, lead, pacer, write) for step in steps for write in step]
         if problem := next(filter(None, problems), ""):

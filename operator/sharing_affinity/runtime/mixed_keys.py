@@ -32,10 +32,8 @@ async def run(controller: Controller, lead: Lead, metrics: Metrics) -> None:
             metrics.mixed_devices.set(0)
         # While claims are listed again, the engine has former and present holders side by side.
         elif not controller.blind():
-            found, now = (
-                await controller.ask_later(lambda engine: engine.reports.mixed_devices()),
-                controller.now(),
-            )
+            found = await controller.ask_later(lambda engine: engine.reports.mixed_devices())
+            now = controller.now()
             metrics.mixed_devices.set(len(found))
             reported = {notice: at for notice, at in reported.items() if now - at < REPEAT}
             new = {notice: now for device in found for notice in device.notices if notice not in reported}

@@ -16,7 +16,7 @@ from sharing_affinity.checks import named_holders
 from sharing_affinity.commands.cluster import down_nodes, holder_pods, leadership, unstarted_holders
 from sharing_affinity.commands.lock_view import LockView
 from sharing_affinity.engine import Applied, Engine, Gone
-from sharing_affinity.engine.idle_devices import IdleReason
+from sharing_affinity.engine.idle_devices import IdleReason, why_idle
 from sharing_affinity.engine.loading import with_pods
 from sharing_affinity.engine.reports.capacity import DeviceUse, Obstacle
 from sharing_affinity.engine.reports.device_users import PoolUsers
@@ -95,7 +95,7 @@ class LockPods:
         engine = with_pods(self._engine, options, pods, now, nodes)
         for raw in further:
             engine.observe(Applied(raw), now)
-        return engine.why_idle(now)
+        return why_idle(engine, now)
 
     def _take(self, pods: list[Pod], now: float) -> None:
         """Replace the pods of the engine, whose labels can give locks and mix devices."""

@@ -11,6 +11,7 @@ from typing import Protocol
 
 from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import Node, Pod
+from sharing_affinity.engine.evaluations import Evaluations
 from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader
 from sharing_affinity.engine.placement.ranking.room import pods_short_of_room
 from sharing_affinity.engine.placement.ranking.scores import ranked_nodes
@@ -28,6 +29,7 @@ from sharing_affinity.engine.reports import (
 )
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.stuck import stuck_on
+from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import NotServed, Options, PodKey, PoolId, Reason, Unplaced
 
 
@@ -44,7 +46,7 @@ class QueueStatus(Protocol):
 class Reports:
     """Answers questions about the cluster. The mappings change with each event, unlike an `Inventory`."""
 
-    def __init__(self, state: ClusterState, reader: ClaimReader) -> None:
+    def __init__(self, state: ClusterState, reader: ClaimReader, evaluations: Evaluations) -> None:
         self._state = state
 
         # Objects
@@ -87,6 +89,10 @@ class Reports:
         self.pods_short_of_room = partial(pods_short_of_room, state)
         self.pinned_node = state.pinned_if_whole
         self.ranked_nodes = partial(ranked_nodes, state, reader)
+        self.pods_go_first = evaluations.pods_go_first
+
+        # Predictions. Their changes are undone at the end.
+        self.what_if = partial(WhatIf, state)
 
     @property
     def options(self) -> Options:

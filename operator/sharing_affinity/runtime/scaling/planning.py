@@ -92,10 +92,8 @@ class Planning:
                 if controller.blind() or controller.now() < ended + max(pause, spent * factor):
                     continue
                 seen = latest
-                before, has_pending_pods = (
-                    self.latest,
-                    bool(await controller.ask(lambda engine: engine.reports.queue.reasons())),
-                )
+                before = self.latest
+                has_pending_pods = bool(await controller.ask(lambda engine: engine.reports.queue.reasons()))
                 self.latest, spent = await self._plan()
                 if self.latest is not None:
                     self._metrics.show_scale_up(self.latest)

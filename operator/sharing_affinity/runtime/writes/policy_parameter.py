@@ -136,11 +136,8 @@ def _look(engine: Engine) -> tuple[bool, tuple[DeviceClass, ...], tuple[Pool, ..
 
     Work can be left because a DeviceTaintRule for many pools is applied to them step by step.
     """
-    return (
-        engine.extract(0) > 0,
-        *engine.reports.classes_and_pools(),
-        Declarations.of(engine.reports.inventory()),
-    )
+    reports = engine.reports
+    return engine.extract(0) > 0, *reports.classes_and_pools(), Declarations.of(reports.inventory())
 
 
 def _ours(stored: Mapping[str, Any]) -> dict[str, str]:

@@ -7,8 +7,13 @@ from harness.engine.preempting import Preempting
 
 from sharing_affinity.api import parse_pod
 from sharing_affinity.api.stored import scale_down
+from sharing_affinity.engine.features.node_groups.kept_nodes import KeptNodes
 
 SAFE, DISRUPT = "cluster-autoscaler.kubernetes.io/safe-to-evict", "karpenter.sh/do-not-disrupt"
+
+
+def review(world):
+    return KeptNodes(world.engine.handle, world.engine.node_groups).review()
 
 
 def running(*raws, **annotations):
@@ -22,11 +27,11 @@ def running(*raws, **annotations):
 def annotated(world):
     """Make the writes that are due. Returns the autoscalers' annotations by pod."""
     for _ in range(3):
-        for pod, key in [write for step in world.engine.kept_nodes.review() for write in step]:
+        for pod, key in [write for step in review(world) for write in step]:
             merged = world.objects["Pod", *pod.key]["metadata"]["annotations"]
             merged = merged | scale_down.patch(pod.keeps_node, key, "")["metadata"]["annotations"]
             world.change(pod.key, "metadata", annotations={k: v for k, v in merged.items() if v is not None})
-    assert not any(world.engine.kept_nodes.review())
+    assert not any(review(world))
     pods = {key[2]: raw["metadata"]["annotations"] for key, raw in world.objects.items() if key[0] == "Pod"}
     return {
         name: {k: v for k, v in found.items() if k in (SAFE, DISRUPT)}
