@@ -201,7 +201,7 @@ def _with_waiting_pods(engine: Engine) -> tuple[tuple[DeviceClass, ...], tuple[P
 
 
 def _with_all_pods(engine: Engine) -> tuple[tuple[DeviceClass, ...], tuple[Pod, ...]]:
-    return engine.reports.classes_and_pools()[0], tuple(engine.reports.pods.values())
+    return engine.reports.classes_and_pools()[0], engine.reports.inventory().pods
 
 
 def _outdated(stored: Mapping[Key, dict[str, Any]], classes: Mapping[str, DeviceClass]) -> set[Key]:

@@ -1,13 +1,13 @@
 """Commands and reporters use `Engine.reports`. import-linter sees their imports, but not their attributes."""
 
 import ast
-import re
 from pathlib import Path
 
 import sharing_affinity
 from sharing_affinity.engine import Engine
 
 PACKAGE = Path(sharing_affinity.__file__).parent
+ENGINE_AND_BELOW = ("engine/", "allocator/", "nodes/", "affinity/", "api/")
 DRIVERS = {
     "runtime/audit.py",
     "runtime/controller.py",
@@ -34,9 +34,11 @@ OTHER_USERS = {
 def reaches_inside(source, engine):
     """Check whether code takes the state of an engine, or a member of its state or handle by any name."""
     for node in ast.walk(ast.parse(source)):
+        if isinstance(node, ast.Call) and node.args and getattr(node.args[0], "attr", "") == "state":
+            return True  # reports take the state first
         if not isinstance(node, ast.Attribute):
             continue
-        if node.attr == "state" and re.search(r"engine$", ast.unparse(node.value)):
+        if node.attr == "state" and ast.unparse(node.value).endswith("engine"):
             return True
         part = node.value.attr if isinstance(node.value, ast.Attribute) else ""
         if part in ("state", "handle") and hasattr(getattr(engine, part), node.attr):
@@ -47,7 +49,7 @@ def reaches_inside(source, engine):
 def test_only_listed_modules_reach_into_the_engine():
     engine = Engine()
     sources = {path.relative_to(PACKAGE).as_posix(): path.read_text() for path in PACKAGE.rglob("*.py")}
-    outside = (name for name in sources if not name.startswith("engine/"))
+    outside = (name for name in sources if not name.startswith(ENGINE_AND_BELOW))
     assert {
         name for name in outside if reaches_inside(sources[name], engine)
     } - DRIVERS - OTHER_USERS == set()
@@ -55,7 +57,7 @@ def test_only_listed_modules_reach_into_the_engine():
 
 def test_the_search_finds_the_state_and_members_of_the_handle():
     engine = Engine()
-    for source in ("report(self._engine.state)", "other.state.pods", "engine.handle.pods"):
+    for source in ("self._engine.state", "report(e.state, now)", "other.state.pods", "engine.handle.pods"):
         assert reaches_inside(source, engine)
     for source in ("plan(engine.handle)", "engine.reports.pods", "device.state.value"):
         assert not reaches_inside(source, engine)

@@ -23,9 +23,9 @@ class Counting(Engine):
         self.turns += 1
         return super().settle()
 
-    def deallocations(self, now):
-        self.searches += 1
-        return super().deallocations(now)
+    def deallocations(self, now, *, only_urgent=False):
+        self.searches += not only_urgent
+        return super().deallocations(now, only_urgent=only_urgent)
 
 
 class SlowWriter:

@@ -154,10 +154,11 @@ async def test_slow_searches_for_unused_allocations_take_only_a_tenth_of_the_tim
     class Searching(Engine):
         searches = ()
 
-        def deallocations(self, now: float) -> tuple[Deallocation, ...]:
-            self.searches += (now,)
-            spend(0.2)
-            return super().deallocations(now)
+        def deallocations(self, now: float, *, only_urgent: bool = False) -> tuple[Deallocation, ...]:
+            if not only_urgent:
+                self.searches += (now,)
+                spend(0.2)
+            return super().deallocations(now, only_urgent=only_urgent)
 
     engine = Searching(Options())
     tested = controller(engine, lead=Lead(leading=True))

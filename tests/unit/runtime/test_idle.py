@@ -2,7 +2,6 @@
 
 import asyncio
 import itertools
-import sys
 import time
 from collections import Counter
 from contextlib import asynccontextmanager
@@ -26,9 +25,11 @@ from sharing_affinity.engine import Engine, Options
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.fleet import fleet_of
 from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
+from sharing_affinity.engine.reports import inventory, lock_table, mixed_keys
 from sharing_affinity.engine.types import LockPreemption
 from sharing_affinity.kube.kinds import PODS
 from sharing_affinity.runtime.reporting import others_affected
+from sharing_affinity.runtime.scaling import reconciler
 
 REPORTS = ("inventory", "classes_and_pools", "mixed_devices", "driver_statuses", "fleet_of")
 SCANS = (*REPORTS, "plan", "orphans")
@@ -49,11 +50,11 @@ def calls(monkeypatch):
 
         monkeypatch.setattr(owner, name, counting)
 
-    # Each module of the runtime has its own reference to the reports that it imports.
-    for module in [one for name, one in sys.modules.items() if name.startswith("sharing_affinity.runtime.")]:
-        for name in vars(module).keys() & REPORTS:
-            if callable(getattr(module, name)):
-                count(module, name)
+    count(inventory, "inventory")
+    count(inventory, "classes_and_pools")
+    count(mixed_keys, "mixed_devices")
+    count(lock_table, "driver_statuses")
+    count(reconciler, "fleet_of")
     count(NodePlanner, "plan")
     count(NodeGroups, "orphans")
     count(others_affected, "replay")

@@ -11,6 +11,7 @@ from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
 from sharing_affinity.engine.features.node_groups.steering import Steering
+from sharing_affinity.engine.reports import inventory
 from sharing_affinity.engine.types import Review
 from sharing_affinity.kube.kinds import TAINT_RULES
 from sharing_affinity.runtime import workload_reads
@@ -58,10 +59,10 @@ async def test_node_group_tasks_count_an_exception_and_retry(owner, method, monk
 
 
 @pytest.mark.real_time
-@pytest.mark.parametrize(("owner", "name"), [(others_affected, "replay"), (others_affected, "inventory")])
+@pytest.mark.parametrize(("owner", "name"), [(others_affected, "replay"), (inventory, "inventory")])
 async def test_failed_adoption_forecast_is_counted_and_reported_as_incomplete(owner, name, monkeypatch):
-    metrics, tested = Metrics(), controller()
     monkeypatch.setattr(owner, name, Mock(side_effect=KeyError("bug")))
+    metrics, tested = Metrics(), controller()
     monkeypatch.setattr(others_affected.snapshot, "read", AsyncMock(return_value=[]))
     client = AsyncMock(**{"request.return_value": {}})
     fences = Fences(client, tested.ask, tested.now, lambda: True, TAINT_RULES, metrics)

@@ -13,11 +13,10 @@ from sharing_affinity.api.kubernetes_version import version_of_server
 from sharing_affinity.engine import Applied, Engine
 from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
 from sharing_affinity.engine.features.node_groups.steering import Steering
+from sharing_affinity.engine.reports import lock_table
 from sharing_affinity.kube.kinds import TAINT_RULES
 from sharing_affinity.runtime import server_version
-from sharing_affinity.runtime.app import driver_handlers
 from sharing_affinity.runtime.app.driver_handlers import Fences
-from sharing_affinity.runtime.reporting import driver_conditions, others_affected
 from sharing_affinity.runtime.reporting.driver_conditions import DriverConditions
 from sharing_affinity.runtime.reporting.others_affected import OthersAffected
 from sharing_affinity.runtime.scaling import reconciler
@@ -74,9 +73,9 @@ def groups(tested):
 @pytest.mark.parametrize(
     ("task", "owner", "method"),
     [
-        (conditions, driver_conditions, "driver_statuses"),
-        (others, others_affected, "driver_statuses"),
-        (fence, driver_handlers, "driver_statuses"),
+        (conditions, lock_table, "driver_statuses"),
+        (others, lock_table, "driver_statuses"),
+        (fence, lock_table, "driver_statuses"),
         (upgrade, Engine, "follow"),
         (planning, NodePlanner, "plan"),
         (groups, reconciler, "fleet_of"),
@@ -84,16 +83,18 @@ def groups(tested):
     ],
 )
 async def test_setting_the_system_time_does_not_move_the_time_of_the_engine(task, owner, method, monkeypatch):
-    engine, told, original = Engine(), [], getattr(owner, method)
-    engine.observe(Applied(GROUP))
-    tested = controller(engine, lead=Lead(leading=True))
+    told, original = [], getattr(owner, method)
 
     def noting(*arguments):
         told.extend(one for one in arguments if isinstance(one, float))
         return original(*arguments)
 
+    monkeypatch.setattr(owner, method, noting)  # a new engine binds the reports
+    engine = Engine()
+    engine.observe(Applied(GROUP))
+    tested = controller(engine, lead=Lead(leading=True))
+    assert not told
     began = tested.now()
-    monkeypatch.setattr(owner, method, noting)
     monkeypatch.setattr(time, "time", lambda: began + 86400)
     async with in_background(tested.run(), task(tested)):
         await until(lambda: told)

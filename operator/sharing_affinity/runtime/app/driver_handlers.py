@@ -26,7 +26,6 @@ from sharing_affinity.api.sharing import policy_parameter
 from sharing_affinity.engine import DriverStatus
 from sharing_affinity.engine.adoption.effects import summary
 from sharing_affinity.engine.adoption.replay import Outlook
-from sharing_affinity.engine.reports.lock_table import driver_statuses
 from sharing_affinity.kube import heartbeats, snapshot
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
@@ -198,7 +197,7 @@ class Fences:
                 return
 
     async def _status(self, name: str) -> DriverStatus | None:
-        found: tuple[DriverStatus, ...] = await self._ask(lambda e: driver_statuses(e.state, self._now()))
+        found: tuple[DriverStatus, ...] = await self._ask(lambda e: e.reports.driver_statuses(self._now()))
         return next((status for status in found if status.name == name), None)
 
     async def _write(self, method: str, path: str, body: Mapping[str, Any]) -> None:
