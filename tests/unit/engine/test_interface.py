@@ -23,6 +23,7 @@ DRIVERS = {
 """The modules that feed the engine, give it its turns, or follow its writes."""
 OTHER_USERS = {
     "cli/rebalance.py",
+    "commands/capacity.py",
     "commands/extractors/pools.py",
     "commands/rebalance/planning.py",
     "commands/rebalance/remedy.py",

@@ -270,7 +270,7 @@ class _NodeDrain:
         shortages = advice.shortages(self._reports.refused_groups())
         short = by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
         pods = [pod for pod in short if pod.key in waiting]
-        drains = DrainSearch(engine.preemption.plans, now, repacking=False).run_for(pods).drains
+        drains = DrainSearch(engine.handle, now, repacking=False).run_for(pods).drains
         plan = at_once(engine.node_planner.plan(now))
         # Pods that wait already would take a part of the new nodes of the same kind.
         needed = {new.origin for new in plan.new_nodes if not waiting.isdisjoint(new.pods)}

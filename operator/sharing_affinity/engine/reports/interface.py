@@ -29,7 +29,6 @@ from sharing_affinity.engine.reports import (
 )
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.stuck import stuck_on
-from sharing_affinity.engine.state.what_if import WhatIf
 from sharing_affinity.engine.types import NotServed, Options, PodKey, PoolId, Reason, Unplaced
 
 
@@ -90,9 +89,6 @@ class Reports:
         self.pinned_node = state.pinned_if_whole
         self.ranked_nodes = partial(ranked_nodes, state, reader)
         self.pods_go_first = evaluations.pods_go_first
-
-        # Predictions. Their changes are undone at the end.
-        self.what_if = partial(WhatIf, state)
 
     @property
     def options(self) -> Options:

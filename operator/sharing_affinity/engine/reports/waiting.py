@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.api import Pod, RequestSpec
 from sharing_affinity.api.findings import Actor, Cause, Finding
 from sharing_affinity.engine import hints
+from sharing_affinity.engine.extension_points import Resort
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import NodeVerdict, NotServed, PodKey, Reason, Unplaced
 
@@ -142,8 +143,8 @@ def refused_groups(state: ClusterState) -> list[Refused]:
 
 def _gets_room(state: ClusterState, first: PodKey, pods: list[Pod]) -> bool:
     """Check whether the operator moves or evicts other pods for a group of equal pods."""
-    awaits_moves = any(feature.moves_pods_for(first) for feature in state.features)
-    return awaits_moves or any(map(state.reservations.awaits_victims, pods))
+    has_help = any(one.help_for(first) for one in state.features if one.resort < Resort.PREEMPTION)
+    return has_help or any(map(state.reservations.awaits_victims, pods))
 
 
 def _specs(state: ClusterState, key: PodKey) -> Iterator[RequestSpec]:
