@@ -3,8 +3,8 @@
 The caller observes events, extracts keys, lets the engine decide (:meth:`Engine.work`), writes the
 placements, and reports how each write ended: confirm, forget, reject or doubt.
 
-`Engine` has no method for a report or for the planner of a command. Callers pass its ``state`` to the
-functions of :mod:`reports`, and its ``handle`` to planners.
+Commands and reporters read the cluster through ``reports``, and pass ``handle`` whole to planners. Only the
+few modules that drive the engine use ``state``; `tests/unit/engine/test_interface.py` lists them.
 """
 
 import weakref
@@ -23,7 +23,6 @@ from sharing_affinity.engine.deallocations import Deallocations
 from sharing_affinity.engine.evaluations import Evaluations, final_answer
 from sharing_affinity.engine.features.advice import advice
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
-from sharing_affinity.engine.features.node_groups.kept_nodes import KeptNodes
 from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
 from sharing_affinity.engine.features.plans.repack_admission import RepackAdmission
 from sharing_affinity.engine.features.preemption.feature import Preemption
@@ -35,6 +34,7 @@ from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.reports import lock_table
+from sharing_affinity.engine.reports.interface import Reports
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.state.what_if import any_share
@@ -72,6 +72,9 @@ class Engine:
         self.state = ClusterState(options, extractions, selectors)
         self._evaluations = Evaluations(self.state)
         self.placer = Placer(self.state)
+        self.reports = Reports(self.state, self.placer.reader, self._evaluations)
+        self.workload_objects = self.state.workload_objects
+        """The controllers and templates that the engine wants. The caller reads them, and notes them here."""
         self.follow_ups = FollowUps(self.state)
         self._cycle = SchedulingCycle(self.state, self.placer)
         self.handle = handle = Handle(self.state, self.placer, self._evaluations)
@@ -87,7 +90,6 @@ class Engine:
         self.state.switch(self.preemption, on=makes_plans(options))
         self.state.routes[NODE_GROUP_KIND] = self.node_groups.route
         self.node_planner = NodePlanner(handle, self.node_groups)
-        self.kept_nodes = KeptNodes(handle, self.node_groups)
         self._deallocations = Deallocations(self.state, self.placer.misfit)
         self._note = self.state.note
 
@@ -239,20 +241,16 @@ class Engine:
     def _preempts(self) -> bool:
         return self.preemption in self.state.features
 
-    def deallocations(self, now: float) -> tuple[Deallocation, ...]:
+    def deallocations(self, now: float, *, only_urgent: bool = False) -> tuple[Deallocation, ...]:
         """Return the due steps to deallocate claims that no running pod uses.
 
         Those that a pod of higher priority waits for come first. Call this after changes, and regularly.
+        With ``only_urgent``, the call is quick and returns only those.
         """
+        if only_urgent:
+            return tuple(self._giving_way.deallocations(now))
         others = self._deallocations.due(now, lambda pod: self.decide(pod, now, any_share))
-        return (*self.urgent_deallocations(now), *others)
-
-    def urgent_deallocations(self, now: float) -> tuple[Deallocation, ...]:
-        """Return only the deallocations that a pod of higher priority waits for.
-
-        This is the quick part of :meth:`deallocations`.
-        """
-        return tuple(self._giving_way.deallocations(now))
+        return (*self._giving_way.deallocations(now), *others)
 
     # --- results of writes ---
 

@@ -1,7 +1,7 @@
 """The state of a simulation, and its result as data."""
 
 from collections import Counter, deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from sharing_affinity.api import Pod
@@ -9,8 +9,6 @@ from sharing_affinity.api.apps.controllers import Controller, Ref
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.engine import Decision, DeviceState, Engine, Placed, PodKey, Reason
-from sharing_affinity.engine.reports.inventory import classes_and_pools
-from sharing_affinity.engine.reports.lock_table import lock_table
 from sharing_affinity.engine.types import WITHDRAWN
 from sharing_affinity.simulator import mixing, preemption
 from sharing_affinity.simulator.api_server.inventory import EPOCH
@@ -118,7 +116,7 @@ class Simulation:
     documents: Sequence[Document] = ()
     """The objects of the files as written, if there is no cluster."""
     is_dump: bool = False
-    """Whether the files are the dump of a running cluster, without any manifest."""
+    """Whether a report reads the dump of a running cluster, without any manifest."""
     objects: list[Document] = field(default_factory=list)
     """Those of the files and the cluster, as an API server would have them."""
     controllers: dict[Ref, Controller] = field(default_factory=dict)
@@ -149,7 +147,7 @@ class Simulation:
 
     def keeps_settings(self) -> bool:
         """Whether any pool keeps its setting."""
-        return any(pool.keeps_setting for pool in classes_and_pools(self.engine.state)[1])
+        return any(pool.keeps_setting for pool in self.engine.reports.pools.values())
 
     def as_json(self) -> JSON:
         """The output of ``simulate -o json``."""
@@ -165,15 +163,11 @@ class Simulation:
         return {
             "pods": list(pods.values()),
             "claims": [
-                {
-                    "namespace": key[0],
-                    "name": key[1],
-                    "allocation": (self.claims[key].get("status") or {}).get("allocation"),
-                }
+                {"namespace": key[0], "name": key[1], "allocation": self._allocation(key)}
                 for key in sorted(self.claims)
             ],
             "devices": list(devices.values()),
-            **({"moves": self.moves} if self.moves or self.engine.state.options.repack else {}),
+            **({"moves": self.moves} if self.moves or self.engine.reports.options.repack else {}),
             **({"starts": starts} if self.keeps_settings() else {}),
         }
 
@@ -204,10 +198,22 @@ class Simulation:
 
     def settled_on(self, pod: Pod) -> str | None:
         """The node of a pod that needs no decision, because all its claims are allocated."""
-        claims = (self.claims.get((pod.meta.namespace, e.claim)) for e in pod.claims if not e.not_needed)
-        if pod.node_name and all(claim and (claim.get("status") or {}).get("allocation") for claim in claims):
+        if pod.node_name and self.is_allocated(pod):
             return pod.node_name
-        return self.engine.state.pinned_if_whole(pod.key) or None
+        return self.engine.reports.pinned_node(pod.key) or None
+
+    def is_allocated(self, pod: Pod) -> bool:
+        """Whether all claims that a pod needs are allocated."""
+        return all(self._allocation((pod.meta.namespace, e.claim)) for e in pod.claims if not e.not_needed)
+
+    def results_of(self, pod: Pod) -> Iterator[JSON]:
+        """Yield the allocated devices of a pod, as the status of its claims lists them."""
+        for entry in pod.claims:
+            allocation = self._allocation((pod.meta.namespace, entry.claim)) or {}
+            yield from (allocation.get("devices") or {}).get("results") or ()
+
+    def _allocation(self, claim: tuple[str, str]) -> JSON | None:
+        return (self.claims.get(claim, {}).get("status") or {}).get("allocation")
 
 
 def elsewhere(node: str) -> str:
@@ -217,7 +223,7 @@ def elsewhere(node: str) -> str:
 def device_rows(engine: Engine) -> list[JSON]:
     """All devices of affinity pools, with state and lock."""
     rows = []
-    for pool in lock_table(engine.state):
+    for pool in engine.reports.lock_table():
         for device in pool.devices:
             # A held device without its pool accepts no new claims, like an Unreconstructable one.
             known = device.state is not DeviceState.UNKNOWN

@@ -20,6 +20,7 @@ from typing import Final
 from sharing_affinity.api import BadObject, Pod
 from sharing_affinity.api.apps.controllers import Ref, controller_of
 from sharing_affinity.api.apps.jobs import Evicted
+from sharing_affinity.api.core.pods import by_importance
 from sharing_affinity.api.core.surroundings import parse_disruption_budget
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.parsing.json_types import JSON
@@ -29,7 +30,6 @@ from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.drains import DrainSearch
 from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.node_groups.node_holders import is_overhead
-from sharing_affinity.engine.placement.ranking.scores import ranked_nodes
 from sharing_affinity.process.command_errors import CommandError, suggestion
 from sharing_affinity.simulator import controller_manager, offline, repacking
 from sharing_affinity.simulator.api_server import budgets
@@ -42,7 +42,7 @@ _LAST: Final = "9999-01-01T00:00:00Z"
 _NO_NODE: Final = "no other node fits the pod"
 
 
-class Outcome(StrEnum):
+class PodFate(StrEnum):
     """What the drain means for one pod. The answer lists the pods in this order."""
 
     PENDING = "Pending"
@@ -54,7 +54,7 @@ class Outcome(StrEnum):
 
 def prediction(simulation: Simulation, node: str) -> JSON:
     """Simulate the drain of a node, and return the answer. The simulation is of no other use afterwards."""
-    nodes = simulation.engine.handle.nodes
+    nodes = simulation.engine.reports.nodes
     if node not in nodes:
         raise CommandError(f'node "{node}" not found{suggestion(node, list(nodes))}')
     return _NodeDrain(simulation, node).run()
@@ -63,7 +63,7 @@ def prediction(simulation: Simulation, node: str) -> JSON:
 class _NodeDrain:
     def __init__(self, simulation: Simulation, node: str) -> None:
         self._simulation, self._node = simulation, node
-        self._engine, self._state = simulation.engine, simulation.engine.handle
+        self._engine, self._reports = simulation.engine, simulation.engine.reports
         self._replaced: list[PodKey] = []
         self._unknown: set[PodKey] = set()
         """The replacements whose devices kube-scheduler allocates. They count as ready."""
@@ -74,26 +74,28 @@ class _NodeDrain:
         simulation = self._simulation
         self._play()
         self._start_pending_pods()
-        self._engine.take("Node", replace(self._state.nodes[self._node], unschedulable=True), simulation.now)
+        self._engine.take(
+            "Node", replace(self._reports.nodes[self._node], unschedulable=True), simulation.now
+        )
         here = (pod for pod in simulation.every_pod.values() if pod.node_name == self._node)
-        pods = advice.by_importance(p for p in here if not (p.finished or p.meta.deleting or is_overhead(p)))
+        pods = by_importance(p for p in here if not (p.finished or p.meta.deleting or is_overhead(p)))
         self._failing, obstacle = self._pods_of_failing_jobs(pods), self._obstacle(pods)
-        earlier = [pod for one in advice.shortages(self._engine) for pod in one.pods]
+        earlier = [pod for one in advice.shortages(self._reports.refused_groups()) for pod in one.pods]
         earlier_moves = len(simulation.moves)
         blocked = self._evict_in_rounds(pods)
 
-        causes = {pod.key: one.finding for one, group in advice.refused_groups(self._engine) for pod in group}
+        causes = {pod.key: one.group.finding for one in self._reports.refused_groups() for pod in one.pods}
         rows = []
         for pod in pods:
             if pod.key in blocked:
                 rows.append(self._blocked_row(pod))
             elif pod.key in causes and pod.key not in self._unknown:
-                rows.append(_row(pod, Outcome.PENDING, _why_pending(causes[pod.key])))
+                rows.append(_row(pod, PodFate.PENDING, _why_pending(causes[pod.key])))
             else:
                 rows.append(self._evicted_row(pod))
-        rows.sort(key=lambda row: list(Outcome).index(row["outcome"]))
+        rows.sort(key=lambda row: list(PodFate).index(row["outcome"]))
         moves = [pod_fields((one["namespace"], one["name"])) for one in simulation.moves[earlier_moves:]]
-        is_fine = not obstacle and all(row["outcome"] in (Outcome.PLACED, Outcome.UNKNOWN) for row in rows)
+        is_fine = not obstacle and all(row["outcome"] in (PodFate.PLACED, PodFate.UNKNOWN) for row in rows)
 
         for key in sorted(blocked):
             self._evict(simulation.every_pod[key])
@@ -109,7 +111,7 @@ class _NodeDrain:
 
     def _obstacle(self, pods: list[Pod]) -> str | None:
         """Return what defeats the drain, wherever the replacements would fit."""
-        if pods and self._node in self._state.down_nodes:
+        if pods and self._node in self._reports.down_nodes:
             return "the node is down, so no kubelet ends its pods"
         if self._simulation.outage and any(pod.claims for pod in pods):
             return str(self._simulation.outage)
@@ -123,7 +125,7 @@ class _NodeDrain:
                 by_job.setdefault(job, []).append(pod)
         failing: dict[PodKey, str] = {}
         for job, members in by_job.items():
-            view, _ = self._state.workload_objects.controller(job, -inf)
+            view, _ = self._engine.workload_objects.controller(job, -inf)
             if view is None or view.retries is None:
                 continue
             retries = replace(view.retries, has_deadline=False)  # such a Job does replace its pods
@@ -140,7 +142,7 @@ class _NodeDrain:
             evicted: list[Pod] = []
             remaining: list[Pod] = []
             for pod in pods:
-                if Allowance(self._state, evicted).obstacle([pod]) is None:
+                if Allowance(self._engine.handle, evicted).obstacle([pod]) is None:
                     evicted.append(pod)
                 else:
                     remaining.append(pod)
@@ -179,7 +181,7 @@ class _NodeDrain:
             return False
         node = simulation.node_of(pod.key)
         if node is None and not pod.claims:
-            node = next(iter(ranked_nodes(engine.state, engine.placer.reader, pod.key)), None)
+            node = next(iter(engine.reports.ranked_nodes(pod.key)), None)
         if node is None:
             if self._needs_ordinary_devices(pod):
                 self._unknown.add(pod.key)
@@ -190,8 +192,8 @@ class _NodeDrain:
 
     def _needs_ordinary_devices(self, pod: Pod) -> bool:
         if not pod.claims:
-            return bool(pod.requests.keys() & self._engine.state.extended.keys())
-        answer = self._state.pending.answer(pod.key)
+            return bool(pod.requests.keys() & self._reports.extended_resources.keys())
+        answer = self._reports.queue.answer(pod.key)
         return answer is not None and answer.reason is Reason.NOT_OURS
 
     def _update_budgets(self) -> None:
@@ -214,7 +216,7 @@ class _NodeDrain:
     # --- the answer ---
 
     def _blocked_row(self, pod: Pod) -> JSON:
-        names = [budget.meta.name for budget in Allowance(self._state).of(pod)]
+        names = [budget.meta.name for budget in Allowance(self._engine.handle).of(pod)]
         awaits_replacement = len(names) == 1 and self._has_waiting_replacement(pod)
         if len(names) > 1:
             message = f"pod has more than one PodDisruptionBudget: {', '.join(names)}"
@@ -223,14 +225,14 @@ class _NodeDrain:
         else:
             message = f"PodDisruptionBudget {names[0]} allows no eviction"
         return {
-            **_row(pod, Outcome.BLOCKED, message),
+            **_row(pod, PodFate.BLOCKED, message),
             "budgets": names,
             "awaitsReplacement": awaits_replacement,
         }
 
     def _has_waiting_replacement(self, blocked: Pod) -> bool:
         """Check whether the budget of a blocked pod also selects a replacement without a node."""
-        guarding = self._state.budgets.guarding
+        guarding = self._reports.budgets_of
         pending = (self._simulation.every_pod[key] for key in self._waiting())
         return any(guarding(pod) == guarding(blocked) for pod in pending)
 
@@ -240,24 +242,24 @@ class _NodeDrain:
 
     def _evicted_row(self, pod: Pod) -> JSON:
         if pod.key in self._failing:
-            return _row(pod, Outcome.DELETED, self._failing[pod.key])
+            return _row(pod, PodFate.DELETED, self._failing[pod.key])
         if not pod.controller:
-            return _row(pod, Outcome.DELETED, "no controller replaces the pod; kubectl drain needs --force")
+            return _row(pod, PodFate.DELETED, "no controller replaces the pod; kubectl drain needs --force")
         if node := self._simulation.every_pod[pod.key].node_name:
             decision = self._simulation.decisions.get(pod.key)
             if isinstance(decision, Placed) and decision.victims:
-                return _row(pod, Outcome.PLACED, "preempts pods of lower priority", node)
-            return _row(pod, Outcome.PLACED, "the Job starts the pod's work again" * pod.ends_by_itself, node)
+                return _row(pod, PodFate.PLACED, "preempts pods of lower priority", node)
+            return _row(pod, PodFate.PLACED, "the Job starts the pod's work again" * pod.ends_by_itself, node)
         if pod.key in self._unknown:
-            return _row(pod, Outcome.UNKNOWN, "kube-scheduler allocates the pod's devices")
-        return _row(pod, Outcome.PENDING, self._simulation.notes.get(pod.key, _NO_NODE))
+            return _row(pod, PodFate.UNKNOWN, "kube-scheduler allocates the pod's devices")
+        return _row(pod, PodFate.PENDING, self._simulation.notes.get(pod.key, _NO_NODE))
 
     def _rivals(self, earlier: list[Pod]) -> list[JSON]:
         """List the pods that waited before the drain, and are ahead of a waiting replacement in the queue."""
         pods = self._simulation.every_pod
         lowest = min((pods[key].priority for key in self._waiting()), default=inf)
         ahead = (pod for pod in earlier if pod.priority >= lowest and not pods[pod.key].node_name)
-        return [pod_fields(pod.key) for pod in advice.by_importance(ahead)]
+        return [pod_fields(pod.key) for pod in by_importance(ahead)]
 
     def _advice(self) -> JSON:
         """Return the drains of devices and the new nodes that would serve the waiting replacements."""
@@ -265,9 +267,8 @@ class _NodeDrain:
         waiting = set(self._waiting())
         if not waiting:
             return {"drains": [], "newNodes": []}
-        short = advice.by_importance(
-            p for one in advice.shortages(engine) if not one.is_served for p in one.pods
-        )
+        shortages = advice.shortages(self._reports.refused_groups())
+        short = by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
         pods = [pod for pod in short if pod.key in waiting]
         drains = DrainSearch(engine.handle, now, repacking=False).run_for(pods).drains
         plan = at_once(engine.node_planner.plan(now))
@@ -285,5 +286,5 @@ def _why_pending(finding: Finding) -> str:
     return _NO_NODE if finding.cause is Cause.UNSCHEDULABLE else str(finding)
 
 
-def _row(pod: Pod, outcome: Outcome, message: str, node: str | None = None) -> JSON:
+def _row(pod: Pod, outcome: PodFate, message: str, node: str | None = None) -> JSON:
     return {**pod_fields(pod.key), "outcome": outcome.value, "newNode": node, "message": message}
