@@ -53,7 +53,11 @@ def cluster(nodes: int, reason: str) -> list[Json]:
         if reason == "opted-out":
             pod["metadata"]["annotations"] = {"sharingaffinity.dev/do-not-move": "true"}
     if reason == "budget":
-        budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": o.meta("all", "default")}
+        budget = {
+            "apiVersion": "policy/v1",
+            "kind": "PodDisruptionBudget",
+            "metadata": o.meta("all", "default"),
+        }
         objects.append(budget | {"spec": {"selector": {}, "maxUnavailable": 0}})
     return [*objects, *(*pending(f"late-{number}", f"late-{number // 5}") for number in range(nodes))]
 
@@ -75,7 +79,7 @@ def is_cheap(nodes: int, reason: str, rounds: int) -> bool:
     with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
         print(*map(json.dumps, cluster(nodes, reason)), sep="\n", file=file, flush=True)
         without, moving = measure(file.name, rounds), measure(file.name, rounds, "--move-pods")
-    print(f"{nodes:6} nodes, {reason:10} {moving:7.2f} s, without moves {without:6.2f} s, ratio {moving / without:.1f}")
+    print(f"{nodes:5} nodes, {reason:9} {moving:6.2f} s, alone {without:6.2f} s: {moving / without:.1f}")
     return moving <= TARGET * without
 
 

@@ -16,18 +16,7 @@ from sharing_affinity.engine.features.node_groups.group_nodes import own_pools
 from sharing_affinity.engine.features.node_groups.scale_up import NewNode
 from sharing_affinity.engine.reports.models import model_names
 from sharing_affinity.engine.reports.waiting import Category, Refused
-from sharing_affinity.simulator import offline
 from sharing_affinity.simulator.preemption import pod_fields
-from sharing_affinity.simulator.simulation import Simulation
-
-
-def plan_moves_again(simulation: Simulation) -> None:
-    """Plan the operator's moves for all refused pods. The first plan knows only the first of these pods."""
-    take_back = simulation.engine.take_back
-    if take_back.has_work:
-        take_back.end_round()
-        take_back.plan_again()
-        offline.settle(simulation)
 
 
 def shortages(refused: Iterable[Refused]) -> list[Refused]:

@@ -37,7 +37,6 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
     listed as waiting or never started.
     """
     engine, now = simulation.engine, simulation.now
-    advice.plan_moves_again(simulation)
     waiting = [*engine.reports.waiting_pods(), *_misfits(simulation)]
     listed = waiting
     if namespace:

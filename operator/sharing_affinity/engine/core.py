@@ -33,6 +33,7 @@ from sharing_affinity.engine.follow_ups import FollowUps
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
+from sharing_affinity.engine.queue.pending_pods import Turn
 from sharing_affinity.engine.reports import lock_table
 from sharing_affinity.engine.reports.interface import Reports
 from sharing_affinity.engine.state.cluster_state import ClusterState
@@ -169,19 +170,22 @@ class Engine:
         """
         pending = self.state.pending
 
-        def make_plans() -> None:
+        def make_plans(*, of_moves: bool) -> None:
             self._giving_way.spare_time(now, lambda: True)
-            self.take_back.spare_time(now, lambda: True)
+            if of_moves:
+                self.take_back.spare_time(now, lambda: True)
             if self._preempts():
                 self.preemption.spare_time(now, lambda: True)
 
-        self.placer.read_pending_pods(self.extract)
-        while True:
-            final_answer(make_plans, self.extract)
+        def next_turn(*, of_moves: bool) -> Turn | None:
+            final_answer(partial(make_plans, of_moves=of_moves), self.extract)
             if (turn := pending.next(now)) is None:
                 pending.hurry()
-            if (turn := turn or pending.next(now)) is None:
-                return
+            return turn or pending.next(now)
+
+        self.placer.read_pending_pods(self.extract)
+        # Moves are planned once for all refused pods, and not after each.
+        while turn := next_turn(of_moves=False) or next_turn(of_moves=True):
             yield from self._cycle.take(turn, now, new_uuid, self.decide)
 
     def decide(self, pod: PodKey, now: float, new_uuid: Callable[[], str]) -> Decision:

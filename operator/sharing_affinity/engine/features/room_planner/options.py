@@ -10,13 +10,16 @@ Within a round, the devices with the lowest `Cost` come first. No costlier devic
 one only waits for the open moves of its workload. On a device with the other pod's own lock, the pods stay
 that cannot move or are not in its way.
 
+A device that cannot be emptied is noted in the survey. So it is examined once, and not for each pod.
+
 All methods raise `NotReady`.
 """
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Container, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import islice, takewhile
+from math import inf
 from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
@@ -32,6 +35,8 @@ from sharing_affinity.engine.workloads.reader import Stay
 TRIALS: Final = 200
 _READS: Final = 60
 """The limits of one plan: sets of devices to try, and objects to read."""
+_VAIN_SEARCH: Final = 10
+"""A search for a place takes as long as examining this many devices."""
 _REPLICAS: Final = 8
 """The most replicas of one controller for which a plan searches a place in vain."""
 _COMPARED: Final = 8
@@ -72,6 +77,8 @@ class Underway:
     """The devices that planned moves go to."""
     without_place: dict[str, set[tuple[DeviceId, ...]]] = field(default_factory=dict)
     """By the UID of a controller, the devices of its pods that have found no other place."""
+    work_left: float = inf
+    """The number of devices that may still be examined. A search for a place in vain counts as several."""
     hopeless: set[str] = field(default_factory=set)
     """The UIDs of the controllers of which so many pods have found no place that no further pod is tried."""
 
@@ -105,29 +112,57 @@ class Options:
         drivers = {driver for driver, _ in locks}
         if self._policy.empties_whole_devices:
             locks = set()
+        kept, priority = self._survey.kept, need.mover.pod.priority
         sources = [
             source
             for source in self._survey.sources
             if source.lock in locks or (source.lock[0] in drivers and not source.keeps_pods)
+            if source.lock in locks or kept.get(source.id, -inf) < priority
             if not (
                 source.id in underway.closed or source.id in underway.filled or source.id in need.excluded
             )
         ]
         compared = _COMPARED if any(source.lock in locks for source in sources) else 1
-        for sets in self._rounds(
-            attempt.without_nodes(lambda node: not need.may_go_to(node)), sources, locks
-        ):
+        attempt = attempt.without_nodes(lambda node: not need.may_go_to(node))
+        for sets in self._rounds(attempt, sources, locks):
             options = self._working(need, sets, locks)
             while some := list(islice(options, compared)):
                 yield from sorted(some, key=self._cost)
             if need.like in self._obstacles.postponed:
                 return
+        if self._survey.unsteady:
+            self._try_unsteady(need, attempt, drivers)
+
+    def _try_unsteady(self, need: Need, attempt: Attempt, drivers: Container[str]) -> None:
+        """Find out whether a device would help the pod, once its workloads are steady."""
+        sources = (
+            one for one in self._survey.sources if one.id in self._survey.unsteady and one.id[0] in drivers
+        )
+        sets = takewhile(
+            lambda _: need.like not in self._obstacles.unsteady, self._sets(attempt, sources, ())
+        )
+        if next(self._working(need, sets, ()), None):
+            self._obstacles.unsteady.add(need.like)  # they are steady by now, and the next plan moves them
 
     def note_pinned(self, sources: Iterable[Source]) -> None:
         """Note that the pods of these devices have to stay."""
         self._obstacles.pinned.update(source.id[0] for source in sources if source.room is Room.ALL)
 
-    def note_no_place(self, pod: Pod) -> None:
+    def _note_kept(self, sources: Sequence[Source], waiting: Pod, *, is_unsteady: bool = False) -> None:
+        """Note that a device cannot be emptied. Of several, it is not known which."""
+        if len(sources) == 1 and not self._policy.movers.workloads.awaited:
+            self._survey.kept[sources[0].id] = waiting.priority
+            if is_unsteady:
+                self._survey.unsteady.add(sources[0].id)
+            elif sources[0].room is Room.ALL:
+                self._survey.pinned.add(sources[0].id[0])
+
+    def note_no_place(self, option: Option, waiting: Pod) -> None:
+        """Note that the first pod of an option has found no place."""
+        pod = max(option.pods, key=self._policy.starts_first)
+        self._underway.work_left -= _VAIN_SEARCH
+        if not option.is_partial:
+            self._note_kept(option.sources, waiting)
         tried = self._underway.without_place.setdefault(pod.owner_uid, set())
         tried.add(self._state.devices_of(pod))
         if len(tried) >= _REPLICAS:
@@ -156,7 +191,7 @@ class Options:
             sets = self._sets(attempt, [one for one in sources if rounds[one.id] <= number], locks)
             yield _having(sets, {device for device, own in rounds.items() if own == number})
 
-    def _sets(self, attempt: Attempt, sources: Sequence[Source], locks: _Locks) -> Iterator[_Set]:
+    def _sets(self, attempt: Attempt, sources: Iterable[Source], locks: _Locks) -> Iterator[_Set]:
         """Yield nodes, each with as many of its sources as the pod may need, the fewest pods first."""
         state, matching = self._state, dict[str, set[DeviceId]]()
 
@@ -169,7 +204,8 @@ class Options:
         located = ((self._node_of(source, attempt), source) for source in hopeful)
         usable = ((node, source) for node, source in located if node and source.id in usable_on(node))
         requests = attempt.pod_claims.alternatives
-        wanted = sum(max(len(sources) if w.spec.mode == "All" else w.spec.count for w in r) for r in requests)
+        most = len(self._survey.sources)
+        wanted = sum(max(most if w.spec.mode == "All" else w.spec.count for w in r) for r in requests)
         if wanted == 1:
             yield from ((node, [source]) for node, source in usable)
             return
@@ -203,8 +239,9 @@ class Options:
         policy, obstacles, waiting = self._policy, self._obstacles, need.mover.pod
         workloads, postponed = policy.movers.workloads, None
         for node, sources in sets:
-            if not self.trials_left or len(workloads.awaited) >= _READS:
+            if not self.trials_left or self._underway.work_left <= 0 or len(workloads.awaited) >= _READS:
                 return
+            self._underway.work_left -= 1
             may_stay = any(source.lock in locks for source in sources)
             pods = self._pods_to_leave(waiting, sources, locks)
             if may_stay:
@@ -219,11 +256,14 @@ class Options:
                 continue
             if self._those_that_may_move(pods, waiting) != pods:
                 self.note_pinned(sources)
+                self._note_kept(sources, waiting)
                 continue
             objections = set(filter(None, map(policy.objection, pods)))
             has_released = any(source.id in self._underway.released for source in sources)
             is_begun = has_released and objections == {Stay.OPEN_MOVE}
             objection = bool(objections) and not is_begun
+            if objection and not may_stay:
+                self._note_kept(sources, waiting, is_unsteady=True)
             # Once a read is needed, the plan is made again anyway. So it only collects further reads.
             if workloads.awaited or (objection and need.like in obstacles.unsteady):
                 continue

@@ -8,6 +8,7 @@ All methods raise `NotReady`, `Abort` and `NodeError`.
 """
 
 from collections.abc import Collection, Hashable
+from dataclasses import replace
 from functools import partial
 from itertools import islice
 from typing import Final, NamedTuple
@@ -65,7 +66,8 @@ class RoomPlanner:
         self._state, self._policy, self._now = policy.state, policy, policy.movers.now
         self.underway, self.obstacles = underway or Underway(), Obstacles()
         self.options = Options(policy, survey, self.underway, self.obstacles)
-        self._further_options = Options(policy, survey, self.underway, Obstacles())
+        further = replace(survey, pinned=set(), kept={}, unsteady=set())
+        self._further_options = Options(policy, further, self.underway, Obstacles())
         """The options for moved pods that lack a place. No pending pod waits until one of these works."""
 
     def place(self, pod: Pod, world: Scenario, node: Node | None = None) -> NewPlace | None:
@@ -82,7 +84,7 @@ class RoomPlanner:
         failed: dict[frozenset[str], Option] = {}  # the cheapest option for each set of controllers
         options = self.options.for_need(need, world)
         while (option := next(options, None)) is not None:
-            if step := self._move_all(option, need, world):
+            if step := self._move_all(option, need, world, self.options):
                 return Clearance(option, step.moves, [step])
             failed.setdefault(frozenset(pod.owner_uid for pod in option.pods), option)
             self.options.note_pinned(option.sources)
@@ -110,7 +112,9 @@ class RoomPlanner:
 
         need = Need(like, policy.movers.mover(pod), fits, may_go_to, excluded)
         for option in islice(self._further_options.for_need(need, world), _CHAINS):
-            if all(map(policy.starts_first, option.pods)) and (step := self._move_all(option, need, world)):
+            if all(map(policy.starts_first, option.pods)) and (
+                step := self._move_all(option, need, world, self._further_options)
+            ):
                 return step
         return None
 
@@ -129,13 +133,13 @@ class RoomPlanner:
             attempt = world.attempt(self._with_claims(pod), self._now)
             return attempt is not None and on_node(node, attempt.packing()) is not None
 
-    def _move_all(self, option: Option, need: Need, outer: Scenario) -> Step | None:
+    def _move_all(self, option: Option, need: Need, outer: Scenario, options: Options) -> Step | None:
         """Simulate the moves of an option, and keep them in ``outer`` if the pod in need then fits."""
         closed = {*self.underway.closed, *need.excluded}
         with self._state.scenario() as world:
             moves = self._policy.move_all(option, need.mover.pod, closed, world)
             if not moves:
-                self.options.note_no_place(max(option.pods, key=self._policy.starts_first))
+                options.note_no_place(option, need.mover.pod)
             # A moved pod may have stayed on the node, and take its resources.
             if len(moves) < len(option.pods) or not need.fits(option.node):
                 return None

@@ -53,6 +53,10 @@ class Survey:
     """The drivers with a device that could be emptied, if its pods could move."""
     with_spare_device: set[str] = field(default_factory=set)
     """The drivers with a device that is clean, or whose pods may fit on other devices."""
+    kept: dict[DeviceId, int] = field(default_factory=dict)
+    """The sources that plans have found impossible to empty, each for pods up to this priority."""
+    unsteady: set[DeviceId] = field(default_factory=set)
+    """Those of them that only wait for their workloads to become steady."""
 
 
 def cost_of(pods: list[Pod], starting_first: int) -> Cost:

@@ -222,6 +222,7 @@ class TakeBack(Feature):
         while True:
             movers = Movers(state, self._now, began - durations.WORKLOAD_READ_FRESH)
             revision, groups = state.workload_objects.revision, self._groups()
+            known = len(survey.kept)
             try:
                 plan = self._plan(movers, survey, groups)
             except NotReady:
@@ -229,6 +230,10 @@ class TakeBack(Feature):
                 yield
                 continue
             limit = began + durations.REPACK_READ_LIMIT
+            is_done = plan.moves or plan.repackings or not plan.is_cut or len(survey.kept) == known
+            if not (is_done or movers.workloads.awaited):
+                yield  # the next plan skips the devices that this one has ruled out
+                continue
             if not movers.workloads.awaited or self._now >= limit:
                 self._apply(plan, survey, groups)
                 return

@@ -34,6 +34,8 @@ from sharing_affinity.engine.scenario import Scenario
 
 _SIMULATED_PODS: Final = 256
 """The most pending pods that one plan simulates."""
+_WORK: Final = 200
+"""The most devices that one plan examines, because no pod is scheduled meanwhile."""
 
 
 class Repacking(NamedTuple):
@@ -52,6 +54,8 @@ class TakeBackPlan:
     emptyings: list[Emptying] = field(default_factory=list)
     repackings: list[Repacking] = field(default_factory=list)
     obstacles: Obstacles = field(default_factory=Obstacles)
+    is_cut: bool = False
+    """Whether the plan has stopped at its limit of work. The survey has what it has learned."""
 
 
 class TakeBackPlanner:
@@ -64,6 +68,7 @@ class TakeBackPlanner:
             closed={*one.devices for one in emptyings},
             moving={*one.workloads for one in emptyings},
             served={one.like for one in emptyings},
+            work_left=_WORK,
         )
         self._planner = RoomPlanner(policy, survey, self._underway)
         self._plan = TakeBackPlan(obstacles=self._planner.obstacles)
@@ -87,6 +92,9 @@ class TakeBackPlanner:
             for group in groups:
                 with suppress(Abort, NodeError):  # the pod's own refusal reports the error
                     self._serve(group)
+                if self._underway.work_left <= 0:
+                    self._plan.is_cut = True
+                    break
         return self._with_startable_moves()
 
     def _with_startable_moves(self) -> TakeBackPlan:
