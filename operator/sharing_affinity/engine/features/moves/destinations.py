@@ -110,16 +110,22 @@ class Destinations:
     def fullest(self, closed: Container[DeviceId], drivers: Container[str]) -> Arrival | None:
         """Find the fullest devices that are no worse, for a replacement that starts while the old pod runs.
 
-        The ``closed`` devices are left out, and so are the unused devices of ``drivers``.
+        The ``closed`` devices are left out. An unused device of ``drivers`` is the last choice.
         """
         state = self._state
 
         def is_excluded(device: DeviceId) -> bool:
-            if device in closed or state.starts_no_pod(device, self._now):
-                return True
+            return device in closed or state.starts_no_pod(device, self._now)
+
+        def is_unused(device: DeviceId) -> bool:
             return device[0] in drivers and not state.ledger.occupancy(device).holds
 
-        return self._no_worse(self._fullest, is_excluded, overlaps=True)
+        def choose(attempt: Attempt, only: str) -> Winner | None:
+            choice = self._choice(attempt, only)
+            found = fullest_places(attempt.excluding(is_unused), choice) or fullest_places(attempt, choice)
+            return next(iter(found), None)
+
+        return self._no_worse(choose, is_excluded, overlaps=True)
 
     def after_eviction(
         self, closed: Container[DeviceId], reserved: tuple[Pod, Node] | None = None
@@ -259,9 +265,6 @@ class Destinations:
     def _best(self, attempt: Attempt, only: str = "") -> Winner | None:
         winner = best_fitting(attempt, self._choice(attempt, only))
         return None if winner is None or winner.victims else winner
-
-    def _fullest(self, attempt: Attempt, only: str) -> Winner | None:
-        return next(iter(fullest_places(attempt, self._choice(attempt, only))), None)
 
     def _arrive_once(
         self, mover: Mover, place: Placing, *, overlaps: bool, own: Override | None = None

@@ -26,6 +26,8 @@ from sharing_affinity.engine.scenario import Scenario, best, on_node
 
 _CHAINS: Final = 8
 """The most options that are tried at each of the two links of a chain."""
+_VAIN_CHAINS: Final = 24
+"""The most chains that are tried in vain with one survey."""
 
 
 class Group(NamedTuple):
@@ -64,6 +66,7 @@ class RoomPlanner:
 
     def __init__(self, policy: Policy, survey: Survey, underway: Underway | None = None) -> None:
         self._state, self._policy, self._now = policy.state, policy, policy.movers.now
+        self._survey = survey
         self.underway, self.obstacles = underway or Underway(), Obstacles()
         self.options = Options(policy, survey, self.underway, self.obstacles)
         further = replace(survey, pinned=set(), kept={}, unsteady=set())
@@ -94,8 +97,11 @@ class RoomPlanner:
             self.obstacles.postponed.add(like)  # the open moves may be making that place
         if like in self.obstacles.postponed:
             return None
-        chains = (self._chain(need, option, world) for option in islice(failed.values(), _CHAINS))
-        return next(filter(None, chains), None)
+        for option in islice(failed.values(), min(_CHAINS, _VAIN_CHAINS - self._survey.vain_chains)):
+            if clearance := self._chain(need, option, world):
+                return clearance
+            self._survey.vain_chains += 1
+        return None
 
     def for_replacement(
         self, like: Hashable, pod: Pod, emptied: Collection[DeviceId], world: Scenario

@@ -142,8 +142,7 @@ class Policy:
         """
         destinations, closed = self.destinations(pod), {*closed, *emptied, *self.origins(pod)}
         if self.starts_first(pod):
-            drivers = {device[0] for device in emptied}
-            arrival = destinations.fullest(closed, drivers) or destinations.fullest(closed, ())
+            arrival = destinations.fullest(closed, {device[0] for device in emptied})
         else:
             arrival = destinations.after_eviction(closed, reserved)
         return self.finish(pod, arrival, world) if arrival and self.accepts(arrival) else None

@@ -57,6 +57,8 @@ class Survey:
     """The sources that plans have found impossible to empty, each for pods up to this priority."""
     unsteady: set[DeviceId] = field(default_factory=set)
     """Those of them that only wait for their workloads to become steady."""
+    vain_chains: int = 0
+    """The number of chains of moves that plans have tried in vain."""
 
 
 def cost_of(pods: list[Pod], starting_first: int) -> Cost:

@@ -22,7 +22,8 @@ def fullest_places(attempt: Attempt, choice: Choice) -> list[Winner]:
     Preferred keys count before the number of claims.
     """
     state, joinable = attempt.state, choice.supplies[0][0].packed
-    names = chain(joinable.kept(joinable.tightest(0)), (name for name, _ in choice.tiers(pack=True)))
+    tightest = joinable.kept(joinable.tightest(0)) if choice.only is None else ()
+    names = chain(tightest, (name for name, _ in choice.tiers(pack=True)))
     tried: set[str] = set()
     found: list[Winner] = []
     for name in names:
