@@ -30,7 +30,7 @@ from sharing_affinity.engine.features.preemption.giving_way import GivingWay
 from sharing_affinity.engine.features.rollouts.feature import Rollouts
 from sharing_affinity.engine.features.take_back.feature import TakeBack
 from sharing_affinity.engine.follow_ups import FollowUps
-from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.handle import AutoscalingHandle, Handle
 from sharing_affinity.engine.placement.placer import Placer
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.queue.pending_pods import Turn
@@ -79,7 +79,8 @@ class Engine:
         self.follow_ups = FollowUps(self.state)
         self._cycle = SchedulingCycle(self.state, self.placer)
         self.handle = handle = Handle(self.state, self.placer, self._evaluations)
-        self.rollouts, self.node_groups = Rollouts(handle), NodeGroups(handle)
+        self.rollouts = Rollouts(handle)
+        self.node_groups = NodeGroups(AutoscalingHandle(self.state, self.placer, self._evaluations))
         self._giving_way = GivingWay(handle)
         self.preemption = Preemption(handle, self._giving_way)
         self.state.switch(self.rollouts, on=True)
@@ -90,7 +91,7 @@ class Engine:
         self.state.switch(self.take_back, on=options.move_pods)
         self.state.switch(self.preemption, on=makes_plans(options))
         self.state.routes[NODE_GROUP_KIND] = self.node_groups.route
-        self.node_planner = NodePlanner(handle, self.node_groups)
+        self.node_planner = NodePlanner(self.node_groups)
         self._deallocations = Deallocations(self.state, self.placer.misfit)
         self._note = self.state.note
 

@@ -48,6 +48,16 @@ class Evaluations:
         selectors = state.device_index.waiting + state.scarcity.waiting
         return len(state.pool_cache.stale) + selectors + state.extractions.waiting
 
+    @property
+    def is_busy(self) -> bool:
+        """Whether CEL expressions or changed ResourceSlices still wait to be processed."""
+        state = self._state
+        return bool(state.extractions.busy or state.device_index.busy or state.pool_cache.stale)
+
+    def answer[T](self, ask: Callable[[], T]) -> T:
+        """Return the result of ``ask``, and repeat the call until its CEL expressions are evaluated."""
+        return at_once(until_ready(ask, lambda: self.run(1000)))
+
     def least_debt(self) -> float:
         """Return the debt (excess work) of the namespace whose CEL evaluation is next.
 

@@ -93,7 +93,7 @@ class Feature:
         return False
 
     def help_for(self, key: PodKey) -> Help | None:
-        """Say whether later resorts have to wait for this feature. Only `Handle.help_before` asks."""
+        """Say whether later resorts have to wait for this feature. Only `help_before` asks."""
         return None
 
     def released_nodes(self) -> Iterable[str]:
@@ -109,3 +109,9 @@ class Feature:
     def is_busy(self) -> bool:
         """Check whether the feature has background work left, so that it is called without a new event."""
         return False
+
+
+def help_before(features: Iterable[Feature], resort: Resort, key: PodKey) -> Help | None:
+    """Return what the resorts before this one do for an unschedulable pod. None: it is this resort's turn."""
+    earlier = sorted((one for one in features if one.resort < resort), key=lambda one: one.resort)
+    return next(filter(None, (feature.help_for(key) for feature in earlier)), None)

@@ -4,7 +4,7 @@ A feature reads the cluster here, and assigns to nothing. It has an effect only 
 reservations, and by the requests at the end of `Handle`. So the core can be read without the features.
 """
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Protocol
 
@@ -12,14 +12,13 @@ from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.api import Claim, DeviceClass, Node, Pod
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.reasons import NoticeReason
-from sharing_affinity.engine.evaluations import Evaluations, at_once, catch_up, until_ready
-from sharing_affinity.engine.extension_points import Help, Resort
+from sharing_affinity.engine.evaluations import Evaluations
+from sharing_affinity.engine.extension_points import Help, Resort, help_before
 from sharing_affinity.engine.placement.candidates.headroom import limit_on
-from sharing_affinity.engine.placement.candidates.node_order import choose
 from sharing_affinity.engine.placement.claims.pod_claims import likeness
 from sharing_affinity.engine.placement.filters.ordinary import for_resources
 from sharing_affinity.engine.placement.placer import Placer
-from sharing_affinity.engine.relocation import evictable_pods, find_loose_locks, may_own, mover_of
+from sharing_affinity.engine.relocation import may_own, mover_of
 from sharing_affinity.engine.reports.capacity import device_uses
 from sharing_affinity.engine.reports.mixing import mixed_values
 from sharing_affinity.engine.scenario import Scenario
@@ -45,7 +44,33 @@ class Queue(Protocol):
     def refused(self) -> Iterator[tuple[Unplaced | NotServed, Collection[PodKey], bool]]: ...
     def undecided_since(self) -> str | None: ...
     def advance(self, keys: Iterable[PodKey]) -> None: ...
+    def hold_until(self, time: float) -> None: ...
     def backdate(self, pod: Pod, created: str) -> None: ...
+
+
+class Faults:
+    """What is broken: nodes that are down, pods that fail to end, and devices on which no pod starts."""
+
+    def __init__(self, state: ClusterState) -> None:
+        self.down_nodes, self.cut_off = state.down_nodes, state.cut_off
+        self.is_stuck, self.stuck_users = partial(is_stuck, state), partial(stuck_users, state)
+        self.stuck_on, self.starts_no_pod = partial(stuck_on, state), partial(starts_no_pod, state)
+
+
+class EventRecorder:
+    """Records Events. A workload gets one only if its object has been read."""
+
+    def __init__(self, state: ClusterState) -> None:
+        self._state = state
+
+    def on_pod(self, pod: Pod, reason: NoticeReason, message: str) -> None:
+        self._state.notices.append(Notice(reason, "Pod", *pod.key, message, pod.meta.uid))
+
+    def on_workload(self, workload: Ref, reason: NoticeReason, message: str, *, is_warning: bool) -> None:
+        if (view := self._state.workload_objects.views.get(workload)) is not None:
+            self._state.notices.append(
+                Notice(reason, *workload, message, view.meta.uid, is_warning=is_warning)
+            )
 
 
 class Handle:
@@ -61,48 +86,32 @@ class Handle:
         self.pods: Mapping[PodKey, Pod] = state.pods
         self.nodes: Mapping[str, Node] = state.nodes
         self.claims: Mapping[tuple[str, str], Claim] = state.claims
-        self.classes: Mapping[str, DeviceClass] = state.classes
         self.pools: Mapping[PoolId, Pool] = state.pools
         self.pending: Queue = state.pending
         self.spreading: Collection[str] = state.spreading
+        self.population, self.surroundings, self.faults = state.population, state.surroundings, Faults(state)
 
         # Pods and workloads
         self.claims_of, self.open_claims, self.is_served = state.claims_of, state.open_claims, state.is_served
-        self.priority_classes: Collection[str] = state.surroundings.priority_classes
-        self.terminating, self.groups = state.terminating, state.groups
-        self.budgets, self.services = state.surroundings.budgets, state.surroundings.services
+        self.terminating = state.terminating
         self.workload_objects, self.workloads = state.workload_objects, state.workloads
         self.likeness, self.outlast = partial(likeness, state), partial(outlast, state)
 
         # Claims and devices
-        self.users_of, self.live_pods, self.tied_to = state.users_of, state.live_pods, state.tied_to
+        self.users_of, self.live_pods, self.idle = state.users_of, state.live_pods, state.idle
         self.pods_of_claim: Mapping[tuple[str, str], Collection[PodKey]] = state.pods_of_claim
         self.ledger, self.pods_on, self.devices_of = state.ledger, state.pods_on, state.devices_of
-        self.allocations, self.idle, self.withdrawals = state.allocations, state.idle, state.withdrawals
-        self.extended_claims, self.mixed_values = partial(for_resources, state), partial(mixed_values, state)
         self.pool_cache, self.device_index = state.pool_cache, state.device_index
-        self.offered = state.offered
-        self.lock_limits, self.limit_on = state.lock_limits, partial(limit_on, state)
-
-        # Nodes, and what is broken
-        self.population, self.usage, self.labelled = state.population, state.usage, state.labelled
-        self.down_nodes, self.cut_off = state.down_nodes, state.cut_off
-        self.is_stuck, self.stuck_users = partial(is_stuck, state), partial(stuck_users, state)
-        self.stuck_on, self.starts_no_pod = partial(stuck_on, state), partial(starts_no_pod, state)
+        self.offered, self.lock_limits = state.offered, state.lock_limits
+        self.device_uses, self.mixed_values = partial(device_uses, state), partial(mixed_values, state)
 
         # Dry runs
-        self.placer, self.choose = placer, partial(choose, state, placer.reader)
-        self.scenario = partial(Scenario, state, placer)
-        self.soon, self.without_nodes = state.soon, state.without_nodes
-        self.evaluations, self.catch_up = evaluations, partial(catch_up, state)
-        self.mover_of = partial(mover_of, state)
-        self.evictable_pods, self.may_own = partial(evictable_pods, state), partial(may_own, state)
-        self.loose_locks, self.device_uses = partial(find_loose_locks, state), partial(device_uses, state)
+        self.placer, self.evaluations, self.scenario = placer, evaluations, partial(Scenario, state, placer)
+        self.mover_of, self.may_own = partial(mover_of, state), partial(may_own, state)
 
         # Requests
         self.reservations, self.revocable = state.reservations, RevocableClaims(state)
-        self.note, self.freed, self.await_classes = state.note, state.freed, state.await_classes
-        self.switch = state.switch
+        self.note, self.freed, self.events = state.note, state.freed, EventRecorder(state)
 
     @property
     def options(self) -> Options:
@@ -116,44 +125,27 @@ class Handle:
         """
         return not (self._state.holders.unextracted or any(map(self._state.is_unsettled, claims)))
 
-    def is_evaluating(self) -> bool:
-        """Check whether CEL expressions or changed ResourceSlices still wait to be processed."""
-        return bool(self._state.extractions.busy or self.device_index.busy or self.pool_cache.stale)
-
     def gets_help(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
         """Check whether any feature is making room for one of these unschedulable pods."""
         return any(feature.is_at_work_for(pods, is_new, now) for feature in self._state.features)
 
     def help_before(self, resort: Resort, key: PodKey) -> Help | None:
-        """Return what the resorts before this one do for an unschedulable pod. None: nothing."""
-        if key not in self.pending:
-            return None
-        earlier = (feature for feature in self._state.features if feature.resort < resort)
-        found = (feature.help_for(key) for feature in sorted(earlier, key=lambda feature: feature.resort))
-        return next(filter(None, found), None)
-
-    def evaluated[T](self, ask: Callable[[], T]) -> T:
-        """Return the result of ``ask``, and repeat the call until its CEL expressions are evaluated."""
-        return at_once(until_ready(ask, partial(self.evaluations.run, 1000)))
+        return help_before(self._state.features, resort, key) if key in self.pending else None
 
     def activate(self, key: PodKey) -> None:
         """Move a pod to the active queue without a back-off, if it is still pending."""
         if key in self.pending:
             self._state.pending.put(self.pods[key])
 
-    def pause_queue(self, until: float) -> None:
-        """Pause the scheduling queue, so that no pod is scheduled before ``until``."""
-        self._state.pending.held_until = until
 
-    def record_event(self, pod: Pod, reason: NoticeReason, message: str) -> None:
-        self._state.notices.append(Notice(reason, "Pod", *pod.key, message, pod.meta.uid))
+class AutoscalingHandle(Handle):
+    """The access of node groups, which also judge nodes that do not exist yet."""
 
-    def record_progress(self, workload: Ref, reason: NoticeReason, message: str) -> None:
-        """Record a Normal Event on a workload, if the workload object has been read."""
-        if (view := self.workload_objects.views.get(workload)) is not None:
-            self._state.notices.append(Notice(reason, *workload, message, view.meta.uid, is_warning=False))
-
-    def record_failure(self, workload: Ref, reason: NoticeReason, message: str) -> None:
-        """Record a Warning Event on a workload, if the workload object has been read."""
-        if (view := self.workload_objects.views.get(workload)) is not None:
-            self._state.notices.append(Notice(reason, *workload, message, view.meta.uid))
+    def __init__(self, state: ClusterState, placer: Placer, evaluations: Evaluations) -> None:
+        super().__init__(state, placer, evaluations)
+        self.classes: Mapping[str, DeviceClass] = state.classes
+        self.groups, self.labelled, self.withdrawals = state.groups, state.labelled, state.withdrawals
+        self.allocations, self.tied_to = state.allocations, state.tied_to
+        self.extended_claims, self.limit_on = partial(for_resources, state), partial(limit_on, state)
+        self.without_nodes, self.await_classes = state.without_nodes, state.await_classes
+        self.switch = state.switch

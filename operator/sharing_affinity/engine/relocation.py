@@ -7,16 +7,14 @@ A larger replacement might fit elsewhere, but not back in its old place if the m
 dry run would show all that admission changes, but needs the right to create any pod.
 """
 
-from collections import Counter
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.placement.filters.ordinary import for_resources
-from sharing_affinity.engine.reports.capacity import DeviceUse, Use, by_lock, device_uses, surplus, tally
+from sharing_affinity.engine.reports.capacity import DeviceUse, Use, by_lock, surplus, tally
 from sharing_affinity.engine.state.cluster_state import ClusterState
 
 
@@ -43,22 +41,6 @@ class Lock(NamedTuple):
     devices: list[DeviceUse]
     emptiable: list[DeviceUse]
     surplus: int
-
-
-def find_loose_locks(state: ClusterState) -> Steps[list[Lock]]:
-    """Find the groups of devices with the same lock whose holders may fit on fewer of these devices.
-
-    Works in short steps, and the state may change between two of them.
-    """
-    held = {device: (device[0], state.ledger.occupancy(device).keys) for device in state.ledger.devices()}
-    counts, uses, found = Counter(held.values()), list[DeviceUse](), list[Lock]()
-    for pool in sorted({device[:2] for device, lock in held.items() if counts[lock] > 1}):
-        uses += device_uses(state, [pool])
-        yield
-    for devices in by_lock(uses).values():
-        found += loose_among(devices)
-        yield
-    return found
 
 
 def loose_among(uses: Iterable[DeviceUse]) -> list[Lock]:
@@ -89,25 +71,6 @@ def may_own(state: ClusterState, pod: Pod, claim: Claim) -> bool:
         return False  # it is the claim of a PodGroup
     controller = state.workload_objects.maker_of(pod)
     return controller is None or claim.meta.name in controller.injected_claims(pod)
-
-
-def evictable_pods(state: ClusterState, device: DeviceId) -> list[Pod]:
-    """List the live pods on a device in queue order, if evicting them would free the device.
-
-    The list is empty if a pod cannot be evicted, has no controller, or its claim would stay allocated.
-    """
-    pods = {}
-    for hold in state.ledger.occupancy(device).holds:
-        claim = state.claims.get((hold.namespace, hold.claim))
-        if claim is None or not (claim.owner_pod or claim.key in state.pods_of_claim):
-            return []
-        if not claim.owner_pod and not all(may_own(state, pod, claim) for pod in state.users_of(claim.key)):
-            return []
-        for pod in state.live_pods(claim):
-            if not pod.controller or len(state.surroundings.budgets.guarding(pod)) > 1:
-                return []
-            pods[pod.key] = pod
-    return sorted(pods.values(), key=lambda pod: (-pod.priority, pod.key))
 
 
 def mover_of(state: ClusterState, pod: Pod) -> Mover:

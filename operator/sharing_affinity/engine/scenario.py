@@ -73,7 +73,12 @@ class Scenario(WhatIf):
         ranked = pod if priority is None else replace(pod, priority=priority)
         view = View(state.reservations, ranked, now, overrides)
         self.keep_room(view.places)
-        return LiveAttempt(state, reader, pod_claims, state.soon(now), view, is_excluded)
+        return LiveAttempt(state, reader, pod_claims, state.options.soon(now), view, is_excluded)
+
+    def catch_up(self, attempt: Attempt) -> None:
+        """Update the device index for an attempt that began before the last simulated changes."""
+        signatures = list(attempt.reader.signatures(attempt.pod_claims.ours))
+        catch_up(self._state, signatures, attempt.pod.meta.namespace)
 
     def take(self, mover: Mover, attempt: Attempt, winner: Winner) -> NewPlace:
         """Simulate that a pod gets the node and the devices which its ``attempt`` has found."""

@@ -117,6 +117,10 @@ class Options:
     repack_moves: int = 20
     """The most pods of one namespace that are evicted for moves within an hour."""
 
+    def soon(self, now: float) -> float:
+        """Return the time by which all cool-downs are over, and all newly fenced devices can be used."""
+        return now + max(self.cool_down, self.fence_settle)
+
     def __post_init__(self) -> None:
         if self.repack:
             object.__setattr__(self, "move_pods", True)

@@ -37,7 +37,7 @@ async def run(client: Client, controller: Controller, lead: Lead, pacer: Pacer) 
         seen, pause = controller.revisions.latest, INTERVAL
         if not lead.leading or controller.blind():
             continue
-        kept = await controller.ask_later(lambda engine: KeptNodes(engine.handle, engine.node_groups))
+        kept = await controller.ask_later(lambda engine: KeptNodes(engine.node_groups))
         steps = await controller.in_steps(kept.review())
         pause = max(INTERVAL, SECONDS_PER_STEP * len(steps))
         problems = [await _write(client, lead, pacer, write) for step in steps for write in step]

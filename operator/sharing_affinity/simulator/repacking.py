@@ -52,7 +52,9 @@ def _recover_budgets(simulation: Simulation) -> None:
     """Let the PodDisruptionBudgets that lacked healthy pods count the pods that have started since."""
     engine = simulation.engine
     ready = (pod for pod in simulation.every_pod.values() if pod.ready and not pod.meta.deleting)
-    healthy = Counter(one for pod in ready for one in engine.handle.budgets.guarding(pod) if one.recovers)
+    healthy = Counter(
+        one for pod in ready for one in engine.handle.surroundings.budgets.guarding(pod) if one.recovers
+    )
     for budget, count in healthy.items():
         allowed = min(count, budget.expected_pods) - budget.desired_healthy
         if allowed > budget.allowed:

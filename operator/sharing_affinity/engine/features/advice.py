@@ -11,10 +11,9 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.surroundings import DisruptionBudget
 from sharing_affinity.api.findings import Cause, Finding
-from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.moves import overlap
 from sharing_affinity.engine.features.moves.budgets import Allowance
-from sharing_affinity.engine.features.moves.movers import Movers
+from sharing_affinity.engine.features.moves.movers import Movers, evictable_pods
 from sharing_affinity.engine.features.moves.side_by_side import Move
 from sharing_affinity.engine.features.plans.admission import Admission
 from sharing_affinity.engine.features.plans.coming_room import is_room_coming
@@ -22,7 +21,7 @@ from sharing_affinity.engine.features.plans.holders import allowance_beside, hol
 from sharing_affinity.engine.features.plans.outcome import is_served_soon
 from sharing_affinity.engine.features.plans.outlook import stay_held
 from sharing_affinity.engine.features.plans.repack_admission import RepackAdmission
-from sharing_affinity.engine.features.preemption.planner import Planner
+from sharing_affinity.engine.features.preemption.planner import VictimPlanner
 from sharing_affinity.engine.features.preemption.searches import limits_of
 from sharing_affinity.engine.features.preemption.victims import Option
 from sharing_affinity.engine.features.room_planner.on_demand import OnDemand
@@ -31,7 +30,7 @@ from sharing_affinity.engine.features.take_back.limits import Limits
 from sharing_affinity.engine.features.take_back.policy import OperatorPolicy
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
-from sharing_affinity.engine.relocation import Lock
+from sharing_affinity.engine.relocation import Lock, loose_among
 from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.scenario import locks_of
 from sharing_affinity.engine.state.pod_groups import group_key
@@ -119,7 +118,7 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     if (own := plans.by_pod.get(pod.key)) is not None and own.content.replicas:
         return None
     mode = state.options.lock_preemption
-    planner = Planner(plans, attempt, limits_of(admission, attempt.now, 1))  # any plan shows enough
+    planner = VictimPlanner(plans, attempt, limits_of(admission, attempt.now, 1))  # any plan shows enough
     closing = planner.to_close() if may_close else None
     if closing and pod.key not in plans.by_pod and admission.displaced(pod, closing.devices) is None:
         return Cause.SHARE_CLOSED()
@@ -168,7 +167,7 @@ def _is_one_exclusive(state: Handle, devices: Collection[DeviceId]) -> bool:
     return any(not device.allow_multiple and not device.counters for device in entries)
 
 
-def _spread_out(attempt: Attempt, state: Handle, planner: Planner) -> Finding | None:
+def _spread_out(attempt: Attempt, state: Handle, planner: VictimPlanner) -> Finding | None:
     """Return a finding with the number of devices that replicas could free by sharing fewer devices.
 
     Only the devices that the pending pod could use count. The finding also has the most common reason why a
@@ -184,8 +183,8 @@ def _spread_out(attempt: Attempt, state: Handle, planner: Planner) -> Finding | 
         node = state.nodes.get(device.node)
         return node is None or (not attempt.fixed(node) and device.id in attempt.matching_devices(node))
 
-    loose = at_once(state.loose_locks())
-    locks = [lock for lock in loose if lock.devices[0].id[0] in drivers and has_replicas(lock)]
+    uses = state.device_uses(sorted(pool for pool in state.pools if pool[0] in drivers))
+    locks = list(filter(has_replicas, loose_among(uses)))
     locks = [lock._replace(emptiable=list(filter(is_usable, lock.emptiable))) for lock in locks]
     if not (devices := sum(min(lock.surplus, len(lock.emptiable)) for lock in locks)):
         return None
@@ -206,7 +205,7 @@ def _spread_out(attempt: Attempt, state: Handle, planner: Planner) -> Finding | 
         further = with_empty_dirs.objection(pods) or next(guards, None) or next(downtimes, None)
         return f"{further}, and {objection}" if further else objection
 
-    stays = (why_stays(state.evictable_pods(one.id)) for lock in locks for one in lock.emptiable)
+    stays = (why_stays(evictable_pods(state, one.id)) for lock in locks for one in lock.emptiable)
     usual = Counter(filter(None, stays)).most_common(1)
     return Cause.SPREAD_OUT(devices=devices, why=f"; a holder stays because {usual[0][0]}" if usual else "")
 

@@ -39,7 +39,7 @@ from sharing_affinity.engine.features.moves.baseline import (
 )
 from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.moves.destinations import Destinations
-from sharing_affinity.engine.features.moves.movers import Movers, is_doomed
+from sharing_affinity.engine.features.moves.movers import Movers, evictable_pods, is_doomed
 from sharing_affinity.engine.features.room_planner.planner import RoomPlanner
 from sharing_affinity.engine.features.room_planner.policy import Option, Policy, SimulatedMove
 from sharing_affinity.engine.features.room_planner.survey import Room, Source, Survey, survey_steps
@@ -159,10 +159,10 @@ class _Emptying(Policy):
     def drain(self, source: Source, outer: Scenario) -> list[SimulatedMove]:
         """Simulate in ``outer`` the drain of a device. Empty: the rules or the limits do not allow it."""
         # Not the holders at the start: an earlier drain may have moved a pod with several devices.
-        pods = self.state.evictable_pods(source.id)
+        pods = evictable_pods(self.state, source.id)
         if (
             not pods
-            or any(self.state.stuck_on([source.id], self.movers.now))
+            or any(self.state.faults.stuck_on([source.id], self.movers.now))
             or not self._may_all_leave(pods)
         ):
             return []
@@ -270,7 +270,7 @@ class DrainSearch:
         with self._state.scenario() as world:
             for source in sorted(self._sources(), key=lambda one: (len(one.use.occupancy.holds), one.id)):
                 if policy.is_complete and source.id not in targets:
-                    moves = self._state.evaluated(partial(policy.drain, source, world))
+                    moves = self._state.evaluations.answer(partial(policy.drain, source, world))
                     targets.update({*arrival.devices for _, arrival in moves})
             return Drains(tuple(policy.found.values()), policy.is_complete)
 
@@ -282,7 +282,7 @@ class DrainSearch:
         with self._state.scenario() as world:
             for pod in waiting if sources else ():
                 like = self._state.likeness(pod.key)
-                if like not in hopeless and not self._state.evaluated(
+                if like not in hopeless and not self._state.evaluations.answer(
                     partial(self._serve, planner, pod, world)
                 ):
                     hopeless.add(like)
@@ -297,7 +297,7 @@ class DrainSearch:
         return [source for source in survey.sources if source.room is Room.ALL]
 
     def _harm(self, source: Source) -> _Harm:
-        pods, allowance = self._state.evictable_pods(source.id), Allowance(self._state)
+        pods, allowance = evictable_pods(self._state, source.id), Allowance(self._state)
         return _Harm(
             sum(pod.ends_by_itself for pod in pods),
             any(allowance.obstacle([pod]) for pod in pods),

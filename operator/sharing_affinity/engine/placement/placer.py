@@ -193,7 +193,7 @@ class Placer:
             pod_claims = self.reader.open(key)
             if isinstance(pod_claims, PodClaims) and not self._extraction_problem(pod_claims):
                 view = self._prepare_view(pod_claims.pod, world, now)
-                when = state.soon(now) if soon else now
+                when = state.options.soon(now) if soon else now
                 return work(LiveAttempt(state, self.reader, pod_claims, when, view))
         return None
 
@@ -212,6 +212,10 @@ class Placer:
         view = View(self._state.reservations, pod, now)
         world.keep_room(view.places)
         return view
+
+    def choose(self, pod_claims: PodClaims) -> Choice:
+        """Return the candidate nodes for a pod's claims."""
+        return choose(self._state, self.reader, pod_claims)
 
     def supposed(self, pod: Pod, claims: Sequence[Claim]) -> PodClaims | None:
         """Split a pod's ``claims`` into the operator's and kube-scheduler's, as if they were unallocated.

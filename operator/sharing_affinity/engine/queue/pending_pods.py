@@ -468,6 +468,10 @@ class PendingPods:
         for group in dict.fromkeys(group for hint in hints for group in self._by_hint.get(hint, ())):
             yield group.members.keys()
 
+    def hold_until(self, time: float) -> None:
+        """Pause the queue, so that no pod is scheduled before ``time``."""
+        self.held_until = time
+
     def hurry(self) -> None:
         """End the back-offs of all pods, for callers whose time does not advance."""
         self.held_until, self._evaluating = float("-inf"), None

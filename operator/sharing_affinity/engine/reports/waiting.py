@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.api import Pod, RequestSpec
 from sharing_affinity.api.findings import Actor, Cause, Finding
 from sharing_affinity.engine import hints
-from sharing_affinity.engine.extension_points import Resort
+from sharing_affinity.engine.extension_points import Resort, help_before
 from sharing_affinity.engine.state.cluster_state import ClusterState
 from sharing_affinity.engine.types import NodeVerdict, NotServed, PodKey, Reason, Unplaced
 
@@ -143,7 +143,7 @@ def refused_groups(state: ClusterState) -> list[Refused]:
 
 def _gets_room(state: ClusterState, first: PodKey, pods: list[Pod]) -> bool:
     """Check whether the operator moves or evicts other pods for a group of equal pods."""
-    has_help = any(one.help_for(first) for one in state.features if one.resort < Resort.PREEMPTION)
+    has_help = help_before(state.features, Resort.PREEMPTION, first) is not None
     return has_help or any(map(state.reservations.awaits_victims, pods))
 
 

@@ -267,11 +267,6 @@ class ClusterState:
         drivers = self.pool_cache.drivers.values()
         return bool(self.pool_cache.key_labels) or any(driver.by_namespace for driver in drivers)
 
-    def soon(self, now: float) -> float:
-        """Return the time by which all current cool-downs are over, and all newly fenced devices can be
-        used."""
-        return now + max(self.options.cool_down, self.options.fence_settle)
-
     def claims_of(self, pod: Pod) -> list[Claim]:
         """Return the claims of a pod that exist, each once."""
         keys = dict.fromkeys((pod.meta.namespace, entry.claim) for entry in pod.claims)

@@ -196,7 +196,9 @@ class Moves:
         def note_failed(engine: Engine) -> None:
             engine.take_back.limits.note_failed(owner.workload, self._controller.now(), is_overdue=is_overdue)
             if has_begun:
-                engine.handle.record_failure(owner.workload, NoticeReason.MOVE_FAILED, message)
+                engine.handle.events.on_workload(
+                    owner.workload, NoticeReason.MOVE_FAILED, message, is_warning=True
+                )
 
         await self._controller.ask(note_failed)
         if has_begun and only_this:

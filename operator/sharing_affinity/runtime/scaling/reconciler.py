@@ -120,7 +120,11 @@ class NodeGroups:
         def look(engine: Engine) -> tuple[Fleet | None, float]:
             began = time.thread_time()
             fleet = fleet_of(
-                engine.handle, engine.node_groups, name, around.writes.placeholders.namespace, now()
+                engine.node_groups.state,
+                engine.node_groups,
+                name,
+                around.writes.placeholders.namespace,
+                now(),
             )
             return fleet, time.thread_time() - began
 

@@ -13,7 +13,7 @@ class Allowance:
     """Counts the evictions that PodDisruptionBudgets allow, after the ``promised`` pods are evicted."""
 
     def __init__(self, state: Handle, promised: Iterable[Pod] = ()) -> None:
-        self._budgets = state.budgets
+        self._budgets = state.surroundings.budgets
         self._promised = self._count(promised)
 
     def of(self, pod: Pod) -> list[DisruptionBudget]:

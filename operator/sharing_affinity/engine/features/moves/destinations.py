@@ -77,7 +77,7 @@ class Destinations:
         self, state: Handle, mover: Mover, redundancy: Redundancy, now: float, home: str = ""
     ) -> None:
         self._state, self._mover, self._redundancy, self._now = state, mover, redundancy, now
-        self._home = state.usage.placements().get(mover.pod.key, home)
+        self._home = state.population.usage.placements().get(mover.pod.key, home)
         self.has_ruled_out_nodes = False
         """Whether a result depends on the pod's node. Otherwise other replicas would get the same result."""
 
@@ -115,7 +115,7 @@ class Destinations:
         state = self._state
 
         def is_excluded(device: DeviceId) -> bool:
-            return device in closed or state.starts_no_pod(device, self._now)
+            return device in closed or state.faults.starts_no_pod(device, self._now)
 
         def is_unused(device: DeviceId) -> bool:
             return device[0] in drivers and not state.ledger.occupancy(device).holds
@@ -151,7 +151,7 @@ class Destinations:
             if (
                 device in closed
                 or not ledger.occupancy(device).holds
-                or state.starts_no_pod(device, self._now)
+                or state.faults.starts_no_pod(device, self._now)
             ):
                 return True
             others = (one for one in state.reservations.by_device.get(device, ()) if not is_own(one))
@@ -259,7 +259,7 @@ class Destinations:
         world.count(released(self._mover.pod), self._home)
 
     def _choice(self, attempt: Attempt, only: str) -> Choice:
-        choice = self._state.choose(attempt.pod_claims)
+        choice = self._state.placer.choose(attempt.pod_claims)
         return choice._replace(only={only}) if only else choice
 
     def _best(self, attempt: Attempt, only: str = "") -> Winner | None:

@@ -13,6 +13,7 @@ from dataclasses import replace
 from functools import cached_property
 from math import inf
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.core.local_data import LocalData
 from sharing_affinity.engine.handle import Handle
@@ -28,6 +29,25 @@ def is_doomed(state: Handle, pod: Pod) -> bool:
     devices = state.devices_of(pod)
     plans = (one for device in devices for one in state.reservations.by_device.get(device, ()) if one.pod)
     return pod.meta.deleting or any(pod.meta.uid in plan.victims for plan in plans)
+
+
+def evictable_pods(state: Handle, device: DeviceId) -> list[Pod]:
+    """List the live pods on a device in queue order, if evicting them would free the device.
+
+    The list is empty if a pod cannot be evicted, has no controller, or its claim would stay allocated.
+    """
+    pods = {}
+    for hold in state.ledger.occupancy(device).holds:
+        claim = state.claims.get((hold.namespace, hold.claim))
+        if claim is None or not (claim.owner_pod or claim.key in state.pods_of_claim):
+            return []
+        if not claim.owner_pod and not all(state.may_own(pod, claim) for pod in state.users_of(claim.key)):
+            return []
+        for pod in state.live_pods(claim):
+            if not pod.controller or len(state.surroundings.budgets.guarding(pod)) > 1:
+                return []
+            pods[pod.key] = pod
+    return sorted(pods.values(), key=lambda pod: (-pod.priority, pod.key))
 
 
 def lasting_objection(pod: Pod) -> Stay | None:

@@ -66,4 +66,6 @@ def _needs_template_hash(state: Handle, pod: Pod) -> bool:
         pool = state.pools.get(device[:2])
         if pool is not None and TEMPLATE_HASH in label_keys((*pool.extractors, *pool.preferred)).values():
             return True
-    return any(not service.selector.matches(released(pod).labels) for service in state.services.of(pod))
+    return any(
+        not service.selector.matches(released(pod).labels) for service in state.surroundings.services.of(pod)
+    )

@@ -130,5 +130,5 @@ class UnfinishedMoves:
                 f"the move of pod {pod.meta.name} was not finished, so rollouts and scaling do not reach "
                 f"this pod. Run `{FINISH_MOVES}`, or delete the pod"
             )
-            self._state.record_event(pod, NoticeReason.MOVE_UNFINISHED, message)
-            self._state.record_failure(deployment, NoticeReason.MOVE_UNFINISHED, message)
+            self._state.events.on_pod(pod, NoticeReason.MOVE_UNFINISHED, message)
+            self._state.events.on_workload(deployment, NoticeReason.MOVE_UNFINISHED, message, is_warning=True)

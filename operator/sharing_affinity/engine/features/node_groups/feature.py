@@ -10,7 +10,7 @@ from sharing_affinity.api.sharing.node_groups import NodeGroup, parse_node_group
 from sharing_affinity.api.sharing.placeholders import BLOCK, GROUP_LABEL, KEEP, ROLE_LABEL
 from sharing_affinity.engine.extension_points import Feature
 from sharing_affinity.engine.features.node_groups.node_holders import has_holder
-from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.handle import AutoscalingHandle
 from sharing_affinity.engine.state.routes import Route
 from sharing_affinity.engine.types import Changes, PodKey
 from sharing_affinity.nodes.callbacks import weakly
@@ -27,8 +27,8 @@ def is_placeholder(pod: Pod) -> bool:
 class NodeGroups(Feature):
     """The SharingAffinityNodeGroups, and their placeholders."""
 
-    def __init__(self, state: Handle) -> None:
-        self._state = state
+    def __init__(self, state: AutoscalingHandle) -> None:
+        self.state = state
         self.groups: dict[str, NodeGroup] = {}
         self._placeholders: dict[PodKey, Pod] = {}
         self.route = Route(parse_node_group, weakly(self._apply), weakly(self._remove))
@@ -47,7 +47,7 @@ class NodeGroups(Feature):
         A requested node counts until it is overdue, whichever pod it is for. With ``is_new``, any such group
         counts that is not paused, because it may soon request one.
         """
-        requests = (request for claim in self._state.open_claims(pods[0]) for request in claim.requests)
+        requests = (request for claim in self.state.open_claims(pods[0]) for request in claim.requests)
         classes = {spec.device_class for request in requests for _, spec in request.alternatives()}
         return any(
             (group.asked_nodes and not group.overdue) or (is_new and now >= group.pause.until)
@@ -66,9 +66,9 @@ class NodeGroups(Feature):
             blocked = {pod.node_name for pod in self.placeholders(group.name, BLOCK)}
             if blocked:
                 blocked -= {pod.node_name for pod in self.placeholders(group.name, KEEP)}
-            for node in filter(None, map(self._state.nodes.get, blocked)):
+            for node in filter(None, map(self.state.nodes.get, blocked)):
                 is_member = node.labels.items() >= group.node_selector.items()
-                if is_member and has_holder(self._state, group, node.name, inf):
+                if is_member and has_holder(self.state, group, node.name, inf):
                     yield node.name
 
     def placeholders(self, group: str, role: str) -> list[Pod]:
@@ -78,19 +78,19 @@ class NodeGroups(Feature):
 
     def orphans(self, namespace: str) -> list[Pod]:
         """List the placeholder pods in a namespace whose node group no longer exists."""
-        ours = (pod for key, pod in self._state.pods.items() if key[0] == namespace and is_placeholder(pod))
+        ours = (pod for key, pod in self.state.pods.items() if key[0] == namespace and is_placeholder(pod))
         return [pod for pod in ours if pod.labels[GROUP_LABEL] not in self.groups]
 
     def _apply(self, group: NodeGroup, _now: float) -> Changes:
         if not self.groups:
-            self._placeholders = {key: pod for key, pod in self._state.pods.items() if is_placeholder(pod)}
-            self._state.switch(self, on=True)
+            self._placeholders = {key: pod for key, pod in self.state.pods.items() if is_placeholder(pod)}
+            self.state.switch(self, on=True)
         self.groups[group.name] = group
         return self._announce()
 
     def _remove(self, key: tuple[str, str], _now: float) -> Changes:
         if self.groups.pop(key[1], None) is not None and not self.groups:
-            self._state.switch(self, on=False)
+            self.state.switch(self, on=False)
             self._placeholders = {}
         return self._announce()
 
@@ -102,4 +102,4 @@ class NodeGroups(Feature):
         groups = sorted(self.groups.items(), reverse=True)
         found = ((one, name) for name, group in groups for one in group.device_classes)
         awaited = {one: Cause.NO_GROUP_DEVICE(device_class=one, group=name) for one, name in found}
-        return self._state.await_classes(awaited)
+        return self.state.await_classes(awaited)

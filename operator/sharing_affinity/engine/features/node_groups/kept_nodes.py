@@ -17,7 +17,6 @@ from sharing_affinity.api.stored.scale_down import DO_NOT_DISRUPT
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.group_nodes import is_leaving
 from sharing_affinity.engine.features.node_groups.node_holders import is_overhead
-from sharing_affinity.engine.handle import Handle
 
 _NODES_PER_STEP: Final = 100
 
@@ -30,8 +29,8 @@ class Annotating(NamedTuple):
 
 
 class KeptNodes:
-    def __init__(self, state: Handle, groups: NodeGroups) -> None:
-        self._state, self._groups = state, groups
+    def __init__(self, groups: NodeGroups) -> None:
+        self._state, self._groups = groups.state, groups
 
     def review(self) -> Iterator[list[Annotating]]:
         """Yield the writes that add or remove the pod annotation that forbids a node's scale-down.
@@ -45,7 +44,7 @@ class KeptNodes:
             yield [write for node in nodes for write in self._writes_for(node)]
 
     def _writes_for(self, node: Node) -> list[Annotating]:
-        counted = self._state.usage.load(node.name).pods.values()
+        counted = self._state.population.usage.load(node.name).pods.values()
         pods = [self._state.pods[one.key] for one in counted if one.claims and one.node_name]
         pods = [pod for pod in pods if not pod.meta.deleting]
         annotation = DO_NOT_DISRUPT if KARPENTER_POOL_LABEL in node.labels else SAFE_TO_EVICT

@@ -3,7 +3,7 @@
 from sharing_affinity.api import Pod
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.sharing.node_groups import NodeGroup
-from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.handle import AutoscalingHandle
 
 
 def is_overhead(pod: Pod) -> bool:
@@ -11,12 +11,12 @@ def is_overhead(pod: Pod) -> bool:
     return pod.controller.startswith(("DaemonSet/", "Node/"))
 
 
-def has_holder(state: Handle, group: NodeGroup, node: str, now: float) -> bool:
+def has_holder(state: AutoscalingHandle, group: NodeGroup, node: str, now: float) -> bool:
     """Check whether a pod that justifies keeping a node holds a device with sharing affinity there.
 
     A device of a missing pool counts too, because a kubelet deletes its slices when it restarts.
     """
-    for pod in state.usage.load(node).pods.values():
+    for pod in state.population.usage.load(node).pods.values():
         if not (pod.claims and _is_worth_a_node(pod, group, now)):
             continue
         for device in state.devices_of(pod):

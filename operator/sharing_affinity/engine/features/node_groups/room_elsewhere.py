@@ -21,7 +21,7 @@ from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.allocator import Abort
 from sharing_affinity.api import Pod
 from sharing_affinity.engine.evaluations import Steps, until_ready
-from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.handle import AutoscalingHandle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
 from sharing_affinity.engine.scenario import Scenario
@@ -32,7 +32,11 @@ _NODES: Final = 50
 
 
 def has_room(
-    state: Handle, holders: Sequence[Pod], pods: Sequence[Pod], stays: Callable[[str], bool], now: float
+    state: AutoscalingHandle,
+    holders: Sequence[Pod],
+    pods: Sequence[Pod],
+    stays: Callable[[str], bool],
+    now: float,
 ) -> Steps[bool]:
     """Check whether the ``holders`` of a node's devices would fit on other nodes, in any order.
 
@@ -53,12 +57,14 @@ def has_room(
     return True
 
 
-def _holds(state: Handle, pod: Pod) -> list[Hold]:
+def _holds(state: AutoscalingHandle, pod: Pod) -> list[Hold]:
     return [hold for claim in state.claims_of(pod) for _, hold in state.ledger.holds_of(claim.meta.uid)]
 
 
 class _Replicas:
-    def __init__(self, state: Handle, replicas: Sequence[Pod], pods: Sequence[Pod], now: float) -> None:
+    def __init__(
+        self, state: AutoscalingHandle, replicas: Sequence[Pod], pods: Sequence[Pod], now: float
+    ) -> None:
         self._state, self._now, self._pod, self._wanted = state, now, replicas[0], len(replicas)
         own = {pod.key for pod in replicas}
         self._rivals = [pod for pod in pods if pod.key not in own]
@@ -82,7 +88,7 @@ class _Replicas:
     def _nodes(self, stays: Callable[[str], bool]) -> list[str]:
         with self._state.scenario() as world:
             attempt = self._attempt(world)
-            tiers = self._state.choose(attempt.pod_claims).tiers(pack=True) if attempt else ()
+            tiers = self._state.placer.choose(attempt.pod_claims).tiers(pack=True) if attempt else ()
             return list(islice(filter(stays, dict.fromkeys(name for name, _ in tiers)), _NODES))
 
     def _places(self, name: str) -> list[bool]:
@@ -124,4 +130,4 @@ class _Replicas:
         """
         state, pool = self._state, self._state.pools[device[:2]]
         is_idle_partition = bool(pool.counter_sets) and not state.ledger.occupancy(device).holds
-        return is_idle_partition or not pool.node_name or state.starts_no_pod(device, self._now)
+        return is_idle_partition or not pool.node_name or state.faults.starts_no_pod(device, self._now)

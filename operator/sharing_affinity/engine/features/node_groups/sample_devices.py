@@ -14,7 +14,7 @@ from sharing_affinity.allocator import Abort, NodeError, Problem, Search
 from sharing_affinity.api import Claim, KeyMap, Node, Pod, names
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.features.node_groups.samples import Equipment, Sample, renamed
-from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.handle import AutoscalingHandle
 from sharing_affinity.engine.placement.candidates.devices import affinity_problem, ordinary_problem
 from sharing_affinity.engine.placement.claims.pod_claims import ClaimReader, PodClaims, shape_of
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
@@ -102,7 +102,7 @@ class SampleDevices:
     All planned nodes with the same `Equipment` use the same device names, each with a ledger of its own.
     """
 
-    def __init__(self, real: Handle) -> None:
+    def __init__(self, real: AutoscalingHandle) -> None:
         self._state = state = real.without_nodes()
         self._real, self._reader = real, ClaimReader(state)
         self._loaded: dict[Equipment, _Loaded] = {}

@@ -30,7 +30,7 @@ from sharing_affinity.engine.features.node_groups.group_nodes import (
     usable_devices,
 )
 from sharing_affinity.engine.features.node_groups.node_holders import is_overhead
-from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.handle import AutoscalingHandle
 from sharing_affinity.engine.state.devices.fill import model_of
 from sharing_affinity.engine.state.devices.withdrawals import unpublished
 from sharing_affinity.nodes import Load
@@ -104,7 +104,7 @@ class Samples:
     by CPUs and by device model, because such nodes often have no instance type.
     """
 
-    def __init__(self, state: Handle, group: NodeGroup) -> None:
+    def __init__(self, state: AutoscalingHandle, group: NodeGroup) -> None:
         self._state, self.group = state, group
         self._by_type: dict[tuple[Hashable, str], Sample] = {}
         self._by_constraints: dict[Constraints, Sample] = {}
@@ -124,7 +124,7 @@ class Samples:
             pools = own_pools(state, node)
             if shared := usable_devices(pools, shared=True):
                 # A node that is still starting lacks some of its drivers and DaemonSets.
-                overhead = sum(map(is_overhead, state.usage.load(node.name).pods.values()))
+                overhead = sum(map(is_overhead, state.population.usage.load(node.name).pods.values()))
                 devices = shared + usable_devices(pools, shared=False)
                 kind: Hashable = node.labels.get(INSTANCE_TYPE, "")
                 if not self.group.name:
@@ -169,7 +169,7 @@ class Samples:
         pools = own_pools(state, node)
         if not (shared := usable_devices(pools, shared=True)):
             return None
-        overhead = tuple(filter(is_overhead, state.usage.load(node.name).pods.values()))
+        overhead = tuple(filter(is_overhead, state.population.usage.load(node.name).pods.values()))
         held = tuple(self._held_by(overhead))
         withdrawn = {(*pool.id, name) for pool in pools for name in unpublished(state.ledger, pool.id, pool)}
         equipment = Equipment(

@@ -26,14 +26,14 @@ from sharing_affinity.engine.evaluations import Steps
 from sharing_affinity.engine.features.node_groups.group_nodes import is_being_removed, is_leaving, members
 from sharing_affinity.engine.features.node_groups.node_holders import has_holder, is_overhead
 from sharing_affinity.engine.features.node_groups.room_elsewhere import has_room
-from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.handle import AutoscalingHandle
 
 _PER_PLAN: Final = 10
 """Maximum number of nodes that one plan checks for removal. The next plan continues with the others."""
 
 
 class SpareNode:
-    def __init__(self, state: Handle) -> None:
+    def __init__(self, state: AutoscalingHandle) -> None:
         self._state = state
         self._chosen, self._until = "", 0.0
         self._untried: deque[str] = deque()
@@ -88,7 +88,7 @@ class SpareNode:
         return deque(sorted(by_use, key=lambda name: self._turns.get(name, -1)))
 
     def _evicted(self, name: str) -> list[Pod]:
-        pods = (self._state.pods.get(key) for key in self._state.usage.load(name).pods)
+        pods = (self._state.pods.get(key) for key in self._state.population.usage.load(name).pods)
         return [pod for pod in pods if pod is not None and not is_overhead(pod)]
 
     def _can_go(self, name: str, group: NodeGroup, now: float) -> Steps[bool | None]:
@@ -109,7 +109,7 @@ class SpareNode:
         holders = [pod for pod in pods if pod.claims and pod.priority >= group.priority_cutoff]
         if not is_kept(name) or any(pod.stays or pod.ends or not pod.owner_uid for pod in holders):
             return False
-        if any(budget.allowed < 1 for pod in pods for budget in state.budgets.guarding(pod)):
+        if any(budget.allowed < 1 for pod in pods for budget in state.surroundings.budgets.guarding(pod)):
             return False  # the autoscaler would decline, while other nodes wait for their turn
         if not (yield from has_room(state, holders, pods, stays, now)):
             return False

@@ -84,18 +84,22 @@ class Admission:
         state = self._state
         if state.options.lock_preemption != LockPreemption.JOBS:
             return closes_any_device(state.options)
-        return bool(state.priority_classes) and self.is_important(pod)
+        return bool(state.surroundings.priority_classes) and self.is_important(pod)
 
     def is_important(self, pod: Pod) -> bool:
         """Check whether pods of lower priority than this pod exist, or may come."""
-        return pod.priority > 0 or self._state.usage.has_below(pod.priority)
+        return pod.priority > 0 or self._state.population.usage.has_below(pod.priority)
 
     def may_evict(self, pod: Pod, now: float) -> bool:
         """Check whether a pod may start to evict pods of lower priority, whatever `--lock-preemption` says.
 
         Its preemptionPolicy and `may_disrupt` must allow that, and a pod of lower priority must exist.
         """
-        return pod.preempts and self._state.usage.has_below(pod.priority) and self.may_disrupt(pod, now)
+        return (
+            pod.preempts
+            and self._state.population.usage.has_below(pod.priority)
+            and self.may_disrupt(pod, now)
+        )
 
     def may_escalate(self, pod: Pod, now: float) -> bool:
         """Check whether a pod that only waits for closed devices may now evict pods instead."""
@@ -174,7 +178,7 @@ class Admission:
             why += f"; the pod may evict again in {self.plans.rest(pod, now):.0f} s"
             reason = reason or NoticeReason.REOPENED
         if reason is not None and not state.is_served(pod):
-            state.record_event(pod, reason, f"{plan.reopening()}: {why}")
+            state.events.on_pod(pod, reason, f"{plan.reopening()}: {why}")
         state.activate(pod.key)
         return self.plans.end(plan, now)
 

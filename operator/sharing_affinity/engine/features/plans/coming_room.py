@@ -25,7 +25,7 @@ def _leaving(state: Handle, now: float) -> dict[str, tuple[list[Holder], list[Po
     """Return, by node, the claims whose pods have ended, and the terminating pods that are not stuck."""
     found: dict[str, tuple[list[Holder], list[Pod]]] = {}
     for pod in map(state.pods.__getitem__, state.terminating):
-        if pod.meta.deleting and not state.is_stuck(pod, now):
+        if pod.meta.deleting and not state.faults.is_stuck(pod, now):
             found.setdefault(pod.node_name, ([], []))[1].append(pod)
     devices = {device for key in state.idle for device in state.ledger.devices_of(state.claims[key].meta.uid)}
     for holder in holders_of(state, devices):

@@ -55,8 +55,8 @@ def without(
     """
     own, now = attempt.pod.key, attempt.view.now
     gone = [holder for holder in holders if all(pod.key != own for pod in holder.pods)]
-    gone = [holder for holder in gone if not state.stuck_users(holder.claim, now)]
-    victims = [pod for pod in victims if not state.is_stuck(pod, now)]
+    gone = [holder for holder in gone if not state.faults.stuck_users(holder.claim, now)]
+    victims = [pod for pod in victims if not state.faults.is_stuck(pod, now)]
     pods = {pod.key: pod for pod in chain(victims, *(holder.pods + holder.leaving for holder in gone))}
     with state.scenario() as world:
         for pod in pods.values():
@@ -65,12 +65,12 @@ def without(
         if (preempted := Victims() if after.fits(node) else after.victims(node)) is None:
             attempt.verdicts |= after.verdicts
             return None
-        if any(state.is_stuck(pod, now) for pod in preempted.pods):
+        if any(state.faults.is_stuck(pod, now) for pod in preempted.pods):
             return None
         shortage = after.verdicts[node.name].reason if preempted.pods else None
         for uid in {*(holder.claim.meta.uid for holder in gone), *claims_of(state, pods.values())}:
             world.hold(uid, ())
-        state.catch_up(list(attempt.reader.signatures(attempt.pod_claims.ours)), own[0])
+        world.catch_up(attempt)
         solution = after.search(node)
     alive = tuple(pod for pod in preempted.pods if not is_doomed(state, pod))
     return solution and Outcome(solution, preempted._replace(pods=alive), shortage)
@@ -126,7 +126,7 @@ def is_served_soon(state: Handle, pod: Pod, now: float) -> bool:
     That is so if a device only waits for its fence to settle, or was freed after the pod's last attempt.
     Raises `NotReady`.
     """
-    decision = state.placer.decide(pod.key, state.soon(now), any_share, 0)
+    decision = state.placer.decide(pod.key, state.options.soon(now), any_share, 0)
     if isinstance(decision, Unplaced) and decision.reason is Reason.EXTRACTION_PENDING:
         raise NotReady(())
     return not isinstance(decision, Unplaced)

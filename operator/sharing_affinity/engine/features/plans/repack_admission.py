@@ -79,7 +79,7 @@ class RepackAdmission:
         if any(plan.victims or not plan.yields(pod) for plan in rivals):
             return False
         return (
-            not any(self._state.stuck_on(devices, now))
+            not any(self._state.faults.stuck_on(devices, now))
             and self._admission.displaced(pod, devices) is not None
         )
 
@@ -161,7 +161,7 @@ def simulate_moves(
     state, now, moves = plans.state, attempt.view.now, []
     with state.scenario() as world:
         for holder in holders_of(state, content.devices):
-            if holder.ending and not state.stuck_users(holder.claim, now):
+            if holder.ending and not state.faults.stuck_users(holder.claim, now):
                 for pod in holder.leaving:
                     world.leave(*state.mover_of(pod))
                 world.hold(holder.claim.meta.uid, ())

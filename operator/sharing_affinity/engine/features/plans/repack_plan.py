@@ -156,7 +156,9 @@ class RepackPlan(Plan):
         self.context.past.note(pod.meta.namespace, now)
         if workload := workload_of(pod):
             message = f"pod {pod.meta.name} is evicted to free {device_names(self)} for a waiting pod"
-            self.context.state.record_progress(workload, NoticeReason.MOVING_POD, message)
+            self.context.state.events.on_workload(
+                workload, NoticeReason.MOVING_POD, message, is_warning=False
+            )
         return "; its replacement has room elsewhere"
 
     def wake(self) -> None:

@@ -366,9 +366,9 @@ def _named(pods: list[Pod]) -> tuple[Victim, ...]:
 
 def _loss(state: Handle, plan: Plan, now: float) -> str:
     """Return why a plan cannot recover: its node is down, or a pod there is stuck. Empty: it may recover."""
-    if plan.content.node in state.down_nodes:
+    if plan.content.node in state.faults.down_nodes:
         return f"node {plan.content.node} is down"
-    return "a holder does not end" if any(state.stuck_on(plan.devices, now)) else ""
+    return "a holder does not end" if any(state.faults.stuck_on(plan.devices, now)) else ""
 
 
 def _absence(state: Handle, plan: Plan, places: Sequence[Place]) -> str:

@@ -236,4 +236,4 @@ class Plans:
         same = plan.preemptor.meta.namespace == pod.meta.namespace
         preemptor = f"pod {plan.preemptor.meta.name}" if same else "a pod of another namespace"
         message = f"evicted to free {device_names(plan)} for {preemptor}{plan.note_eviction(pod, now)}"
-        self.state.record_event(pod, NoticeReason.EVICTED, message)
+        self.state.events.on_pod(pod, NoticeReason.EVICTED, message)

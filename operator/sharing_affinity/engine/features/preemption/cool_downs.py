@@ -18,9 +18,9 @@ from sharing_affinity.engine.features.plans.plan import awaited_by, rank
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
-from sharing_affinity.engine.placement.ranking.node_choice import best_fitting
 from sharing_affinity.engine.reservations.exemptions import KEPT
 from sharing_affinity.engine.reservations.table import PodView, Reservation
+from sharing_affinity.engine.scenario import best
 from sharing_affinity.engine.types import Changes, PodKey
 
 type _Holds = tuple[tuple[DeviceId, Hold], ...]
@@ -95,5 +95,5 @@ class CoolDowns:
         return key in self._state.pending and (answer is None or not answer.finding)
 
     def _best_holds(self, attempt: Attempt) -> _Holds:
-        winner = best_fitting(attempt, self._state.choose(attempt.pod_claims))
+        winner = best(attempt)
         return tuple(tentative_holds(attempt.pod_claims.ours, winner.solution)) if winner else ()

@@ -18,7 +18,7 @@ from sharing_affinity.engine.features.plans.outlook import describe, outlook
 from sharing_affinity.engine.features.plans.supervisor import Supervisor
 from sharing_affinity.engine.features.plans.table import Plans
 from sharing_affinity.engine.features.preemption.giving_way import GivingWay
-from sharing_affinity.engine.features.preemption.planner import Planner, SearchLimits
+from sharing_affinity.engine.features.preemption.planner import SearchLimits, VictimPlanner
 from sharing_affinity.engine.features.preemption.searches import Searches
 from sharing_affinity.engine.features.preemption.victims import NODES
 from sharing_affinity.engine.handle import Handle
@@ -79,7 +79,7 @@ class Preemption(Feature):
     def _may_plan(self) -> bool:
         """Check whether any pod can get a plan. In the default mode, that needs a PriorityClass."""
         options = self._state.options
-        return options.repack or closes_any_device(options) or bool(self._state.priority_classes)
+        return options.repack or closes_any_device(options) or bool(self._state.surroundings.priority_classes)
 
     @override
     def describe(self, pod: Pod, refusal: Unplaced, now: float) -> Unplaced:
@@ -117,7 +117,7 @@ class Preemption(Feature):
             return False
 
         def has_victims(attempt: Attempt) -> bool:
-            planner = Planner(self.plans, attempt, SearchLimits(lambda *_: False, 0, NODES, None))
+            planner = VictimPlanner(self.plans, attempt, SearchLimits(lambda *_: False, 0, NODES, None))
             option = planner.to_evict(_Recovered(self._state)) if self.admission.may_close(attempt) else None
             return option is not None and bool(option.victims)
 

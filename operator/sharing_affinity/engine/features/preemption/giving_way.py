@@ -37,7 +37,7 @@ from sharing_affinity.engine.features.plans.plan import awaited_by, rank
 from sharing_affinity.engine.features.preemption import unbound
 from sharing_affinity.engine.features.preemption.cool_downs import CoolDowns
 from sharing_affinity.engine.features.preemption.unbound import Candidates, UnboundSearch
-from sharing_affinity.engine.features.preemption.victims import Option, Progress, UnfinishedError
+from sharing_affinity.engine.features.preemption.victims import Option, PausedSearch, UnfinishedError
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.queue.backoff import Backoff
@@ -92,7 +92,7 @@ class GivingWay(Feature):
     def __init__(self, state: Handle) -> None:
         self._state, self._cool_downs = state, CoolDowns(state)
         self.by_pod: dict[PodKey, Precedence] = {}
-        self._queued: dict[PodKey, tuple[Candidates, dict[str, Progress]]] = {}
+        self._queued: dict[PodKey, tuple[Candidates, dict[str, PausedSearch]]] = {}
         """The pods to search for, with the state of a paused search."""
         self._order: list[tuple[int, str, PodKey]] = []
         self._later: dict[PodKey, float] = {}
@@ -133,7 +133,7 @@ class GivingWay(Feature):
         if is_only_guard(claim.reserved_for) and claim.record and claim.record.released_from is not None:
             message = f"claim {claim.meta.name} was deallocated before the pod had a node: {_WHY}"
             for pod in (pod for pod in state.live_pods(claim) if not pod.node_name):
-                state.record_event(pod, NoticeReason.GAVE_WAY, message)
+                state.events.on_pod(pod, NoticeReason.GAVE_WAY, message)
         if not state.revocable.may_exist(now):
             return
         for device in state.ledger.devices_of(uid):
@@ -162,7 +162,7 @@ class GivingWay(Feature):
                 if isinstance(reason, NotReady):
                     return
 
-    def _search(self, candidates: Candidates, paused: dict[str, Progress], attempt: Attempt) -> None:
+    def _search(self, candidates: Candidates, paused: dict[str, PausedSearch], attempt: Attempt) -> None:
         """Search for unbound pods of lower priority whose devices the pod of ``attempt`` can take.
 
         If there are some, their devices are reserved for the pod. ``candidates`` and ``paused`` keep the

@@ -27,7 +27,7 @@ from sharing_affinity.engine.features.plans.holders import Holder, holders_of
 from sharing_affinity.engine.features.plans.outcome import Outcome, carried_out, devices_of
 from sharing_affinity.engine.features.plans.plan import Plan
 from sharing_affinity.engine.features.plans.table import Plans
-from sharing_affinity.engine.features.preemption.victims import Cost, Option, Progress, VictimSearch
+from sharing_affinity.engine.features.preemption.victims import Cost, Option, PausedSearch, VictimSearch
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires
@@ -52,10 +52,10 @@ class SearchLimits(NamedTuple):
     rests: Callable[[DeviceId, bool], bool]
     offset: int
     nodes: int
-    searches: dict[str, Progress] | None
+    searches: dict[str, PausedSearch] | None
 
 
-class Planner(VictimSearch):
+class VictimPlanner(VictimSearch):
     """Finds the running pods that one preemptor should evict, or wait for, to get their devices."""
 
     def __init__(self, plans: Plans, attempt: Attempt, scope: SearchLimits) -> None:
@@ -128,7 +128,7 @@ class Planner(VictimSearch):
             if state.ledger.occupancy(candidate.id).holds and not self._is_taken(candidate.id)
         )
         found = {device: holders_of(state, [device]) for device in held}
-        for device in {device for device, _ in state.stuck_on(found, self._attempt.view.now)}:
+        for device in {device for device, _ in state.faults.stuck_on(found, self._attempt.view.now)}:
             if not self._has_own_keys(device):
                 del found[device]  # it keeps its lock, whoever else leaves
         return found

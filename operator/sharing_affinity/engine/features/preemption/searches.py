@@ -16,8 +16,8 @@ from sharing_affinity.engine.features.plans.admission import Admission, Proposal
 from sharing_affinity.engine.features.plans.holders import allowance_beside
 from sharing_affinity.engine.features.plans.outcome import is_served_soon
 from sharing_affinity.engine.features.plans.plan import rank
-from sharing_affinity.engine.features.preemption.planner import Planner, SearchLimits
-from sharing_affinity.engine.features.preemption.victims import NODES, Option, Progress, UnfinishedError
+from sharing_affinity.engine.features.preemption.planner import SearchLimits, VictimPlanner
+from sharing_affinity.engine.features.preemption.victims import NODES, Option, PausedSearch, UnfinishedError
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.types import Changes, LockPreemption, PodKey
@@ -34,7 +34,7 @@ class Searches:
     def __init__(self, admission: Admission, earlier_help: Callable[[PodKey], Help | None]) -> None:
         self._state, self._admission, self._plans = admission.plans.state, admission, admission.plans
         self._earlier_help = earlier_help
-        self._queued: dict[PodKey, dict[str, Progress]] = {}
+        self._queued: dict[PodKey, dict[str, PausedSearch]] = {}
         """The pods to plan for, with the searches that have begun."""
         self._order: list[tuple[int, str, PodKey]] = []
         self._passed_over: set[PodKey] = set()
@@ -74,20 +74,22 @@ class Searches:
         try:
             proposal = self._admission.attempt(key, now, partial(self._plan, searches))
         except (UnfinishedError, NotReady) as reason:
-            if isinstance(reason, NotReady) and not state.is_evaluating():
+            if isinstance(reason, NotReady) and not state.evaluations.is_busy:
                 return Changes()  # its claim has a lost write, and the pod is offered again after that
             self._queued[key] = searches
             heapq.heappush(self._order, place)
             return None if isinstance(reason, NotReady) else Changes()
         return self._admission.begin(proposal, now) if proposal is not None else Changes()
 
-    def _plan(self, searches: dict[str, Progress], attempt: Attempt) -> Proposal | None:
+    def _plan(self, searches: dict[str, PausedSearch], attempt: Attempt) -> Proposal | None:
         admission, pod = self._admission, attempt.pod
         own, ahead = self._plans.by_pod.get(pod.key), list(admission.serving(attempt))
         limits = limits_of(admission, attempt.now, NODES)._replace(offset=self._offset, searches=searches)
         proposal = None
         if admission.may_plan(attempt, ahead):
-            option = self._option(attempt, Planner(self._plans, attempt, limits), closes=not (own or ahead))
+            option = self._option(
+                attempt, VictimPlanner(self._plans, attempt, limits), closes=not (own or ahead)
+            )
             if option is not None:
                 content = admission.content(attempt, option.node, option.devices, option.victims)
                 proposal = admission.propose(attempt, content, option.outcome)
@@ -95,7 +97,7 @@ class Searches:
             self._passed_over.add(pod.key)
         return proposal
 
-    def _option(self, attempt: Attempt, planner: Planner, *, closes: bool) -> Option | None:
+    def _option(self, attempt: Attempt, planner: VictimPlanner, *, closes: bool) -> Option | None:
         """Find pods to evict for a pending pod, or else devices to close for it. None: neither is possible.
 
         The mode of `--lock-preemption` says which is allowed. Closing also needs ``closes``. If there are

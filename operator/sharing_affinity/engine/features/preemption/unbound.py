@@ -24,7 +24,13 @@ from sharing_affinity.api import Claim, Node, Pod
 from sharing_affinity.engine.features.plans.holders import Holder
 from sharing_affinity.engine.features.plans.outcome import Outcome, devices_of
 from sharing_affinity.engine.features.plans.plan import Plan, rank
-from sharing_affinity.engine.features.preemption.victims import NODES, Cost, Option, Progress, VictimSearch
+from sharing_affinity.engine.features.preemption.victims import (
+    NODES,
+    Cost,
+    Option,
+    PausedSearch,
+    VictimSearch,
+)
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.objects import service_of
 
@@ -83,7 +89,7 @@ class UnboundSearch(VictimSearch):
             found = self._fewest(node, (one for one in claims if one and one.meta.uid not in taken))
             return found if found and found.cost < limit else None
 
-        def is_enough(search: Progress) -> bool:
+        def is_enough(search: PausedSearch) -> bool:
             # Of the unbound victims, this keeps only the highest priority.
             best = search.cost._replace(unbound_victims=search.cost.unbound_victims[:2])
             return search.compared >= (_FEW if best <= least_cost(search.left[-1]) else NODES)

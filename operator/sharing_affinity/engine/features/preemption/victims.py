@@ -6,7 +6,7 @@ module compares the nodes for all of them, by one `Cost`, so that they agree on 
 equal nodes, the first one wins.
 
 A search must not hold up scheduling. So it pauses after `STEP` nodes and device searches, and keeps only its
-`Progress`. The cluster may change meanwhile, so the best node is checked again at the end.
+`PausedSearch`. The cluster may change meanwhile, so the best node is checked again at the end.
 """
 
 from collections.abc import Callable, Collection, Iterable, Sequence
@@ -64,7 +64,7 @@ class UnfinishedError(Exception):
 
 
 @dataclass(slots=True)
-class Progress:
+class PausedSearch:
     """The state of a paused search for victims: a stack of nodes to try, and the best node so far."""
 
     left: list[str]
@@ -81,7 +81,7 @@ class VictimSearch:
     `Abort`, `NotReady` and `UnfinishedError`.
     """
 
-    def __init__(self, state: Handle, attempt: Attempt, paused: dict[str, Progress] | None) -> None:
+    def __init__(self, state: Handle, attempt: Attempt, paused: dict[str, PausedSearch] | None) -> None:
         self._attempt, self._state, self._pod = attempt, state, attempt.pod
         self._paused, self._searches = paused, 0
 
@@ -109,7 +109,7 @@ class VictimSearch:
 
     def _matching_nodes(self) -> set[str]:
         """Find the nodes with devices that match the preemptor's requests, whether these are free or not."""
-        choice = self._state.choose(self._attempt.pod_claims)
+        choice = self._state.placer.choose(self._attempt.pod_claims)
         names = {*nodes for nodes in choice.matching} & self._state.nodes.keys()
         return names if choice.only is None else names.intersection(choice.only)
 
@@ -118,7 +118,7 @@ class VictimSearch:
         purpose: str,
         nodes: Callable[[], Sequence[str]],
         on_node: Callable[[Node, Cost], Option | None],
-        is_enough: Callable[[Progress], bool],
+        is_enough: Callable[[PausedSearch], bool],
     ) -> Option | None:
         """Try ``nodes`` in order until ``is_enough``, and return the option of least cost, or None.
 
@@ -130,7 +130,7 @@ class VictimSearch:
             return on_node(node, limit) if (node := self._state.nodes.get(name)) else None
 
         paused = {} if self._paused is None else self._paused
-        search = paused[purpose] = paused.get(purpose) or Progress([*reversed(nodes())])
+        search = paused[purpose] = paused.get(purpose) or PausedSearch([*reversed(nodes())])
         best, self._searches, step_end = None, search.searches, search.searches + STEP
         while search.left:
             if self._searches >= step_end and self._paused is not None:

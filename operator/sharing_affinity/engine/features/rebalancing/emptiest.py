@@ -44,5 +44,7 @@ class Emptiest:
         with state.scenario() as world:
             if (attempt := world.attempt(self._candidates.mover(pod), now)) is None:
                 return True
-            supplies = (one for ways in state.choose(attempt.pod_claims).supplies for one in ways)
+            supplies = (
+                one for ways in self._state.placer.choose(attempt.pod_claims).supplies for one in ways
+            )
             return any(supply.open or supply.is_limited for supply in supplies)

@@ -94,12 +94,12 @@ class RebalancePlanner:
     ) -> Iterator[RebalancePlan]:
         """As `plan`. Within the block, the cluster state is that after the moves."""
         before, self._most = self._devices.counts(), most
-        self._state.evaluated(lambda: self._room.next_pods)
+        self._state.evaluations.answer(lambda: self._room.next_pods)
         with self._world:
             self._serve_waiting()
             before = before._replace(waiting_pods=self._waiting + len(self._served))
             for move in earlier:
-                self._add(self._state.evaluated(partial(self._try_again, move)))
+                self._add(self._state.evaluations.answer(partial(self._try_again, move)))
             while not self._is_full():
                 if self._separate_all():
                     self._serve_waiting()
@@ -108,7 +108,7 @@ class RebalancePlanner:
             stays: dict[PodKey, str] = {}
             if explains and not self._is_full():
                 reasons = Stays(self._state, self._scope, self._candidates, self._devices, self._benefit)
-                stays = reasons.find(self._state.evaluated, self._may_level)
+                stays = reasons.find(self._state.evaluations.answer, self._may_level)
             after = self._devices.counts()._replace(waiting_pods=self._waiting)
             is_cut = self._is_cut or self._is_full()
             yield RebalancePlan(self._moves, stays, before, after, self._served, is_cut)
@@ -127,7 +127,9 @@ class RebalancePlanner:
 
         def start(move: Move, world: Scenario) -> bool:
             start_at = self._candidates.destinations(move.pod).start_at
-            return self._state.evaluated(partial(start_at, move.destination, world)) or move in certain
+            return (
+                self._state.evaluations.answer(partial(start_at, move.destination, world)) or move in certain
+            )
 
         certain = [] if self._counts_on_leaving else [moves[0]]
         return startable(self._state, moves, start) or certain
@@ -185,7 +187,7 @@ class RebalancePlanner:
                 break
             choices = self._leaving_pods(self._groups_on(device))
             for pods in choices[:1] if only_cheapest else choices:
-                trial = self._state.evaluated(partial(self._try_all, pods, makes_room=makes_room))
+                trial = self._state.evaluations.answer(partial(self._try_all, pods, makes_room=makes_room))
                 if trial and len({move.pod.key for move, _ in trial}) == len(trial):
                     self._add(trial)
                     break
@@ -259,11 +261,11 @@ class RebalancePlanner:
             pods = [pod for group in reversed(self._groups_on(device)) for pod in group]
             if self._is_full() or self._candidates.any_stays(pods):
                 continue
-            if any(self._state.evaluated(partial(self._has_only_worse_places, pod)) for pod in pods):
+            if any(self._state.evaluations.answer(partial(self._has_only_worse_places, pod)) for pod in pods):
                 continue
             for pod in pods:
                 if self._groups_on(device) and device in self._devices.held_by(pod):
-                    self._add(self._state.evaluated(partial(self._try_all, [pod], makes_room=False)))
+                    self._add(self._state.evaluations.answer(partial(self._try_all, [pod], makes_room=False)))
         return len(self._moves) > planned
 
     def _has_only_worse_places(self, pod: Pod) -> bool:
@@ -309,11 +311,11 @@ class RebalancePlanner:
             if not (self._candidates.may_start_first(pod) and self._may_level(pod)):
                 continue
             alike = pod.owner_uid, self._devices.neighbours(pod), self._devices.requests_of(pod)
-            home = self._state.usage.placements().get(pod.key)
+            home = self._state.population.usage.placements().get(pod.key)
             if alike in in_vain or (alike, home) in in_vain:
                 continue
             destinations = self._candidates.destinations(pod)
-            if found := self._state.evaluated(
+            if found := self._state.evaluations.answer(
                 partial(self._try, pod, destinations, (), separates=False, overlaps=True)
             ):
                 self._add([found])
@@ -327,7 +329,7 @@ class RebalancePlanner:
         return max((pod.priority for pod in pods if self._candidates.might_start_first(pod)), default=-inf)
 
     def _may_level(self, pod: Pod) -> bool:
-        return self._state.evaluated(partial(self._emptiest.may_be_better, pod))
+        return self._state.evaluations.answer(partial(self._emptiest.may_be_better, pod))
 
     # --- one move ---
 
@@ -393,4 +395,4 @@ class RebalancePlanner:
         self._moves += moves
         self._candidates.planned.update(move.pod.key for move in moves)
         self._emptiest.forget()
-        self._state.evaluated(partial(self._room.follow, {move.destination.node for move in moves}))
+        self._state.evaluations.answer(partial(self._room.follow, {move.destination.node for move in moves}))

@@ -114,7 +114,7 @@ class Room:
                 return None
             if first and on_node(state.nodes[first], attempt):
                 return first
-            for name, _ in reversed(list(state.choose(attempt.pod_claims).tiers(pack=False))):
+            for name, _ in reversed(list(self._state.placer.choose(attempt.pod_claims).tiers(pack=False))):
                 if name in state.nodes and on_node(state.nodes[name], attempt):
                     return name
         return None

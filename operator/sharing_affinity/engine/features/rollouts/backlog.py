@@ -52,7 +52,7 @@ class Backlog:
             elif is_new:
                 self.unsorted.setdefault(workload, []).append(pod)
         self._until = now + durations.TAKEOVER_READ_WAIT
-        state.pause_queue(self._until)
+        state.pending.hold_until(self._until)
         self.sort(now)
 
     def sort(self, now: float) -> None:
@@ -78,4 +78,4 @@ class Backlog:
                         created = _FRONT + created if pod.told else _FRONT
                     pending.backdate(state.pods[pod.key], min(created, pod.meta.created))
         if not self.unsorted:
-            state.pause_queue(-inf)
+            state.pending.hold_until(-inf)

@@ -169,7 +169,9 @@ class Courses:
     def _of_stateful_set(self, rollout: Rollout, top: Controller, live: Sequence[Pod]) -> Rollout:
         state, limit = self._state, top.max_unavailable(self._state.options.kubernetes_version)
         lost = [
-            pod for pod in (*live, *rollout.ending) if waits(state, pod) or state.is_stuck(pod, self._now)
+            pod
+            for pod in (*live, *rollout.ending)
+            if waits(state, pod) or state.faults.is_stuck(pod, self._now)
         ]
         old, down = sorted(map(ordinal, rollout.old), reverse=True), set(map(ordinal, lost))
         goes_on = top.stateful and top.stateful.deleted_next(state.options.kubernetes_version, old, down)

@@ -39,7 +39,7 @@ class DaemonSetRemedies:
         uncordoned: Uncordoned | None = Uncordoned(set(), set())
         for name, node in nodes.items():
             yield
-            if name not in state.nodes or name in state.down_nodes:
+            if name not in state.nodes or name in state.faults.down_nodes:
                 continue
             with self._simulation(None) as simulation:
                 if surges and simulation.arrive(node, patient=True):

@@ -142,7 +142,7 @@ class Remedies:
         return rollout.old[0].owner.startswith("Replica") and lacks and len(self._held[rollout.workload]) > 1
 
     def _has_stuck_pod(self, rollout: Rollout) -> bool:
-        return any(self._state.is_stuck(pod, self._now) for pod in (*rollout.old, *rollout.ending))
+        return any(self._state.faults.is_stuck(pod, self._now) for pod in (*rollout.old, *rollout.ending))
 
     @cached_property
     def _values_differ(self) -> bool:

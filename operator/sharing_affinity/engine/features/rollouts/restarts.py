@@ -423,7 +423,7 @@ class Restarts:
         self._swept_at, views = now, self._state.workload_objects.views
         for workload, progress in self._progress.items():
             progress.min_ready = getattr(views.get(workload), "min_ready", progress.min_ready)
-        if self._state.down_nodes:
+        if self._state.faults.down_nodes:
             self._forget_down_nodes(now)
         self._follow_neighbours(now)
         self._remove(over := [kept for kept in self._all() if kept.is_over(now)])
@@ -481,14 +481,14 @@ class Restarts:
         the limit, which is progress.
         """
         state, namespace = self._state, pod.meta.namespace
-        if pod.node_name in state.down_nodes and any(
+        if pod.node_name in state.faults.down_nodes and any(
             self._table.is_limited(d, namespace) for d in state.lock_limits
         ):
             return False
-        return state.is_stuck(pod, now)
+        return state.faults.is_stuck(pod, now)
 
     def _is_lost(self, device: DeviceId, owner: Ref) -> bool:
-        is_cut_off = device[2] in self._state.cut_off(device[:2])
+        is_cut_off = device[2] in self._state.faults.cut_off(device[:2])
         return is_cut_off and not self._table.is_limited(device[0], owner.namespace)
 
     def _trim(self, now: float) -> None:

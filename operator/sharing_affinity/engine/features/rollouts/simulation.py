@@ -22,12 +22,11 @@ from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.candidates.node_order import is_local
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
-from sharing_affinity.engine.placement.ranking import node_choice
 from sharing_affinity.engine.placement.ranking.contest import Winner
 from sharing_affinity.engine.relocation import Mover, NewPlace
 from sharing_affinity.engine.reservations.table import Reservation
 from sharing_affinity.engine.reservations.view import expires
-from sharing_affinity.engine.scenario import Scenario
+from sharing_affinity.engine.scenario import Scenario, best, on_node
 from sharing_affinity.engine.types import PodKey, PoolId
 from sharing_affinity.engine.workloads.objects import service_of
 
@@ -122,10 +121,12 @@ class RolloutSimulation:
     def leave(self, pods: Iterable[Pod]) -> None:
         """Remove pods from the simulation, with the claims that end with them. Stuck pods and claims stay."""
         for pod in pods:
-            if pod.key in self._left or self._state.is_stuck(pod, self._now):
+            if pod.key in self._left or self._state.faults.is_stuck(pod, self._now):
                 continue
             self._left.add(pod.key)
-            claims = (c for c in self._state.claims_of(pod) if not self._state.stuck_users(c, self._now))
+            claims = (
+                c for c in self._state.claims_of(pod) if not self._state.faults.stuck_users(c, self._now)
+            )
             ending = (c for c in claims if all(one.key in self._left for one in self._state.live_pods(c)))
             leave = partial(self._world.leave, pod, tuple(ending))
             self._recall(pod.node_name)
@@ -149,7 +150,7 @@ class RolloutSimulation:
                 hold = state.ledger.holds_of(uid)[0][1]
                 claim = state.claims.get((hold.namespace, hold.claim))
                 is_unused = claim is not None and not state.live_pods(claim) and self._is_left(claim)
-                if claim and is_unused and not state.stuck_users(claim, self._now):
+                if claim and is_unused and not state.faults.stuck_users(claim, self._now):
                     self._recall(node.name)
                     self._world.hold(uid, ())
                     self._note(node.name, partial(self._world.hold, uid, ()))
@@ -163,7 +164,7 @@ class RolloutSimulation:
 
     def pods_on(self, node: str) -> list[PodKey]:
         self._left_in_step -= 1 / 4
-        return list(self._state.usage.load(node).pods)
+        return list(self._state.population.usage.load(node).pods)
 
     def arrive(
         self,
@@ -258,9 +259,8 @@ class RolloutSimulation:
 
     def _winner(self, attempt: Attempt, only: Node | None) -> Winner | None:
         if only is None:
-            return node_choice.best_fitting(attempt, self._state.choose(attempt.pod_claims))
-        solution = attempt.search(only) if attempt.fits(only) else None
-        return Winner(only, solution) if solution is not None else None
+            return best(attempt)
+        return on_node(only, attempt)
 
     def matching_nodes(self) -> set[str]:
         """Return the nodes with devices that the new pods could use.
@@ -272,7 +272,7 @@ class RolloutSimulation:
             if claims := self._state.placer.supposed(pod, self._claims[pod.key]):
                 if not all(map(is_local, claims.alternatives)):
                     return set(state.nodes)
-                matching = {*nodes for nodes in state.choose(claims).matching}
+                matching = {*nodes for nodes in state.placer.choose(claims).matching}
                 found.update(node.name for node in self.may_use(matching, pod))
         return found
 
@@ -315,7 +315,7 @@ class RolloutSimulation:
             for hold in state.ledger.occupancy(device).holds:
                 self._world.hold(hold.uid, ())
         if of_pods:
-            for pod in tuple(state.usage.load(node.name).pods.values()):
+            for pod in tuple(state.population.usage.load(node.name).pods.values()):
                 self._world.count(pod, "")
 
     def _attempt(self, mover: Mover) -> Attempt | None:

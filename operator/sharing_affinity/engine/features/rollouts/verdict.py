@@ -165,8 +165,10 @@ class Verdict:
             return True
         # On other nodes it may go on, when a new pod has become available.
         pods = self._state.workload_objects.pods_of(rollout.workload)
-        lost = sum(waits(self._state, pod) or self._state.is_stuck(pod, self._now) for pod in pods)
-        return rollout.down <= lost and all(self._state.is_stuck(pod, self._now) for pod in rollout.ending)
+        lost = sum(waits(self._state, pod) or self._state.faults.is_stuck(pod, self._now) for pod in pods)
+        return rollout.down <= lost and all(
+            self._state.faults.is_stuck(pod, self._now) for pod in rollout.ending
+        )
 
     def _let_end(self, simulation: RolloutSimulation) -> Steps[bool]:
         """Simulate the end of the pods that end anyway. Returns whether the workload then has room."""

@@ -51,6 +51,6 @@ def _is_left_over(state: Handle, key: ClaimKey) -> bool:
 
 
 def _ends_soon(state: Handle, pod: Pod, now: float) -> bool:
-    if not (pod.claims and pod.meta.deleting) or state.is_stuck(pod, now):
+    if not (pod.claims and pod.meta.deleting) or state.faults.is_stuck(pod, now):
         return False
     return is_released(pod) or (parse_time(pod.meta.deletion_time) or inf) <= now + state.options.reopen_after

@@ -82,7 +82,9 @@ class OnDemand:
         for group in self._groups():
             for pod in group.pods:
                 with self._state.scenario() as tried:
-                    moves = self._state.evaluated(partial(self._moves_for, planner, group.like, pod, tried))
+                    moves = self._state.evaluations.answer(
+                        partial(self._moves_for, planner, group.like, pod, tried)
+                    )
                     if moves is None:
                         break
                     if len(relief.moves) + len(moves) > most:
@@ -123,5 +125,5 @@ class OnDemand:
         return [
             Group(like, pods)
             for like, pods in equal.items()
-            if state.evaluated(partial(state.placer.attempt, pods[0].key, self._now, lambda _: True))
+            if state.evaluations.answer(partial(state.placer.attempt, pods[0].key, self._now, lambda _: True))
         ]

@@ -25,6 +25,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Node, Pod
 from sharing_affinity.api.apps.controllers import Ref, workload_of
+from sharing_affinity.engine.features.moves.movers import evictable_pods
 from sharing_affinity.engine.features.room_planner.policy import Option, Policy
 from sharing_affinity.engine.features.room_planner.survey import Cost, Room, Source, Survey, cost_of
 from sharing_affinity.engine.placement.filters.attempt import Attempt
@@ -46,7 +47,7 @@ type _Locks = Collection[tuple[str, KeyMap]]
 type _Set = tuple[Node, list[Source]]
 
 
-class Need(NamedTuple):
+class PodInNeed(NamedTuple):
     """A pod that lacks a place: a pending pod, or the replacement of a pod that is to move.
 
     ``like`` is the group of pending pods that is served in the end. ``fits`` checks a node as it is simulated
@@ -95,7 +96,7 @@ class Obstacles:
     """The drivers with a device whose pods were not allowed to move, or have found no place."""
 
 
-class Options:
+class OptionSearch:
     """Lists the options of one plan. It notes in ``obstacles`` why a group of pending pods gets none."""
 
     def __init__(self, policy: Policy, survey: Survey, underway: Underway, obstacles: Obstacles) -> None:
@@ -103,7 +104,7 @@ class Options:
         self._underway, self._obstacles = underway, obstacles
         self.trials_left = TRIALS
 
-    def for_need(self, need: Need, world: Scenario) -> Iterator[Option]:
+    def for_need(self, need: PodInNeed, world: Scenario) -> Iterator[Option]:
         """Yield the options for a pod, the cheapest first."""
         attempt = world.attempt(need.mover, self._policy.movers.now) if self.trials_left else None
         if attempt is None:
@@ -133,7 +134,7 @@ class Options:
         if self._survey.unsteady:
             self._try_unsteady(need, attempt, drivers)
 
-    def _try_unsteady(self, need: Need, attempt: Attempt, drivers: Container[str]) -> None:
+    def _try_unsteady(self, need: PodInNeed, attempt: Attempt, drivers: Container[str]) -> None:
         """Find out whether a device would help the pod, once its workloads are steady."""
         sources = (
             one for one in self._survey.sources if one.id in self._survey.unsteady and one.id[0] in drivers
@@ -176,7 +177,7 @@ class Options:
     def _cost(self, option: Option) -> Cost:
         return cost_of(option.pods, sum(map(self._policy.starts_first, option.pods)))
 
-    def _fits_without(self, need: Need, node: Node, pods: Iterable[Pod]) -> bool:
+    def _fits_without(self, need: PodInNeed, node: Node, pods: Iterable[Pod]) -> bool:
         with self._state.scenario() as world:
             for pod in pods:
                 world.leave(*self._state.mover_of(pod))
@@ -234,7 +235,7 @@ class Options:
 
     # --- their pods ---
 
-    def _working(self, need: Need, sets: Iterable[_Set], locks: _Locks) -> Iterator[Option]:
+    def _working(self, need: PodInNeed, sets: Iterable[_Set], locks: _Locks) -> Iterator[Option]:
         """Yield an option for each set of devices whose pods may move, and leave room for the pod in need."""
         policy, obstacles, waiting = self._policy, self._obstacles, need.mover.pod
         workloads, postponed = policy.movers.workloads, None
@@ -287,7 +288,7 @@ class Options:
         for source in sources:
             if source.lock in locks:
                 found.append(self._pods_with_a_share_to_give(source, waiting))
-            elif pods := self._state.evictable_pods(source.id):
+            elif pods := evictable_pods(self._state, source.id):
                 found.append(pods)
             else:
                 return []
@@ -302,13 +303,13 @@ class Options:
             self.note_pinned([source])
         return found
 
-    def _steady_if_enough(self, need: Need, node: Node, pods: list[Pod]) -> list[Pod]:
+    def _steady_if_enough(self, need: PodInNeed, node: Node, pods: list[Pod]) -> list[Pod]:
         """Leave out the pods that cannot begin to move now, if the pod in need fits although they stay."""
         free = (pod for pod in pods if workload_of(pod) not in self._underway.moving)
         steady = [pod for pod in free if not self._policy.objection(pod)]
         return steady if steady and steady != pods and self._fits_without(need, node, steady) else pods
 
-    def _fewest(self, need: Need, node: Node, pods: list[Pod]) -> list[Pod]:
+    def _fewest(self, need: PodInNeed, node: Node, pods: list[Pod]) -> list[Pod]:
         """Leave out the pods that are not in the way. Those that come first are the first to stay."""
         for pod in sorted(pods, key=self._policy.starts_first):
             fewer = [other for other in pods if other is not pod]

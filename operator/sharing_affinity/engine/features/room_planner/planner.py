@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.engine.features.room_planner.options import Need, Obstacles, Options, Underway
+from sharing_affinity.engine.features.room_planner.options import Obstacles, OptionSearch, PodInNeed, Underway
 from sharing_affinity.engine.features.room_planner.policy import Option, Policy, SimulatedMove
 from sharing_affinity.engine.features.room_planner.survey import Survey
 from sharing_affinity.engine.handle import Handle
@@ -68,9 +68,9 @@ class RoomPlanner:
         self._state, self._policy, self._now = policy.state, policy, policy.movers.now
         self._survey = survey
         self.underway, self.obstacles = underway or Underway(), Obstacles()
-        self.options = Options(policy, survey, self.underway, self.obstacles)
+        self.options = OptionSearch(policy, survey, self.underway, self.obstacles)
         further = replace(survey, pinned=set(), kept={}, unsteady=set())
-        self._further_options = Options(policy, further, self.underway, Obstacles())
+        self._further_options = OptionSearch(policy, further, self.underway, Obstacles())
         """The options for moved pods that lack a place. No pending pod waits until one of these works."""
 
     def place(self, pod: Pod, world: Scenario, node: Node | None = None) -> NewPlace | None:
@@ -83,7 +83,7 @@ class RoomPlanner:
 
     def for_pending(self, like: Hashable, pod: Pod, world: Scenario) -> Clearance | None:
         """Simulate the cheapest moves after which a pending pod fits. ``like`` is its group of equal pods."""
-        need = Need(like, self._with_claims(pod), partial(self._fits, pod))
+        need = PodInNeed(like, self._with_claims(pod), partial(self._fits, pod))
         failed: dict[frozenset[str], Option] = {}  # the cheapest option for each set of controllers
         options = self.options.for_need(need, world)
         while (option := next(options, None)) is not None:
@@ -116,7 +116,7 @@ class RoomPlanner:
             arrival = destinations.on(node, {*excluded, *self.underway.closed}, overlaps=overlaps)
             return arrival is not None and policy.accepts(arrival)
 
-        need = Need(like, policy.movers.mover(pod), fits, may_go_to, excluded)
+        need = PodInNeed(like, policy.movers.mover(pod), fits, may_go_to, excluded)
         for option in islice(self._further_options.for_need(need, world), _CHAINS):
             if all(map(policy.starts_first, option.pods)) and (
                 step := self._move_all(option, need, world, self._further_options)
@@ -139,7 +139,9 @@ class RoomPlanner:
             attempt = world.attempt(self._with_claims(pod), self._now)
             return attempt is not None and on_node(node, attempt.packing()) is not None
 
-    def _move_all(self, option: Option, need: Need, outer: Scenario, options: Options) -> Step | None:
+    def _move_all(
+        self, option: Option, need: PodInNeed, outer: Scenario, options: OptionSearch
+    ) -> Step | None:
         """Simulate the moves of an option, and keep them in ``outer`` if the pod in need then fits."""
         closed = {*self.underway.closed, *need.excluded}
         with self._state.scenario() as world:
@@ -152,7 +154,7 @@ class RoomPlanner:
             world.keep(outer)
         return Step(option, moves)
 
-    def _chain(self, need: Need, option: Option, outer: Scenario) -> Clearance | None:
+    def _chain(self, need: PodInNeed, option: Option, outer: Scenario) -> Clearance | None:
         """Simulate the moves of an option, each after the moves that give its pod a place."""
         if not all(map(self._policy.starts_first, option.pods)):
             return None

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Pod
 from sharing_affinity.engine.evaluations import Steps
+from sharing_affinity.engine.features.moves.movers import evictable_pods
 from sharing_affinity.engine.features.room_planner.leaving import has_left_overs
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.relocation import loose_among
@@ -94,7 +95,7 @@ def survey_steps(
         first = list(filter(can_start_first, pods))
         # An evicted pod only joins other devices, so it needs room under its lock.
         may_evict = evicts and room is not Room.NONE
-        all_can_leave = bool(state.evictable_pods(device.id)) and (may_evict or first == pods)
+        all_can_leave = bool(evictable_pods(state, device.id)) and (may_evict or first == pods)
         if leaving := pods if all_can_leave else first:
             cost, owners = cost_of(leaving, len(first)), frozenset(pod.owner_uid for pod in leaving)
             lock = device.id[0], device.occupancy.keys

@@ -314,7 +314,7 @@ class TakeBack(Feature):
         if any(has_left_overs(state, device) for device in emptying.devices):
             return True
         remaining = [pod for device in emptying.devices for pod in state.pods_on(device)]
-        are_ending = all(pod.meta.deleting and not state.is_stuck(pod, self._now) for pod in remaining)
+        are_ending = all(pod.meta.deleting and not state.faults.is_stuck(pod, self._now) for pod in remaining)
         return bool(remaining) and are_ending
 
     def _apply(self, plan: TakeBackPlan, survey: Survey, groups: Sequence[Group]) -> None:
@@ -380,7 +380,7 @@ class TakeBack(Feature):
         if workload := workload_of(move.pod):
             devices = ", ".join("/".join(device[1:]) for device in move.source)
             message = f"pod {move.pod.meta.name} is replaced, to free {devices} for a waiting pod"
-            self._state.record_progress(workload, NoticeReason.MOVING_POD, message)
+            self._state.events.on_workload(workload, NoticeReason.MOVING_POD, message, is_warning=False)
 
     def end_round(self) -> None:
         """Allow the next plan, because the moves of `take_moves` have begun or were given up."""

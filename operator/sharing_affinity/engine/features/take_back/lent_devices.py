@@ -16,7 +16,7 @@ from sharing_affinity.engine import durations
 from sharing_affinity.engine.extension_points import Lender
 from sharing_affinity.engine.features.moves import overlap
 from sharing_affinity.engine.features.moves.baseline import has_host_data
-from sharing_affinity.engine.features.moves.movers import lasting_objection
+from sharing_affinity.engine.features.moves.movers import evictable_pods, lasting_objection
 from sharing_affinity.engine.handle import Handle
 
 
@@ -39,7 +39,7 @@ class LentDevices(Lender):
         state, workload = self._state, workload_of(pod)
         if workload is None or workload.kind != "Deployment" or lasting_objection(pod):
             return False
-        budgets = state.budgets.guarding(pod)
+        budgets = state.surroundings.budgets.guarding(pod)
         if len(budgets) > 1 or any(budget.allows_none for budget in budgets):
             return False
         return not overlap.downtime_of_pod(state, pod) and self._can_surge(workload)
@@ -119,7 +119,7 @@ class LentDevices(Lender):
         if outdated is None:
             outdated = {*self._lent, *self._state.ledger.devices()}
         for device in outdated:
-            pods = self._state.evictable_pods(device)
+            pods = evictable_pods(self._state, device)
             if pods and all(map(self.can_move, pods)):
                 self._lent.add(device)
             else:

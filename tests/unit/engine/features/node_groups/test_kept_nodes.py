@@ -13,7 +13,7 @@ SAFE, DISRUPT = "cluster-autoscaler.kubernetes.io/safe-to-evict", "karpenter.sh/
 
 
 def review(world):
-    return KeptNodes(world.engine.handle, world.engine.node_groups).review()
+    return KeptNodes(world.engine.node_groups).review()
 
 
 def running(*raws, **annotations):

@@ -28,8 +28,10 @@ def step(world):
 
 @pytest.mark.parametrize("cheapest", ["n000", "n040", LAST])
 def test_victim_search_checks_few_nodes_per_step_and_still_finds_the_best_node(cheapest, monkeypatch):
-    world, looked, held = full(cheapest), [], planner.Planner._held
-    monkeypatch.setattr(planner.Planner, "_held", lambda self, node: looked.append(node) or held(self, node))
+    world, looked, held = full(cheapest), [], planner.VictimPlanner._held
+    monkeypatch.setattr(
+        planner.VictimPlanner, "_held", lambda self, node: looked.append(node) or held(self, node)
+    )
     steps = []
     while not world.engine.preemption.described():
         step(world)

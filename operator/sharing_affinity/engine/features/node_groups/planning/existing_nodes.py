@@ -11,7 +11,7 @@ from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Node, Pod
 from sharing_affinity.engine.features.node_groups.planning.planned_locks import PlannedLocks, clean_among
 from sharing_affinity.engine.features.node_groups.planning.waiting import first_waiting, still_waits
-from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.handle import AutoscalingHandle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.filters.ordinary import tentative_holds
 from sharing_affinity.engine.types import PodKey
@@ -24,10 +24,10 @@ class ExistingNodes:
     ``population`` is the plan's own copy of the cluster's pods and nodes. Planned ones are added to it.
     """
 
-    def __init__(self, state: Handle, population: Population, now: float) -> None:
+    def __init__(self, state: AutoscalingHandle, population: Population, now: float) -> None:
         self.state, self.population = state, population
         self.locks = PlannedLocks(state, now)
-        self._soon = state.soon(now)
+        self._soon = state.options.soon(now)
         self.planned: dict[str, list[tuple[Pod, list[tuple[DeviceId, Hold]]]]] = {}
         self._unfit: dict[Hashable, set[str]] = {}
         """The nodes that failed kube-scheduler's filters, by the fields of a pod that these filters read."""
@@ -42,7 +42,7 @@ class ExistingNodes:
 
     def _choose(self, attempt: Attempt) -> list[str]:
         unfit = self._unfit.get(_filtered_by(attempt.pod), ())
-        choice = self.state.choose(attempt.pod_claims)
+        choice = self._state.placer.choose(attempt.pod_claims)
         return [name for name, _ in choice.tiers(pack=True) if name not in unfit][::-1]
 
     def place(self, pod: Pod, name: str) -> bool:

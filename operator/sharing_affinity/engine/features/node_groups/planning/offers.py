@@ -19,7 +19,7 @@ from sharing_affinity.engine.features.node_groups.planning.existing_nodes import
 from sharing_affinity.engine.features.node_groups.planning.waiting import first_waiting
 from sharing_affinity.engine.features.node_groups.sample_devices import DeviceSearch, SampleDevices
 from sharing_affinity.engine.features.node_groups.samples import INSTANCE_TYPE, Sample, Samples, blank
-from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.handle import AutoscalingHandle
 from sharing_affinity.engine.placement.claims.pod_claims import PodClaims
 from sharing_affinity.nodes.domains import ZONE
 from sharing_affinity.nodes.node_fit import NodeFit
@@ -98,7 +98,7 @@ def find_offers(
     return offers
 
 
-def is_remote(state: Handle, claim: Claim) -> bool:
+def is_remote(state: AutoscalingHandle, claim: Claim) -> bool:
     """Check that some devices match a claim, and that none of them is local to a node.
 
     A new node brings no such device, but may reach one. Raises `NotReady`.
@@ -114,7 +114,7 @@ def is_remote(state: Handle, claim: Claim) -> bool:
     return found
 
 
-def _lacks_devices(state: Handle, sample: Sample, claims: Sequence[Claim]) -> bool:
+def _lacks_devices(state: AutoscalingHandle, sample: Sample, claims: Sequence[Claim]) -> bool:
     """Whether the claims may match devices that were withdrawn from the node of a sample."""
     return any(
         state.device_index.may_match(state.classes[spec.device_class], driver)
@@ -150,7 +150,7 @@ def _try_samples(
         offers.by_sample = {s: o._replace(required=o.required | pins) for s, o in offers.by_sample.items()}
 
 
-def _may_lock(state: Handle, group: NodeGroup, claims: Sequence[Claim]) -> bool:
+def _may_lock(state: AutoscalingHandle, group: NodeGroup, claims: Sequence[Claim]) -> bool:
     """Check whether a new node with unknown devices may serve the claims.
 
     Their DeviceClasses must exist, and one claim for a class of the group must be allowed to set a lock.

@@ -5,7 +5,7 @@ from collections.abc import Hashable, Iterable, Iterator
 
 from sharing_affinity.affinity.locks import DeviceId, Hold, Ledger
 from sharing_affinity.api import Pod
-from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.handle import AutoscalingHandle
 from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.types import PodKey
 
@@ -18,7 +18,7 @@ def clean_among(holds: _Holds, ledger: Ledger) -> Iterator[DeviceId]:
 
 
 class PlannedLocks:
-    def __init__(self, state: Handle, now: float) -> None:
+    def __init__(self, state: AutoscalingHandle, now: float) -> None:
         self._state, self._now = state, now
         self._first: dict[tuple[str, str], dict[Hashable, PodKey]] = {}
         """By driver and namespace, each device that the plan newly locks, with the first pod that gets it."""

@@ -45,7 +45,6 @@ from sharing_affinity.engine.features.node_groups.sample_devices import SampleDe
 from sharing_affinity.engine.features.node_groups.samples import Samples
 from sharing_affinity.engine.features.node_groups.scale_up import GroupNeeds, Need, NewNode, ScaleUp
 from sharing_affinity.engine.features.node_groups.spare_node import SpareNode
-from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.state.devices.device_index import TooManySignatures
 from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.types import PodKey
@@ -69,11 +68,11 @@ _ANY_NODE: Final = NodeGroup(
 class NodePlanner:
     """Plans the nodes that pending pods need. It keeps the groups' samples from one plan to the next."""
 
-    def __init__(self, state: Handle, groups: NodeGroups) -> None:
-        self._state, self._groups = state, groups
+    def __init__(self, groups: NodeGroups) -> None:
+        self._state, self._groups = groups.state, groups
         self._samples: dict[Hashable, Samples] = {}
         self._refreshed_at = float("-inf")
-        self._spare = SpareNode(state)
+        self._spare = SpareNode(groups.state)
 
     def plan(self, now: float, resting: frozenset[str] = frozenset(), namespace: str = "") -> Steps[ScaleUp]:
         """Plan the new nodes that refused pods need, in short steps. Events may come between two steps.

@@ -8,7 +8,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.api.sharing.node_groups import NodeGroup
 from sharing_affinity.engine.extension_points import Resort
-from sharing_affinity.engine.handle import Handle
+from sharing_affinity.engine.handle import AutoscalingHandle
 from sharing_affinity.engine.state.pod_groups import GroupKey, group_key
 from sharing_affinity.engine.types import NotServed, PodKey, Reason, Unplaced
 from sharing_affinity.nodes.domains import HOSTNAME
@@ -39,7 +39,7 @@ class Party(NamedTuple):
     needed: int
 
 
-def parties(state: Handle, groups: Iterable[NodeGroup], resting: frozenset[str]) -> list[Party]:
+def parties(state: AutoscalingHandle, groups: Iterable[NodeGroup], resting: frozenset[str]) -> list[Party]:
     """Return the pending pods that more nodes could help, grouped and ordered for planning.
 
     A batch is left out if one of its pods is in back-off (``resting``), because a node would not serve its
@@ -61,7 +61,7 @@ def parties(state: Handle, groups: Iterable[NodeGroup], resting: frozenset[str])
     return found
 
 
-def _refused_members(state: Handle) -> Iterator[Pod]:
+def _refused_members(state: AutoscalingHandle) -> Iterator[Pod]:
     """Yield the pending members of PodGroups that the operator has refused, and that have no place yet."""
     for answer, keys, _ in state.pending.refused():
         if answer.reason not in (Reason.NOT_OURS, Reason.EXTRACTION_PENDING, Reason.WAITING):
@@ -69,7 +69,7 @@ def _refused_members(state: Handle) -> Iterator[Pod]:
             yield from (pod for pod in pods if pod.group and pod.key not in state.groups.members(pod).placed)
 
 
-def _batches(state: Handle, groups: Iterable[NodeGroup]) -> list[Batch]:
+def _batches(state: AutoscalingHandle, groups: Iterable[NodeGroup]) -> list[Batch]:
     """Return the pods that lack a node, in batches of equal pods, the highest priority first.
 
     Within a priority, pods with node constraints come first, because other pods can fill up their nodes.
@@ -87,7 +87,7 @@ def _batches(state: Handle, groups: Iterable[NodeGroup]) -> list[Batch]:
     return sorted(found, key=lambda batch: _order(state, batch.pods[0], given))
 
 
-def _order(state: Handle, pod: Pod, given: set[str]) -> tuple[int, int, str, PodKey]:
+def _order(state: AutoscalingHandle, pod: Pod, given: set[str]) -> tuple[int, int, str, PodKey]:
     terms = pod.node_affinity.terms if pod.node_affinity is not None else ()
     labels = {*pod.node_selector, *(requirement.key for term in terms for requirement in term.expressions)}
     volumes = state.population.volumes(pod)
@@ -99,14 +99,14 @@ def _is_shortage(answer: Unplaced | NotServed) -> bool:
     return answer.reason is Reason.NO_NODE and (answer.finding is None or answer.finding.cause in _SHORTAGES)
 
 
-def _by_likeness(state: Handle, keys: Collection[PodKey]) -> Collection[list[PodKey]]:
+def _by_likeness(state: AutoscalingHandle, keys: Collection[PodKey]) -> Collection[list[PodKey]]:
     equal: dict[Hashable, list[PodKey]] = {}
     for key in keys:
         equal.setdefault(state.likeness(key), []).append(key)
     return equal.values()
 
 
-def _is_on_its_way(state: Handle, key: PodKey) -> bool:
+def _is_on_its_way(state: AutoscalingHandle, key: PodKey) -> bool:
     """Check whether a pending pod needs no new node, because it is bound or nominated to a node.
 
     For a pod with a plan that evicts, check instead that all its victims are terminating or gone.
@@ -118,12 +118,12 @@ def _is_on_its_way(state: Handle, key: PodKey) -> bool:
     return all(holder.meta.deleting for holder in holders if holder.meta.uid in plan.victims)
 
 
-def still_waits(state: Handle, pod: Pod) -> bool:
+def still_waits(state: AutoscalingHandle, pod: Pod) -> bool:
     """Check whether a pod still needs a node. Pods may be placed or deleted between the steps of a plan."""
     exists = pod.key in state.pending and state.pods[pod.key].meta.uid == pod.meta.uid
-    has_node = pod.key in state.usage.placements() and not state.reservations.awaits_victims(pod)
+    has_node = pod.key in state.population.usage.placements() and not state.reservations.awaits_victims(pod)
     return exists and not has_node and not state.is_served(pod)
 
 
-def first_waiting(state: Handle, pods: Iterable[Pod]) -> Pod | None:
+def first_waiting(state: AutoscalingHandle, pods: Iterable[Pod]) -> Pod | None:
     return next((pod for pod in pods if still_waits(state, pod)), None)
