@@ -31,7 +31,7 @@ class Successor(Scaling):
 def test_keep_pods_the_ask_pod_and_the_trial_go_on():
     world = Successor("adbb6aa/node-group-asking.json", "2026-12-26T12:42:01Z")
     assert (world.steer().pending, world.writes, world.kept()) == (1, [], set(world.nodes))
-    assert len(fleet_of(world.engine.handle, world.engine.node_groups, world.group, NAMESPACE, 0.0).asks) == 1
+    assert len(fleet_of(world.engine.node_groups, world.group, NAMESPACE, 0.0).asks) == 1
     world.now += 1
     assert world.round().failed == world.nodes[1:]
 
@@ -46,7 +46,7 @@ def test_the_pause_goes_on_until_its_end():
 def test_a_group_that_consolidates_keeps_the_block_pod_of_its_spare_node():
     world = Successor("2948ed99/node-group.json", "2027-01-03T14:41:27Z")
     world.steer()
-    fleet = fleet_of(world.engine.handle, world.engine.node_groups, world.group, NAMESPACE, 0.0)
+    fleet = fleet_of(world.engine.node_groups, world.group, NAMESPACE, 0.0)
     assert (fleet.group.consolidates, fleet.group.unsupported) == (True, ())
     assert [*fleet.keeps, *fleet.blocks] == world.nodes
     assert [name for verb, name in world.writes if verb == "delete"] == []

@@ -6,10 +6,10 @@ import sys
 from harness.closed_loop.contests import Contest
 from harness.closed_loop.history import History
 from harness.closed_loop.labels import Labels
-from harness.closed_loop.repackings import Repackings
+from harness.closed_loop.repackings import BothKindsOfMove, Repackings
 from harness.closed_loop.restarts import Restarts
 
-KINDS = {kind.__name__: kind for kind in (History, Contest, Repackings, Restarts, Labels)}
+KINDS = {kind.__name__: kind for kind in (History, Contest, Repackings, BothKindsOfMove, Restarts, Labels)}
 
 parser = argparse.ArgumentParser(prog="python -m harness.closed_loop", description=__doc__)
 parser.add_argument("kind", choices=KINDS)

@@ -63,7 +63,7 @@ class Autoscaled(Scaling):
         """Steer, bind the ask pods or add their nodes, and remove the nodes that nothing keeps."""
         self.round(plan := self.plan())
         before = Purchase(zones=frozenset(self.scene().zones.values()), entries=len(self.log))
-        for pod in fleet_of(self.engine.handle, self.engine.node_groups, "nics", NAMESPACE, 0.0).asks:
+        for pod in fleet_of(self.engine.node_groups, "nics", NAMESPACE, 0.0).asks:
             if not pod.node_name and (zones := zones_of(pod.node_affinity)):
                 if not (node := self._node_for(pod, zones)):
                     node = self._buy(pod, zones[0], plan, before)

@@ -201,7 +201,9 @@ class Cluster(Paced, Autoscaled):
         self.first_entry[name] = len(self.log)
         self.asks_of[name], self.born[name] = ask, (self.now, ask.priority)
         self.namespaces |= dict.fromkeys((name, f"{name}-gpu", *ask.claims(name)), ask.namespace)
-        pod = workloads.pod(name, ask, format_time(self.now), f"uid-{name}-{self.made}")
+        # An open move tells pods apart by the first eight characters of their UIDs.
+        uid = f"{self.made:08}-{name}" if ask.surges else f"uid-{name}-{self.made}"
+        pod = workloads.pod(name, ask, format_time(self.now), uid)
         self.unnamed[name] = pod["status"].pop("resourceClaimStatuses")
         self.show(pod, *(workloads.claim_of(pod, template) for template in workloads.templates(ask)))
         return name
@@ -295,7 +297,7 @@ class Cluster(Paced, Autoscaled):
             return int(first is not None and first not in pods)
         if ask.controller == "StatefulSet":
             return replicas - len(pods)
-        if ask.controller == "Deployment" and any(own != ask for own in pods.values()):
+        if ask.controller == "Deployment" and not ask.surges and any(own != ask for own in pods.values()):
             return 0
         return replicas - sum(own == ask and pod not in self.ends_at for pod, own in pods.items())
 

@@ -109,6 +109,8 @@ def of_simulate(cluster):
 
 
 class Repackings(History):
+    surges = False
+
     def __init__(self, seed):
         super().__init__(seed)
         random = self.random = Random(seed)
@@ -151,6 +153,8 @@ class Repackings(History):
         ask = ask._replace(controller=controller, cpu=min(ask.cpu, 2), stays=random.random() < 0.1)
         gpu = random.random() < 0.2 and not self.cluster.autoscaling
         ask = ask._replace(warmup=random.choice((0, 10, 20)), min_ready=random.choice((0, 0, 15)), gpu=gpu)
+        if self.surges and controller == "ReplicaSet" and random.random() < 0.7:
+            ask = ask._replace(controller="Deployment", surges=True)
         self.cluster.deploy(ask, random.randint(3, 5))
 
     def _waiter(self):
@@ -165,3 +169,9 @@ class Repackings(History):
 
     def _rival(self):
         self.cluster.deploy(Ask(self._name(), cpu=self.random.choice((2, 5)), preempts=False), 2)
+
+
+class BothKindsOfMove(Repackings):
+    """Most services are Deployments whose new pods start first. The pods of the others are evicted."""
+
+    surges = True

@@ -1,6 +1,7 @@
 """A cluster that checks each move of repacking. Its engine reads workloads on demand."""
 
 from harness.closed_loop.cluster import Cluster
+from harness.closed_loop.new_pod_first import NewPodFirst
 from harness.closed_loop.predictions import require
 from harness.closed_loop.troubles import Troubled
 from sharing_affinity.engine.types import Evict
@@ -50,7 +51,7 @@ class Reading:
         return refs
 
 
-class Watched(Reading):
+class Watched(NewPodFirst, Reading):
     """``moving`` has the workloads that lack a pod for the sake of a plan, with that plan and their nodes
     before. ``hits`` has the target of each input that may spoil a plan: a workload, or a node."""
 

@@ -79,9 +79,11 @@ class Ask(NamedTuple):
     namespace: str = "default"
     """Names of pods are unique across namespaces. Only ``default`` has volumes and shared claims."""
     revision: int = 0
-    """Grows with each change of its pod template. A Deployment has the strategy Recreate."""
+    """Grows with each change of its pod template. A Deployment is recreated, unless it surges."""
     ordered: bool = False
     """Its StatefulSet creates a pod only when all earlier ones are available."""
+    surges: bool = False
+    """Its Deployment may start a new pod before an old one ends."""
 
     @property
     def revision_name(self):
@@ -230,7 +232,7 @@ def controller(ask, replicas):
         },
     }
     if ask.controller == "Deployment":
-        raw["spec"]["strategy"] = {"type": "Recreate"}
+        raw["spec"]["strategy"] = {"type": "RollingUpdate" if ask.surges else "Recreate"}
     elif ask.controller == "StatefulSet":
         raw["spec"]["podManagementPolicy"] = "OrderedReady" if ask.ordered else "Parallel"
         raw["status"] = {"updateRevision": ask.revision_name}

@@ -103,7 +103,7 @@ class Scaling(Preempting):
 
     def round(self, plan=None):
         """Carry out the orders of one review, with a new plan unless one is given."""
-        fleet = fleet_of(self.engine.handle, self.engine.node_groups, self.group, NAMESPACE, self.now)
+        fleet = fleet_of(self.engine.node_groups, self.group, NAMESPACE, self.now)
         orders = self.steering.review(fleet, plan or self.plan(), self.now)
         for pod in orders.delete:
             self.writes.append(("delete", pod.meta.name))

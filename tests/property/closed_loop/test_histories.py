@@ -7,7 +7,7 @@ from harness.closed_loop.contests import Contest
 from harness.closed_loop.history import History
 from harness.closed_loop.labels import Labels
 from harness.closed_loop.pace import Pace
-from harness.closed_loop.repackings import Repackings
+from harness.closed_loop.repackings import BothKindsOfMove, Repackings
 from harness.closed_loop.restarts import Restarts
 
 
@@ -32,6 +32,10 @@ def test_predictions_hold_in_random_contests_for_devices():
 
 def test_predictions_hold_in_random_histories_with_repacking():
     assert play(Repackings, range(10, 15))["move"] >= 2
+
+
+def test_predictions_hold_in_random_histories_with_both_kinds_of_move():
+    assert play(BothKindsOfMove, range(10, 14))["begin"] >= 2
 
 
 def test_a_new_node_is_kept_for_its_pod_after_an_equal_pod_got_another_node():
@@ -94,6 +98,12 @@ def test_predictions_hold_in_1000_contests_for_devices(start):
 @pytest.mark.parametrize("start", range(0, 1000, 250))
 def test_predictions_hold_in_1000_histories_with_repacking(start):
     assert play(Repackings, range(start, start + 250))["move"] >= 100
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("start", range(0, 500, 125))
+def test_predictions_hold_in_500_histories_with_both_kinds_of_move(start):
+    assert play(BothKindsOfMove, range(start, start + 125))["begin"] >= 40
 
 
 @pytest.mark.long

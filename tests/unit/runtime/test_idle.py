@@ -81,9 +81,7 @@ async def at_rest(calls, *raws, group=False, **more):
         await loops.show(*raws, *[node_group()] * group)
         if group:
             fleet = await loops.controller.ask(
-                lambda engine: fleet_of(
-                    engine.handle, engine.node_groups, "nics", Placeholders().namespace, 0.0
-                )
+                lambda engine: fleet_of(engine.node_groups, "nics", Placeholders().namespace, 0.0)
             )
             keep = Placeholders().keep_pod(fleet.group, "node-a")
             await loops.show({**keep, "metadata": {**keep["metadata"], "uid": "keep"}})

@@ -120,7 +120,6 @@ class NodeGroups:
         def look(engine: Engine) -> tuple[Fleet | None, float]:
             began = time.thread_time()
             fleet = fleet_of(
-                engine.node_groups.state,
                 engine.node_groups,
                 name,
                 around.writes.placeholders.namespace,

@@ -260,10 +260,7 @@ def test_node_group_distinguishes_a_failed_node_from_a_starting_node(name, has_u
         hang(world, "old", 1)
     set_taints(world, "n1", taints(name))
     assert (
-        fleet_of(world.engine.handle, world.engine.node_groups, "nics", NAMESPACE, world.now)
-        .unused["n1"]
-        .out_of_service
-        is is_old
+        fleet_of(world.engine.node_groups, "nics", NAMESPACE, world.now).unused["n1"].out_of_service is is_old
     )
 
 

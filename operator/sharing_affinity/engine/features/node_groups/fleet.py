@@ -10,7 +10,6 @@ from sharing_affinity.api.sharing.placeholders import ASK, BLOCK, KEEP
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.group_nodes import Unused, as_unused, members
 from sharing_affinity.engine.features.node_groups.node_holders import has_holder
-from sharing_affinity.engine.handle import AutoscalingHandle
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,12 +32,11 @@ class Fleet:
     """Whether a node has only holders that are being deleted. They stop counting without an event."""
 
 
-def fleet_of(
-    state: AutoscalingHandle, groups: NodeGroups, name: str, namespace: str, now: float
-) -> Fleet | None:
+def fleet_of(groups: NodeGroups, name: str, namespace: str, now: float) -> Fleet | None:
     """Return a group's nodes and its placeholder pods in ``namespace``, or None for an unknown group."""
     if (group := groups.groups.get(name)) is None:
         return None
+    state = groups.state
 
     def live(role: str) -> list[Pod]:
         return [p for p in groups.placeholders(name, role) if p.key[0] == namespace and not p.meta.deleting]

@@ -179,12 +179,12 @@ def test_group_status_names_a_node_only_while_it_is_released_to_the_autoscaler()
     world = Shrinking("a", "bb")
     assert (
         world.spare(),
-        fleet_of(world.engine.handle, world.engine.node_groups, "nics", NAMESPACE, 0.0).group.released_node,
+        fleet_of(world.engine.node_groups, "nics", NAMESPACE, 0.0).group.released_node,
     ) == ("n0", "n0")
     world.want("c", "d")
     assert (
         world.spare(),
-        fleet_of(world.engine.handle, world.engine.node_groups, "nics", NAMESPACE, 0.0).group.released_node,
+        fleet_of(world.engine.node_groups, "nics", NAMESPACE, 0.0).group.released_node,
     ) == (None, "")
 
 
@@ -198,7 +198,7 @@ def test_new_leader_protects_the_released_node_again_until_it_has_a_plan():
     assert world.spare() == "n0"
     world.fail_over()
     assert world.steering.review(
-        fleet_of(world.engine.handle, world.engine.node_groups, "nics", NAMESPACE, 0.0), None, world.now
+        fleet_of(world.engine.node_groups, "nics", NAMESPACE, 0.0), None, world.now
     ).keep == ["n0"]
     world.run()
     assert world.spare() == "n1"

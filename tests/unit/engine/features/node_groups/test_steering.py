@@ -254,8 +254,7 @@ def test_pods_with_the_labels_in_other_namespaces_are_no_placeholders():
     (ask,) = world.placeholders("ask")
     world.show({**ask, "metadata": {**ask["metadata"], "namespace": "default", "uid": "foreign"}})
     assert [
-        pod.meta.namespace
-        for pod in fleet_of(world.engine.handle, world.engine.node_groups, "nics", NAMESPACE, 0.0).asks
+        pod.meta.namespace for pod in fleet_of(world.engine.node_groups, "nics", NAMESPACE, 0.0).asks
     ] == [NAMESPACE]
 
 

@@ -61,5 +61,5 @@ def test_node_with_withdrawn_nics_is_a_model_for_new_nodes_only_for_gpu_pods():
 def test_node_whose_devices_in_use_are_withdrawn_does_not_count_as_starting():
     world = group("a")
     world.show(nics("a", 0))
-    unused = fleet_of(world.engine.handle, world.engine.node_groups, "nics", NAMESPACE, world.now).unused["a"]
+    unused = fleet_of(world.engine.node_groups, "nics", NAMESPACE, world.now).unused["a"]
     assert (unused.bare, unused.has_devices) == (False, True)

@@ -42,7 +42,7 @@ class ExistingNodes:
 
     def _choose(self, attempt: Attempt) -> list[str]:
         unfit = self._unfit.get(_filtered_by(attempt.pod), ())
-        choice = self._state.placer.choose(attempt.pod_claims)
+        choice = self.state.placer.choose(attempt.pod_claims)
         return [name for name, _ in choice.tiers(pack=True) if name not in unfit][::-1]
 
     def place(self, pod: Pod, name: str) -> bool:
