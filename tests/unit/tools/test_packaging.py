@@ -7,6 +7,7 @@ standard library's `operator`, and with it nearly every import, wherever the rep
 
 from __future__ import annotations
 
+import importlib.metadata
 import importlib.util
 import json
 import operator
@@ -23,13 +24,14 @@ import pytest
 from harness.plugins import sizes
 from packaging import tags
 from packaging.requirements import Requirement
-from packaging.utils import parse_wheel_filename
+from packaging.utils import canonicalize_name, parse_wheel_filename
 
 from tools import bootstrap
 
 ROOT = Path(__file__).parents[3]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
 LOCK = (ROOT / "uv.lock").read_text()
+PARTS = PROJECT["project"]["optional-dependencies"] | PROJECT["dependency-groups"]
 
 
 def test_operator_is_the_standard_library() -> None:
@@ -66,6 +68,46 @@ def test_lock_file_fits_pyproject():
     ]
     done = subprocess.run(command, cwd=ROOT, env={"UV_NO_CACHE": "1"}, capture_output=True, text=True)
     assert done.returncode == 0, f"make lock\n{done.stderr}"
+
+
+def imported_in(folder):
+    """The top-level modules that a folder imports, also in functions. Parsing would take seconds."""
+    # ruff allows one module for each statement.
+    statement = re.compile(
+        r"^ *(?:lazy )?(?:from (\w+)[\w.]* import |import (\w+)[\w.]*(?: as \w+)?(?:  #.*)?$)", re.MULTILINE
+    )
+    texts = (path.read_text() for path in (ROOT / folder).rglob("*.py"))
+    return {first or second for text in texts for first, second in statement.findall(text)}
+
+
+@pytest.fixture(scope="module")
+def distributions():
+    """The installed packages that provide each top-level module."""
+    found = importlib.metadata.packages_distributions()
+    return {module: set(map(canonicalize_name, names)) for module, names in found.items()}
+
+
+@pytest.mark.parametrize(
+    ("folder", "parts"),
+    [
+        ("operator/kubernetes_cel", []),
+        ("operator/sharing_affinity", ["operator"]),
+        ("driver", ["driver"]),
+        *((folder, list(PARTS)) for folder in ("bench", "e2e", "tools", "tests")),
+    ],
+)
+def test_each_imported_package_is_declared(folder, parts, distributions):
+    """A package that only another package requires can go with any update."""
+    lines = [*PROJECT["project"]["dependencies"], *(line for part in parts for line in PARTS[part])]
+    declared = {canonicalize_name(Requirement(line).name) for line in lines if isinstance(line, str)}
+    roots = (ROOT, ROOT / "operator", ROOT / "driver", ROOT / "tests")
+    foreign = {
+        name
+        for name in imported_in(folder) - sys.stdlib_module_names
+        if not any((root / name).is_dir() for root in roots)
+    }
+    assert foreign
+    assert sorted(name for name in foreign if not distributions.get(name, set()) & declared) == []
 
 
 def test_lock_file_has_hashes_and_names_no_mirror():
