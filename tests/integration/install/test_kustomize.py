@@ -22,8 +22,9 @@ from harness.control_plane.operator import (
 
 from e2e.api import ApiClient
 from e2e.errors import ApiError, ClusterError
+from e2e.fixtures import CRDS, DEFINITIONS
 from e2e.manifests import load_all
-from e2e.product import WORKLOADS
+from e2e.product import MANIFESTS, WORKLOADS
 
 OTHER = "gpu-system"
 PAGE = (ROOT / "docs/tasks/configure.md").read_text()
@@ -124,6 +125,17 @@ def test_the_right_to_move_goes_with_its_component_and_with_its_policy(own_contr
     assert ACCOUNT in cluster.kubectl("get", "clusterrolebindings", "-o=name")
     assert "operator-pods" not in cluster.kubectl("get", "validatingadmissionpolicies", "-o=name")
     eventually("the right to go", lambda: rights_on_pods(cluster) == set())
+
+
+@pytest.mark.parametrize("flag", ["-f", "-k"])
+def test_the_folder_of_the_definitions_applies_with_either_flag(control_plane, flag):
+    applied = control_plane.kubectl("apply", "--dry-run=server", "-o=name", flag, f"{CRDS}/")
+    assert len(set(applied.split())) == len(DEFINITIONS)
+
+
+def test_the_folder_of_the_manifests_is_the_default_installation(control_plane):
+    top, default = (control_plane.kubectl("kustomize", str(MANIFESTS / f)) for f in ("", "overlays/default"))
+    assert top == default
 
 
 def test_flux_finds_no_variable_to_substitute(control_plane):
