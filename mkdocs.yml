@@ -34,6 +34,8 @@ markdown_extensions:
   - pymdownx.superfences
 nav:
   - Overview: index.md
+  - quick-start.md
+  - stories.md
   - First month with GPUs:
       - tasks/your-cluster.md
       - concepts.md
@@ -41,7 +43,6 @@ nav:
       - tasks/rebalance.md
       - tasks/drain.md
       - troubleshooting.md
-  - quick-start.md
   - Tasks:
       - Set up:
           - tasks/install.md
@@ -91,6 +92,7 @@ nav:
   - Contribute:
       - contributing.md
       - design/index.md
+      - design/decisions.md
 validation:
   omitted_files: warn
   absolute_links: warn

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ast
 import functools
+import re
 import tomllib
 from collections import Counter
 from pathlib import Path
@@ -43,6 +44,13 @@ def test_item_says_what_to_expect_and_who_answers(item: dict[str, Any]) -> None:
         assert item[field].endswith("."), field
     assert set(item) - {"differs"} == {"id", "section", "text", "expected", "area", "tests"}
     assert "differs" not in item or item["differs"].endswith(".")
+
+
+def test_the_design_page_lists_the_items_that_differ() -> None:
+    page = (ROOT / "docs/design/index.md").read_text()
+    section = page.partition("\n## Differences to the KEP\n")[2].partition("\n## ")[0]
+    listed = re.findall(rf"`((?:{'|'.join(NUMBERS)})-[\w-]+)`", section)
+    assert sorted(listed) == sorted(item["id"] for item in ITEMS if "differs" in item)
 
 
 def test_finished_areas_exist() -> None:

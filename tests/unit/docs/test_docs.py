@@ -18,13 +18,14 @@ from affinity_driver.claims.status import REFUSALS
 from e2e.revisions import RELEASES
 from sharing_affinity import __version__
 from sharing_affinity.api.reasons import CONDITION_REASONS, EVENT_REASONS, PoolState
-from tools import reference
+from tools import pages, reference
 
 ROOT = Path(__file__).parents[3]
 TROUBLESHOOTING = ROOT / "docs/troubleshooting.md"
 SITE = yaml.load((ROOT / "mkdocs.yml").read_text(), Loader=yaml.BaseLoader)
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
-ALL_PAGES = [*sorted(ROOT.glob("*.md")), *sorted(ROOT.glob("[be]*/README.md")), *PAGES[1:]]
+FOLDERS = ("bench", "crds", "driver", "e2e", "examples", "manifests", "operator")
+ALL_PAGES = [*sorted(ROOT.glob("*.md")), *(ROOT / folder / "README.md" for folder in FOLDERS), *PAGES[1:]]
 TASKS = sorted((ROOT / "docs/tasks").glob("*.md"))
 FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 DRIVER = "driver/affinity_driver"
@@ -107,6 +108,34 @@ def test_output_leaves_out_only_whole_lines(page: Path) -> None:
     assert [line for line in lines if line != "..." and GAP.search(line)] == []
 
 
+def test_readme_has_at_most_1000_words() -> None:
+    """Move a topic to its page, instead of making sentences denser."""
+    assert len((ROOT / "README.md").read_text().split()) <= 1000
+
+
+def test_the_tests_and_files_that_readme_names_exist() -> None:
+    """The text of a link can be the start of a test's name."""
+    text = (ROOT / "README.md").read_text()
+    tests = re.findall(r"\[`(test_\w+)…?`\]\(([^)]+)\)", text)
+    assert tests
+    assert [name for name, file in tests if f"def {name}" not in (ROOT / file).read_text()] == []
+    assert [file for file in re.findall(r" -f (examples/[\w./-]+)", text) if not (ROOT / file).exists()] == []
+
+
+def test_the_index_links_every_page() -> None:
+    linked = set(re.findall(r"\]\(([^)#]+)", (ROOT / "docs/index.md").read_text()))
+    # These pages include the files of the repository's root.
+    linked |= {pages.PAGES[link.removeprefix("../")] for link in linked if link.startswith("../")}
+    assert {str(page.relative_to(ROOT / "docs")) for page in PAGES[1:]} <= linked
+
+
+def test_the_modules_that_the_design_names_exist() -> None:
+    text = (ROOT / "docs/design/index.md").read_text()
+    modules = re.findall(r"`([\w/]+\.py)`", text)
+    assert modules
+    assert [name for name in modules if not (ROOT / "operator/sharing_affinity" / name).exists()] == []
+
+
 def test_the_first_example_is_the_file_that_it_names() -> None:
     shown = set(re.findall(r"```yaml\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL))
     assert {yaml.safe_load(text)["kind"] for text in shown} >= {
@@ -145,7 +174,7 @@ def test_the_site_builds_without_warnings(site: Path) -> None:
     # Pages load nothing from other servers.
     assert "fonts.googleapis" not in home
     # Parts of README are pages of the site.
-    assert 'id="see-who-shares-a-device"' in home
+    assert 'id="the-kep-in-this-project"' in home
     assert 'id="share-a-device"' in (site / "quick-start/index.html").read_text()
     assert any('href="../../security/#' in page.read_text() for page in site.glob("tasks/*/index.html"))
 
