@@ -84,6 +84,7 @@ nav:
       - reference/installation.md
       - reference/helm-values.md
       - reference/metrics.md
+      - reference/driver-library.md
       - reference/driver-contract.md
       - reference/tested.md
       - design/benchmarks.md
