@@ -34,6 +34,8 @@ markdown_extensions:
   - pymdownx.superfences
 nav:
   - Overview: index.md
+  - quick-start.md
+  - stories.md
   - First month with GPUs:
       - tasks/your-cluster.md
       - concepts.md
@@ -41,7 +43,6 @@ nav:
       - tasks/rebalance.md
       - tasks/drain.md
       - troubleshooting.md
-  - quick-start.md
   - Tasks:
       - Set up:
           - tasks/install.md
@@ -83,6 +84,7 @@ nav:
       - reference/installation.md
       - reference/helm-values.md
       - reference/metrics.md
+      - reference/driver-library.md
       - reference/driver-contract.md
       - reference/tested.md
       - design/benchmarks.md
@@ -91,6 +93,7 @@ nav:
   - Contribute:
       - contributing.md
       - design/index.md
+      - design/decisions.md
 validation:
   omitted_files: warn
   absolute_links: warn
