@@ -62,7 +62,9 @@ def node_kinds(engine: Engine, new_nodes: Iterable[NewNode]) -> list[JSON]:
             pods[new.driver, new.origin] += len(new.pods)
     kinds = []
     for (driver, origin), count in nodes.items():
-        pools = [pool for pool in own_pools(engine.handle, by_uid[origin]) if pool.driver == driver]
+        pools = [
+            pool for pool in own_pools(engine.node_groups.state, by_uid[origin]) if pool.driver == driver
+        ]
         like = {"like": by_uid[origin].name, "models": model_names(pools)}
         kinds.append({**like, "nodes": count, "pods": pods[driver, origin]})
     return kinds

@@ -220,7 +220,6 @@ def _node_group(simulation: Simulation, pod: Pod, decision: Unplaced) -> dict[st
     if simulation.autoscaler is None or decision.reason is not Reason.NO_NODE or decision.outlook:
         return {}
     found = request_for(
-        simulation.engine.handle,
         simulation.engine.node_groups,
         pod.key,
         simulation.autoscaler,

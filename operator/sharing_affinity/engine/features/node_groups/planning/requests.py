@@ -9,18 +9,16 @@ from sharing_affinity.api.keys import some
 from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
 from sharing_affinity.engine.features.node_groups.planning.planner import NodePlanner
-from sharing_affinity.engine.handle import AutoscalingHandle
 from sharing_affinity.engine.types import PodKey
 
 
-def request_for(
-    state: AutoscalingHandle, known: NodeGroups, key: PodKey, autoscaler: str, now: float
-) -> Finding | None:
+def request_for(known: NodeGroups, key: PodKey, autoscaler: str, now: float) -> Finding | None:
     """Return a finding on whether a new node is requested for a refused pod, or None if there is no news.
 
     ``autoscaler`` is the title of the autoscaler that runs in the cluster, or empty.
     """
-    pod, planner = state.pods[key], NodePlanner(state, known)
+    state, planner = known.state, NodePlanner(known)
+    pod = state.pods[key]
     requests = (request for claim in state.open_claims(pod) for request in claim.requests)
     classes = {spec.device_class for request in requests for _, spec in request.alternatives()}
     groups = [group for _, group in sorted(known.groups.items()) if group.device_classes & classes]
