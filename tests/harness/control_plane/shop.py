@@ -12,6 +12,13 @@ from harness.control_plane.operator import command, eventually
 from harness.real_controllers.progress import is_available
 
 
+def outcome_of(process):
+    """Wait for a command from `Shop.start`. Returns its exit code, and the output that was not read yet."""
+    with process.stdout:
+        text = process.stdout.read()
+    return process.wait(60), text
+
+
 class Shop:
     """kube-scheduler puts `chat` and `reports` on one GPU, which only `reports` may leave."""
 

@@ -1,6 +1,7 @@
 """`rebalance` with Kubernetes' own controllers. The histories of adoption run it on drawn clusters."""
 
 import json
+import re
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
@@ -11,11 +12,12 @@ from harness.control_plane.admission import changing_pods
 from harness.control_plane.history import History
 from harness.control_plane.operator import command, eventually, running
 from harness.control_plane.priorities import cluster_with_priorities, contest
-from harness.control_plane.shop import Shop
+from harness.control_plane.shop import Shop, outcome_of
 from harness.engine.placements import ZONE, spreads
 from harness.real_controllers.progress import fewest_replicas, is_available
 
 pytestmark = pytest.mark.integration
+REPLACED = re.compile(r"pod \S+/(\S+) has replaced .* \((.*)\)")
 
 
 @pytest.fixture(scope="module")
@@ -138,6 +140,20 @@ def test_rebalance_counts_a_resumed_move_in_its_result(shop):
     shop.stage.starting = True
     answer = shop.rebalance()
     assert (len(answer["moves"]), answer["mixedDevices"]) == (1, {"before": 1, "after": 0})
+
+
+def test_resumed_run_names_each_replacement_once_and_only_a_true_total(shop):
+    shop.fill(replicas=3, spec={"strategy": {"rollingUpdate": {"maxSurge": 2}}})
+    shop.stage.starting = False
+    killed = shop.start()
+    shop.until_bound(5)
+    killed.kill()
+    outcome_of(killed)
+    shop.stage.starting = True
+    _, text = outcome_of(shop.start())
+    new, counts = zip(*REPLACED.findall(text), strict=True)
+    assert counts == ("resumed", "resumed", "3 of 3"), text
+    assert sorted(new) == sorted(pod["metadata"]["name"] for pod in shop.pods().values())
 
 
 def test_move_fails_when_the_old_pod_ends_before_the_new_pod_is_ready(shop):
@@ -279,14 +295,12 @@ def test_killed_rebalance_causes_a_warning_event_and_no_other_controller_adopts_
     shop.kubectl("delete", "daemonset/would-adopt")
 
 
-def test_two_runs_that_start_together_finish_all_moves(shop):
+def test_two_runs_that_start_together_finish_all_moves_and_give_up_none(shop):
     shop.fill(replicas=3)
-    with (
-        History(shop.cluster.kubeconfig, shop.stage.namespace, pods=True) as history,
-        ThreadPoolExecutor() as pool,
-    ):
-        answers = [run.result() for run in [pool.submit(shop.rebalance) for _ in range(2)]]
-    assert [answer["failed"] for answer in answers] == [[], []]
+    with History(shop.cluster.kubeconfig, shop.stage.namespace, pods=True) as history:
+        codes, texts = zip(*map(outcome_of, [shop.start(), shop.start()]), strict=True)
+    text = "".join(texts)
+    assert (codes, "giving up" in text, len(REPLACED.findall(text))) == ((0, 0), False, 3), text
     assert (len(shop.stage.evicted), fewest_replicas(history, "reports", 4)) == (3, 3)
     assert shop.before.isdisjoint(shop.pods())
 

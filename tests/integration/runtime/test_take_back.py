@@ -11,7 +11,7 @@ from harness.builders.running import LABEL, TIER
 from harness.control_plane.faults import FaultProxy, Rule
 from harness.control_plane.operator import command, eventually, running
 from harness.control_plane.priorities import cluster_with_priorities, contest
-from harness.control_plane.shop import Shop
+from harness.control_plane.shop import Shop, outcome_of
 from harness.real_controllers.progress import is_available
 
 from e2e.api import ApiClient
@@ -228,6 +228,23 @@ def test_leader_finishes_the_move_of_a_killed_rebalance(plane, shop):
         shop.stage.starting = True
         eventually("the old pod to end", lambda: shop.before.isdisjoint(shop.pods()))
         assert available(shop, "reports") == 1
+
+
+def test_rebalance_neither_undoes_nor_counts_a_move_of_the_operator(plane, shop):
+    with running(plane[1], *FLAGS) as operator:
+        spread_out(shop)
+        hold_up_a_move(shop)
+        (old,) = (pod["metadata"]["name"] for pod in released(shop))
+        hasty, interrupted = shop.start("--timeout=0.1s"), shop.start()
+        for process in (hasty, interrupted):
+            assert any(old in line for line in process.stdout)
+        interrupted.send_signal(signal.SIGINT)
+        code, text = outcome_of(interrupted)
+        assert (code, [pod["metadata"]["name"] for pod in released(shop)]) == (130, [old]), text
+        shop.stage.starting = True
+        code, text = outcome_of(hasty)
+        assert (code, "0 moves." in text) == (0, True), text
+        assert operator.metric("moved_pods_total") == 1
 
 
 @pytest.mark.parametrize(

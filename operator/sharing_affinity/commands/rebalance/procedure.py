@@ -1,46 +1,54 @@
 """Runs ``rebalance``: begins the first moves of a plan, and plans again, until no move helps.
 
 1. Replacements get their nodes one after the other, and then start side by side.
-2. The open moves of other runs are finished too. A move that takes long holds up only its own devices.
+2. The run waits for the open moves of other runs and of the operator, because two plans would compete for the
+   same devices. It takes a move over, and counts it, only if the other process lets a step wait. A move that
+   takes long holds up only its own devices.
 3. An eviction runs alone, and only while an operator leads. If its workload does not recover, the run ends.
 4. A workload of which a move fails is left alone for the rest of the run.
 5. No device is reserved for a waiting pod. Instead, each plan gives it the devices that are being emptied.
    No further move begins until those for waiting pods have ended, because a plan would empty other devices
    meanwhile. The run ends when the pods are bound, or after a limited wait.
 6. The replacement of a moved pod is not moved again.
-7. However the run ends, it undoes the moves that are still open.
+7. However the run ends, it undoes its own moves that are still open.
 """
 
 import asyncio
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from math import inf
-from typing import Final
+from typing import Final, override
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.reasons import READY, DriverReason, NoticeReason
 from sharing_affinity.commands.rebalance import old_pod_first, planning
+from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.moves import steps
 from sharing_affinity.engine.features.moves.side_by_side import AT_ONCE, Move
+from sharing_affinity.engine.features.moves.steps import MoveStep
 from sharing_affinity.engine.features.rebalancing.devices import Counts
 from sharing_affinity.engine.features.rebalancing.planner import RebalancePlan
 from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.types import PodKey
+from sharing_affinity.engine.workloads.reader import Replicas
 from sharing_affinity.kube import snapshot
 from sharing_affinity.kube.client import AccessError, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import DRIVERS
 from sharing_affinity.process.command_errors import FINDINGS, CommandError
-from sharing_affinity.runtime.moves import new_pod_first
-from sharing_affinity.runtime.moves.new_pod_first import OverQuotaError
+from sharing_affinity.runtime.moves.executor import Executor, among, move_of, undo, until_placed
 from sharing_affinity.runtime.moves.owner import (
     SCHEDULING,
     ChangedError,
     FailedError,
+    OverQuotaError,
     Owner,
     polls,
     refusal,
@@ -50,6 +58,8 @@ from sharing_affinity.simulator.simulation import Simulation
 
 _PATIENCE: Final = 30.0
 """Seconds to wait for unfinished moves before further moves are planned."""
+_TAKE_OVER: Final = {MoveStep.AWAIT_NODE: SCHEDULING, MoveStep.EVICT: 3.0, MoveStep.UNDO: 3.0}
+"""Seconds that another process gets for each step of its moves. A run looks at its own every two seconds."""
 _CHANGES: Final = 3
 """A run skips a workload after this many changes between the plan and the move of one of its pods.
 
@@ -59,14 +69,17 @@ The count is for each pod, because a parallel run can be the first to move each 
 
 @dataclass(slots=True)
 class _Open:
-    """The open moves of one ReplicaSet, their replacement pods (``new``), and the task that ends them."""
+    """The open moves of one ReplicaSet, and the task that ends them.
+
+    ``is_own``: the timeout of this run applies to them, and they are undone when it ends.
+    """
 
     moves: list[Move] = field(default_factory=list)
-    new: list[Pod] = field(default_factory=list)
+    is_own: bool = True
     task: asyncio.Task[None] | None = None
 
 
-class Run:
+class Run(Executor):
     """One run of ``rebalance`` on a cluster: plans moves of pods to better devices, and carries them out.
 
     ``tell`` is called with a line of progress for each step. ``timeout`` is the time in which a new pod has
@@ -86,6 +99,8 @@ class Run:
         self._scope, self._timeout, self._tell = scope, timeout, tell
         self.begun = 0
         """The number of moves that this run has begun, including the failed ones."""
+        self._own: set[str] = set()
+        """The UIDs of the pods that this run has released or ended. Only their moves are in its result."""
         self._done: list[Move] = []
         self._expected = 0
         self._before: Counts | None = None
@@ -96,6 +111,8 @@ class Run:
         """By namespace, the number of additional pods for which the ResourceQuota has room."""
         self._is_bound: dict[PodKey, bool] = {}
         """The pending pods that a plan of this run has served, and whether each has got its node."""
+        self._is_outdated = False
+        """Whether the last plan has seen a move that this run does not follow."""
         self._is_down = False
         self._writes_events = True
 
@@ -107,9 +124,12 @@ class Run:
         try:
             await self._until_adopted()
             while True:
-                await self._resume()
+                while found := await self._of_others():
+                    await self._resume(found, takes_over=most == 0)
                 was_open = bool(self._open)
                 plan, moves = await self._next_moves(0 if self._is_down else most - self.begun)
+                if self._is_outdated or await self._of_others():
+                    continue  # another process has begun moves since
                 if was_open and not all(self._is_bound.values()):
                     await self._wait(None, asyncio.ALL_COMPLETED)
                 elif moves and not moves[0].overlaps and not was_open:
@@ -183,11 +203,12 @@ class Run:
                 is_told = True
         else:
             raise _no_operator(simulation.outage)
+        self._is_outdated = any(map(self._is_of_others, simulation.every_pod.values()))
         await planning.read_workloads(self._client, simulation, self._scope)
         # Only the first plan is needed whole, for the number of moves.
         plan, moves = self._plans.make(simulation, min(most, 4 * AT_ONCE if self._expected else inf))
         self._before = self._before or plan.before
-        self._expected = self._expected or len(self._done) + len(plan.moves)
+        self._expected = self._expected or len(self._done) + self._count_open() + len(plan.moves)
         pods = simulation.every_pod
         served = (key for key in (*self._is_bound, *plan.served) if key in pods)
         self._is_bound = {key: bool(pods[key].node_name) for key in served}
@@ -195,26 +216,33 @@ class Run:
 
     # --- moves whose new pod starts first ---
 
-    async def _resume(self) -> None:
-        """Continue the unfinished moves that another run has begun."""
+    def _is_of_others(self, pod: Pod) -> bool:
+        """Check whether a pod has an open move that this run has yet to follow."""
+        if pod.move is None or self._scope.namespace not in ("", pod.meta.namespace):
+            return False
+        owner = Owner.of(self._client, pod)
+        return owner not in self._open and owner.workload not in self._scope.failed
+
+    async def _of_others(self) -> dict[Owner, list[Pod]]:
         found: dict[Owner, list[Pod]] = {}
-        for pod in await released_pods(self._client, self._scope.namespace):
-            owner = Owner.of(self._client, pod)
-            if owner not in self._open and owner.workload not in self._scope.failed:
-                found.setdefault(owner, []).append(pod)
-        if not found:
-            return
-        self._open |= {owner: _Open() for owner in found}
+        for pod in filter(self._is_of_others, await released_pods(self._client, self._scope.namespace)):
+            found.setdefault(Owner.of(self._client, pod), []).append(pod)
+        return found
+
+    async def _resume(self, found: dict[Owner, list[Pod]], *, takes_over: bool) -> None:
+        """Follow the unfinished moves that other processes have begun.
+
+        With ``takes_over``, they are undone like the run's own: after its timeout, and when it is cancelled.
+        """
         planner = planning.planner_for(await self._load(), self._scope)
         self._before = self._before or planner.plan(0).before
         for owner, pods in found.items():
             if all(pod.move and pod.move.destination for pod in pods):
-                self._open[owner].moves = list(map(planner.describe, pods))
-                self._tell(f"resuming the move of pod {', '.join(map(_named, pods))}")
-                self._follow(owner)
-            else:  # it was not planned by the present rules
-                await self._give_up(owner, pods[0], ChangedError("an earlier version began its move"))
-                del self._open[owner]
+                self._tell(f"waiting for the open move of pod {', '.join(map(_named, pods))}")
+                batch = self._open[owner] = _Open(list(map(planner.describe, pods)), is_own=takes_over)
+                batch.task = asyncio.create_task(self._follow(owner, batch))
+            else:
+                await self.take_step(owner, pods, await owner.status(), inf)
         await self._wait(_PATIENCE, asyncio.ALL_COMPLETED)
 
     async def _release_all(self, moves: Iterable[Move]) -> bool:
@@ -224,33 +252,18 @@ class Run:
             if not self._has_room_for(move):
                 break
             has_tried = True
-            if not await self._release(move):
+            owner = Owner.of(self._client, move.pod)
+            batch = self._open.setdefault(owner, _Open())
+            old = await self.begin(owner, move, self._timeout, partial(self._note_begun, owner, move))
+            if old is None:
                 break  # the later moves were planned to follow this one
+            batch.moves.append(move._replace(pod=old))
         for owner, batch in list(self._open.items()):
             if not batch.moves:
                 del self._open[owner]
             elif batch.task is None:
-                self._follow(owner)
+                batch.task = asyncio.create_task(self._finish(owner, batch, inf))
         return has_tried
-
-    async def _release(self, move: Move) -> bool:
-        """Begin a move: take its pod out of the ReplicaSet, and wait until the replacement is placed.
-
-        Returns whether that has succeeded. A move that fails is undone.
-        """
-        owner, old = Owner.of(self._client, move.pod), None
-        batch = self._open.setdefault(owner, _Open())
-        try:
-            old = await _whole(new_pod_first.release(owner, move.pod, move.destination, self._timeout))
-            self.begun += 1
-            self._tell(f"starting a replacement for pod {_named(old)}")
-            await self._announce(owner, move)
-            batch.new.append(await new_pod_first.until_placed(owner, old))
-        except FailedError as error:
-            await self._give_up(owner, old or move.pod, error, only_this=True)
-            return False
-        batch.moves.append(move._replace(pod=old))
-        return True
 
     def _has_room_for(self, move: Move) -> bool:
         namespace, batch = move.pod.meta.namespace, self._open.get(Owner.of(self._client, move.pod))
@@ -262,23 +275,45 @@ class Run:
         batches = self._open.items()
         return sum(len(one.moves) for owner, one in batches if namespace in ("", owner.workload.namespace))
 
-    def _follow(self, owner: Owner) -> None:
-        self._open[owner].task = asyncio.create_task(self._finish(owner, self._open[owner]))
+    async def _follow(self, owner: Owner, batch: _Open) -> None:
+        """Wait until another process has ended its moves. If it lets a step wait, take the moves over."""
+        olds = [move.pod for move in batch.moves]
+        # Tenants can store a move too, with any deadline.
+        deadline = owner.now + max(self._timeout, 0 if batch.is_own else durations.MOVE_TIMEOUT)
+        last_step, since = None, owner.now
+        async for _ in polls(inf):
+            status = await owner.status()
+            if not among(status.released, olds):
+                await self._note_replaced(owner, batch, status.replicas)
+                return
+            due = steps.next_step(list(map(move_of, olds)), status.replicas, deadline, owner.now)
+            if due.step is not last_step:
+                last_step, since = due.step, owner.now
+            if owner.now > since + _TAKE_OVER.get(due.step, inf):
+                break
+        self._tell(f"resuming the move of pod {', '.join(map(_named, olds))}")
+        batch.is_own = True
+        await self._finish(owner, batch, deadline)
 
-    async def _finish(self, owner: Owner, batch: _Open) -> None:
+    async def _finish(self, owner: Owner, batch: _Open, deadline: float) -> None:
+        """Take the steps of open moves, until they are finished or undone."""
         olds = [move.pod for move in batch.moves]
         try:
-            for old in olds[len(batch.new) :]:
-                batch.new.append(await new_pod_first.until_placed(owner, old))
-            await new_pod_first.finish(owner, olds, self._timeout)
+            for old in olds:
+                if old.meta.uid not in self._own:
+                    await until_placed(owner, old)
+            async for _ in polls(inf):
+                status = await owner.status()
+                if step := await self.take_step(owner, olds, status, deadline):
+                    break
         except FailedError as error:
             batch.moves = []
-            await self._give_up(owner, olds[0], error)
+            await self.give_up(owner, olds, error)
         except ApiError as error:
-            await self._give_up(owner, olds[0], refusal(error))
+            await self.give_up(owner, olds, refusal(error))
         else:
-            for move, new in zip(batch.moves, batch.new, strict=True):
-                self._note_done(move, new)
+            if step is MoveStep.EVICT:
+                await self._note_replaced(owner, batch, status.replicas)
 
     async def _wait(self, seconds: float | None, until: str) -> None:
         """Wait up to ``seconds`` for the tasks of the open moves, and forget the moves whose task has ended.
@@ -292,56 +327,69 @@ class Run:
                 batch.task.result()
                 del self._open[owner]
 
-    async def _give_up(self, owner: Owner, pod: Pod, error: FailedError, *, only_this: bool = False) -> None:
-        """Undo the open moves of a workload after ``error``, and note the failure for later plans.
+    @override
+    async def release(self, owner: Owner, move: Move, seconds: float) -> Pod:
+        return await _whole(super().release(owner, move, seconds))
 
-        With ``only_this``, only the move of ``pod`` is undone. Waits until the removed replacements are gone.
-        """
-        self._tell(f"giving up on pod {_named(pod)}: {error}")
-        removed: list[Pod] = []
+    @override
+    async def undo(self, owner: Owner, olds: Sequence[Pod]) -> None:
+        """Undo moves, and wait until the removed replacements are gone."""
+        self._own -= {old.meta.uid for old in olds}
         try:
-            if pod.move is not None:
-                removed = await new_pod_first.undo(owner, pod if only_this else None)
+            removed = await undo(owner, olds)
         except ApiError as refused:
-            error = FailedError(f"it cannot be given back to its ReplicaSet: {refusal(refused)}")
-            self._tell(f"pod {_named(pod)} stays released: {error}")
-        self._learn(owner, pod, error, has_begun=only_this)
-        if pod.move is not None:
-            await self._record(owner, NoticeReason.MOVE_FAILED, f"pod {pod.meta.name} is not moved: {error}")
+            problem = f"it cannot be given back to its ReplicaSet: {refusal(refused)}"
+            self._tell(f"pod {_named(olds[0])} stays released: {problem}")
+            self._skip(owner.workload, problem)
+            return
         for new in removed:
             self._tell(f"waiting up to {new.grace + SCHEDULING:.0f}s for pod {_named(new)} to end")
             await owner.until_gone(new)
 
-    def _learn(self, owner: Owner, pod: Pod, error: FailedError, *, has_begun: bool = False) -> None:
+    @override
+    async def note_failed(self, owner: Owner, pod: Pod, error: FailedError) -> None:
+        """Report a failure, and note it for later plans."""
         workload = owner.workload
         self._changes[pod.meta.uid] += 1
+        may_retry = isinstance(error, ChangedError) and self._changes[pod.meta.uid] < _CHANGES
+        if may_retry and pod.move is None:  # nothing has begun, as when another run was first
+            self._tell(f"planning again for pod {_named(pod)}: {error}")
+            return
+        self._tell(f"giving up on pod {_named(pod)}: {error}")
         if isinstance(error, OverQuotaError) and workload not in self._scope.over_quota:
-            self.begun -= has_begun  # no pod has started
+            self.begun -= pod.meta.uid in self._own  # no pod has started
             if others := self._count_open(workload.namespace):
                 self._quotas[workload.namespace] = others
             else:
                 self._scope.over_quota[workload] = str(error)
-        elif not isinstance(error, ChangedError) or self._changes[pod.meta.uid] >= _CHANGES:
-            self._scope.failed[workload] = f"a move of its workload failed: {error}"
+        elif not may_retry:
+            self._skip(workload, str(error))
+        if pod.move is not None:
+            await self._record(owner, NoticeReason.MOVE_FAILED, f"pod {pod.meta.name} is not moved: {error}")
+
+    def _skip(self, workload: Ref, reason: str) -> None:
+        """Leave a workload alone for the rest of the run."""
+        self._scope.failed[workload] = f"a move of its workload failed: {reason}"
 
     def _note_quotas_in_the_way(self) -> None:
         """Count the moves that a ResourceQuota has stopped as failed, if a served pod still waits."""
         if not all(self._is_bound.values()):
             for workload, reason in self._scope.over_quota.items():
-                self._scope.failed.setdefault(workload, f"a move of its workload failed: {reason}")
+                if workload not in self._scope.failed:
+                    self._skip(workload, reason)
 
     async def _undo_all(self) -> None:
         tasks = [batch.task for batch in self._open.values() if batch.task]
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
-        if self._open:
+        if owners := [owner for owner, batch in self._open.items() if batch.is_own]:
             self._tell("undoing the open moves")
-            await asyncio.gather(*map(self._undo, self._open))
+            await asyncio.gather(*map(self._undo_at_exit, owners))
 
-    async def _undo(self, owner: Owner) -> None:
+    async def _undo_at_exit(self, owner: Owner) -> None:
         try:
-            await new_pod_first.undo(owner)
+            await undo(owner)
         except (AccessError, ApiError, NoAnswerError) as error:
             self._tell(f"a move of {owner.workload} stays open: {error}; run the command again")
 
@@ -354,7 +402,7 @@ class Run:
         try:
             before = await _whole(old_pod_first.evict(owner, move))
         except FailedError as error:
-            await self._give_up(owner, old, error)
+            await self.note_failed(owner, old, error)
             return
         self.begun += 1
         self._tell(f"evicted pod {_named(old)}")
@@ -364,7 +412,7 @@ class Run:
         except FailedError as error:
             self._is_down = True
             self._tell(f"pod {_named(old)} was evicted, and {error}; no further pod is moved")
-            self._learn(owner, old, error)
+            self._skip(owner.workload, str(error))
             await self._record(
                 owner, NoticeReason.MOVE_FAILED, f"pod {old.meta.name} was evicted, and {error}"
             )
@@ -372,14 +420,36 @@ class Run:
         if new is not None and (await owner.devices_of(new)).issuperset(move.destination.devices):
             self._note_done(move, new)
         elif new is not None:
-            await self._give_up(owner, old, FailedError("its replacement got other devices than planned"))
+            await self.note_failed(owner, old, FailedError("its replacement got other devices than planned"))
 
     # --- reporting ---
+
+    async def _note_begun(self, owner: Owner, move: Move, old: Pod) -> None:
+        self.begun += 1
+        self._own.add(old.meta.uid)
+        self._tell(f"starting a replacement for pod {_named(old)}")
+        await self._announce(owner, move)
+
+    @override
+    def note_ended(self, old: Pod) -> None:
+        self._own.add(old.meta.uid)
+
+    async def _note_replaced(self, owner: Owner, batch: _Open, replicas: Replicas) -> None:
+        """Wait until the old pods of ended moves are gone, and count the moves of this run."""
+        new = steps.replacement_of_each([move.pod for move in batch.moves], replicas)
+        self._scope.replacements.update(pod.meta.uid for pod in new.values())
+        for move in batch.moves:
+            if not among(replicas.live, [move.pod]):  # or else another process has undone the move
+                await owner.until_gone(move.pod)
+            if move.pod.meta.uid in self._own and move.pod.meta.uid in new:
+                self._note_done(move, new[move.pod.meta.uid])
 
     def _note_done(self, move: Move, new: Pod) -> None:
         self._done.append(move)
         self._scope.replacements.add(new.meta.uid)
         count = f"{len(self._done)} of {max(self._expected, len(self._done))}"
+        if not self._expected:  # the moves of other runs end before the first plan
+            count = "resumed"
         where = names_of(move.destination.devices)
         self._tell(f"pod {_named(new)} has replaced {move.pod.meta.name}, on {where} ({count})")
 

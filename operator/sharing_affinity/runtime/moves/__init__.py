@@ -1,1 +1,1 @@
-"""Carries out moves of pods through the API server. `rebalance` and the leader use the same requests."""
+"""Carries out moves of pods through the API server. `rebalance` and the leader share :mod:`executor`."""

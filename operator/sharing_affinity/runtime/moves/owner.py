@@ -45,6 +45,14 @@ class ChangedError(FailedError):
     """The cluster has changed since the move was planned, so a new plan may succeed."""
 
 
+class OverQuotaError(FailedError):
+    """A ResourceQuota has no room for the new pod while the old pod still exists."""
+
+
+class OverdueError(FailedError):
+    """The deadline of the move has passed."""
+
+
 def refusal(error: ApiError) -> FailedError:
     if error.status in STALE:
         return ChangedError("it changed before the move")

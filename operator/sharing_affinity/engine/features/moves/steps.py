@@ -66,6 +66,21 @@ def replacements(move: OpenMove, replicas: Replicas) -> list[Pod]:
     return [pod for pod in bound if move.destination is None or pod.node_name == move.destination.node]
 
 
+def replacement_of_each(olds: Collection[Pod], replicas: Replicas) -> dict[str, Pod]:
+    """Match released pods, by UID, each with a new pod of its own: if possible, one on the planned node.
+
+    The replacement of a later move is new for the earlier moves too, so the last move chooses first.
+    """
+    by_age = replicas._replace(pods=sorted(replicas.pods, key=lambda pod: pod.meta.created))
+    moves = {old.meta.uid: old.move for old in olds if old.move}
+    matched: dict[str, Pod] = {}
+    for uid in sorted(moves, key=lambda uid: len(new_pods(moves[uid], replicas))):
+        candidates = (*replacements(moves[uid], by_age), *new_pods(moves[uid], by_age))
+        if pod := next((one for one in candidates if one not in matched.values()), None):
+            matched[uid] = pod
+    return matched
+
+
 def next_step(moves: Collection[OpenMove], replicas: Replicas, deadline: float, now: float) -> NextStep:
     """Return the next step for the open moves of one ReplicaSet: wait, evict the old pods, or undo.
 

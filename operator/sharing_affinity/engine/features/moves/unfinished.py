@@ -18,9 +18,8 @@ from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.moves.budgets import Allowance
-from sharing_affinity.engine.features.moves.steps import MoveStep, earliest_deadline, next_step, replacements
+from sharing_affinity.engine.features.moves.steps import MoveStep, earliest_deadline, next_step
 from sharing_affinity.engine.handle import Handle
-from sharing_affinity.engine.workloads.open_moves import deployment_of_released
 from sharing_affinity.engine.workloads.reader import Replicas
 
 FINISH_MOVES: Final = "sharing-affinity rebalance --max-moves=0"
@@ -63,14 +62,6 @@ class UnfinishedMoves:
         """Record that this process has released a pod, so that the steps of its move need no delay."""
         self._own = {uid: at for uid, at in self._own.items() if now < at + durations.MOVE_TIMEOUT}
         self._own[pod.meta.uid] = now
-
-    def has_replacement(self, old: Pod) -> bool:
-        """Check whether the cache shows a pod as released, and its replacement on the planned node."""
-        pod = self._state.pods.get(old.key)
-        if pod is None or pod.move is None:
-            return False
-        pods = self._state.workload_objects.owned_by(pod.move.replica_set_uid)
-        return bool(replacements(pod.move, Replicas(deployment_of_released(pod), pods, len(pods))))
 
     def review(self, now: float) -> list[DueStep]:
         """List the ReplicaSets whose open moves must now be finished or undone. Call this regularly.

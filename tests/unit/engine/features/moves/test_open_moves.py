@@ -8,8 +8,12 @@ from harness.builders import objects as o
 from harness.builders.running import HASH, dump, find, release
 from harness.engine.worlds import START, World, devices
 
+from sharing_affinity.api import parse_pod
+from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine import Placed, durations
+from sharing_affinity.engine.features.moves.steps import replacement_of_each
+from sharing_affinity.engine.workloads.reader import Replicas
 
 OLD = "offline-b-0"
 
@@ -146,3 +150,20 @@ def test_pod_released_from_its_replica_set_does_not_look_like_a_rollout():
     world = start_replacement(cluster()[0], ready=True)
     assert find(world.objects.values(), "Pod", "new")["metadata"]["labels"]["pod-template-hash"] == HASH
     assert not world.engine.state.workload_objects.rolling
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_each_move_to_one_node_has_its_own_replacement_although_both_were_created_in_one_second(order):
+    objects = dump("bb", "", per_node=2)
+    model = deepcopy(find(objects, "Pod", OLD))
+    new = []
+    for number in range(2):
+        release(objects, f"offline-b-{number}", "n0", "gpu1")
+        new.append(
+            model | {"metadata": model["metadata"] | {"name": f"new-{number}", "uid": f"new-{number}"}}
+        )
+        objects.append(new[-1])
+    olds = [parse_pod(find(objects, "Pod", f"offline-b-{number}")) for number in range(2)]
+    replicas = Replicas(Ref("Deployment", "default", "offline-b"), list(map(parse_pod, new[::order])), 2)
+    matched = replacement_of_each(olds, replicas)
+    assert [matched[old.meta.uid].meta.name for old in olds] == ["new-0", "new-1"]
