@@ -247,6 +247,28 @@ def test_rebalance_neither_undoes_nor_counts_a_move_of_the_operator(plane, shop)
         assert operator.metric("moved_pods_total") == 1
 
 
+@pytest.mark.long
+def test_rebalance_takes_no_move_over_while_the_operator_begins_further_ones(plane, shop, tmp_path):
+    with (
+        FaultProxy(plane[0].kubeconfig) as proxy,
+        running(proxy.kubeconfig(plane[1], tmp_path / "kubeconfig"), *FLAGS) as operator,
+    ):
+        gpus = [f"gpu{number}" for number in range(9)]
+        shop.stage.publish(shop.stage.node("m"), gpus, slots=4, extractors=None, fenced=False)
+        spread_out(shop, 1)
+        for number in range(11):
+            made = apps.workload("Deployment", f"chat{number}", "gpu", {}, replicas=1)
+            made["spec"]["template"]["metadata"]["labels"][LABEL] = "chat"
+            shop.apply(made)
+        eventually("all pods", lambda: all(available(shop, f"chat{number}") for number in range(11)))
+        proxy.add(Rule("PATCH", "/pods/", lambda body: MOVING in str(body), delay=0.5))
+        ask_for_a_gpu(shop, 36)
+        eventually("several moves", lambda: operator.said('"event": "moving"') >= 2)
+        answer = shop.rebalance("--max-moves=0")
+        assert (answer["moves"], answer["failed"]) == ([], [])
+        assert operator.metric("moved_pods_total") >= 2
+
+
 @pytest.mark.parametrize(
     ("flags", "spec"), [(["--move-pods=false"], {}), ([], {"strategy": {"type": "Recreate"}})]
 )

@@ -276,19 +276,25 @@ class Run(Executor):
         return sum(len(one.moves) for owner, one in batches if namespace in ("", owner.workload.namespace))
 
     async def _follow(self, owner: Owner, batch: _Open) -> None:
-        """Wait until another process has ended its moves. If it lets a step wait, take the moves over."""
+        """Wait until another process has ended its moves. If it lets a step wait, take the moves over.
+
+        A process first begins all moves of its plan. So a step does not wait while further pods are released.
+        """
         olds = [move.pod for move in batch.moves]
         # Tenants can store a move too, with any deadline.
         deadline = owner.now + max(self._timeout, 0 if batch.is_own else durations.MOVE_TIMEOUT)
-        last_step, since = None, owner.now
+        begun: set[str] = set()
+        progress, since = None, owner.now
         async for _ in polls(inf):
             status = await owner.status()
             if not among(status.released, olds):
                 await self._note_replaced(owner, batch, status.replicas)
                 return
             due = steps.next_step(list(map(move_of, olds)), status.replicas, deadline, owner.now)
-            if due.step is not last_step:
-                last_step, since = due.step, owner.now
+            if due.step in _TAKE_OVER:
+                begun.update(pod.meta.uid for pod in await released_pods(self._client))
+            if progress != (due.step, len(begun)):
+                progress, since = (due.step, len(begun)), owner.now
             if owner.now > since + _TAKE_OVER.get(due.step, inf):
                 break
         self._tell(f"resuming the move of pod {', '.join(map(_named, olds))}")
