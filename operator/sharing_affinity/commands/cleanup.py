@@ -48,7 +48,7 @@ from sharing_affinity.kube.kinds import (
     TEMPLATES,
     Kind,
 )
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.leader import lease
 from sharing_affinity.runtime.moves import executor
@@ -333,7 +333,7 @@ class Remover:
                     meta["namespace"], meta["name"], meta["uid"], meta["resourceVersion"], "uninstalled"
                 )
                 result = await self._writer.release(order)
-                return "" if result.outcome is Outcome.GONE else result.message
+                return "" if result.outcome is WriteOutcome.GONE else result.message
             case Action.REFUTE:
                 refuted = await self._writer.refute(meta["namespace"], meta["name"], meta["uid"])
                 return "" if refuted else "the claim was allocated meanwhile"

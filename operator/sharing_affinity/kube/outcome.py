@@ -3,7 +3,7 @@
 from enum import Enum
 
 
-class Outcome(Enum):
+class WriteOutcome(Enum):
     """The result of a write. For all but `WRITTEN` and `UNKNOWN` it is certain that the operator's allocation
     is not stored."""
 

@@ -15,7 +15,7 @@ from sharing_affinity.kube import workloads
 from sharing_affinity.kube.client import Client
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
+from sharing_affinity.runtime.reporting.metrics import Metrics, PlannerLabel
 
 BATCH: Final = 24
 """Number of objects to read before asking the engine again. It may need others first, for an eviction."""
@@ -32,7 +32,7 @@ async def run(client: Client, controller: Controller, pacer: Pacer, metrics: Met
             await _read(client, controller, pacer)
         except Exception:
             log.exception("planning failed")
-            metrics.count_errors(Planner.PREEMPTION)
+            metrics.count_errors(PlannerLabel.PREEMPTION)
             await asyncio.sleep(RETRY)
 
 

@@ -13,7 +13,7 @@ from sharing_affinity.api.sharing.placeholders import Placeholders
 from sharing_affinity.engine import Engine
 from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.kube.kinds import FEEDS, NODE_GROUPS
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.kube.reflector import Removal, Upsert
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime import deletion_costs, mixed_keys, workload_reads
@@ -51,10 +51,10 @@ class Agreeing:
         """It is for the test to show an allocation."""
         await asyncio.sleep(1)
         claim = self._objects.get(("ResourceClaim", order.namespace, order.name), {})
-        return Result(order.uid, Outcome.WRITTEN if claim.get("status") else Outcome.CONFLICT)
+        return Result(order.uid, WriteOutcome.WRITTEN if claim.get("status") else WriteOutcome.CONFLICT)
 
     async def release(self, order):
-        return Result(order.uid, Outcome.CONFLICT)
+        return Result(order.uid, WriteOutcome.CONFLICT)
 
     async def _nothing(self, *_, **__):
         return None

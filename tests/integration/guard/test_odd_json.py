@@ -13,7 +13,7 @@ from sharing_affinity.api.stored.marks import GUARD_ENTRY
 from sharing_affinity.api.stored.record import Record
 from sharing_affinity.engine import ClaimWrite, Deallocation
 from sharing_affinity.kube.client import APPLY, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, Client
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.writes.writer import Writer
@@ -59,7 +59,7 @@ async def allocate(site, verbatim, writer, pod, name, odd):
     result = await writer.write(
         ClaimWrite(*identity(claim), allocation, Record("", "", ()), pod, guarded=True)
     )
-    assert result.outcome is Outcome.WRITTEN, result.message
+    assert result.outcome is WriteOutcome.WRITTEN, result.message
     return {key: allocation["devices"]["results"][0][key] for key in ("driver", "pool", "device", "shareID")}
 
 
@@ -82,7 +82,7 @@ async def test_unusual_json_in_a_claim_is_preserved_from_allocation_to_deallocat
     async def deallocate(name, **more):
         order = Deallocation(*identity(site.get_claim(name)), "unused", {pod["uid"]: pod["name"]}, **more)
         result = await writer.release(order)
-        assert result.outcome is Outcome.WRITTEN, result.message
+        assert result.outcome is WriteOutcome.WRITTEN, result.message
 
     for seed in seeds:
         random, name = Random(seed), f"seed-{seed}"

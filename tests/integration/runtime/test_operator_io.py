@@ -34,7 +34,7 @@ from sharing_affinity.kube import wire
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import CLAIMS, PODS, Kind
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.kube.reflector import Change, ListBegun, ListEnded, Reflector, Removal, Upsert
 from sharing_affinity.kubeconfig.login import Login
 from sharing_affinity.process.clock import elapsed
@@ -171,7 +171,7 @@ async def test_writer_stores_allocation_reservation_record_and_finalizer(
 
     result = await make_writer(client).write(wanted)
 
-    assert result.outcome is Outcome.WRITTEN
+    assert result.outcome is WriteOutcome.WRITTEN
     stored = claims.get("c")
     assert stored["metadata"]["resourceVersion"] == result.resource_version
     assert FINALIZER in stored["metadata"]["finalizers"]
@@ -207,7 +207,7 @@ async def test_opaque_parameters_that_json_encoding_would_change_are_preserved_b
         writer = make_writer(client)
 
         result = await writer.write(order(claim))
-        assert result.outcome is Outcome.WRITTEN, result.message
+        assert result.outcome is WriteOutcome.WRITTEN, result.message
         stored = await admin.exchange("GET", f"{claims.path}/c", accept=wire.MEDIA_TYPE)
         assert AWKWARD in stored
         await free(writer, claims, "c")
@@ -274,7 +274,7 @@ async def test_write_ends_in_a_conflict_when_the_claim_changed_since_the_decisio
 
     result = await make_writer(client).write(wanted)
 
-    assert result.outcome is Outcome.CONFLICT
+    assert result.outcome is WriteOutcome.CONFLICT
     assert "allocation" not in claims.get("c").get("status", {})
 
 
@@ -289,7 +289,7 @@ async def test_claim_changed_between_metadata_and_status_write_ends_unallocated_
     second.held.set()
 
     # The conflict may be the answer to an echo of a write that was applied.
-    assert (await writing).outcome is Outcome.UNKNOWN
+    assert (await writing).outcome is WriteOutcome.UNKNOWN
     assert await writer.refute(claims.namespace, "c", wanted.uid) is True
     stored = claims.get("c")
     assert RECORD not in stored["metadata"].get("annotations", {})
@@ -304,7 +304,7 @@ async def test_nothing_is_allocated_if_the_decision_is_withdrawn_before_the_stat
 
     result = await make_writer(client).write(order(claims.create("c")), lambda: next(wanted))
 
-    assert result.outcome is Outcome.RETRY
+    assert result.outcome is WriteOutcome.RETRY
     assert "allocation" not in claims.get("c").get("status", {})
 
 
@@ -315,8 +315,8 @@ async def test_a_deleted_or_replaced_claim_is_not_written(client: Client, claims
     claims.create("replaced")
     writer = make_writer(client)
 
-    assert (await writer.write(first)).outcome is Outcome.GONE
-    assert (await writer.write(second)).outcome in (Outcome.GONE, Outcome.CONFLICT)
+    assert (await writer.write(first)).outcome is WriteOutcome.GONE
+    assert (await writer.write(second)).outcome in (WriteOutcome.GONE, WriteOutcome.CONFLICT)
     assert "allocation" not in claims.get("replaced").get("status", {})
 
 
@@ -328,7 +328,7 @@ async def test_existing_allocation_of_a_claim_is_not_overwritten(client: Client,
 
     result = await writer.write(order(claims.get("c")))
 
-    assert result.outcome is Outcome.TAKEN
+    assert result.outcome is WriteOutcome.TAKEN
     assert claims.get("c")["status"]["allocation"] == other.allocation
 
 
@@ -338,7 +338,7 @@ async def test_allocation_is_found_stored_when_only_the_response_to_its_write_wa
     proxy.add(Rule("PUT", "/status", reset="after", times=1))
     wanted, writer = order(claims.create("c")), make_writer(client)
 
-    assert (await writer.write(wanted)).outcome is Outcome.UNKNOWN
+    assert (await writer.write(wanted)).outcome is WriteOutcome.UNKNOWN
     assert await writer.refute(claims.namespace, "c", wanted.uid) is False
     assert claims.get("c")["status"]["allocation"] == wanted.allocation
 
@@ -353,7 +353,7 @@ async def test_status_write_with_unknown_outcome_is_resolved_by_removing_the_rec
     proxy.add(Rule("PUT", "/status", times=2, **fault))
     wanted, writer = order(claims.create("c")), make_writer(client)
 
-    assert (await writer.write(wanted)).outcome is Outcome.UNKNOWN
+    assert (await writer.write(wanted)).outcome is WriteOutcome.UNKNOWN
     assert await writer.refute(claims.namespace, "c", wanted.uid) is True
     stored = claims.get("c")
     assert RECORD not in stored["metadata"].get("annotations", {})
@@ -369,7 +369,7 @@ async def test_timed_out_status_write_fails_with_a_conflict_when_it_reaches_the_
     late = proxy.add(Rule("PUT", "/status", held=threading.Event(), times=1))
     wanted, writer = order(claims.create("c")), make_writer(client, timeout=2.0)
 
-    assert (await writer.write(wanted)).outcome is Outcome.UNKNOWN
+    assert (await writer.write(wanted)).outcome is WriteOutcome.UNKNOWN
     assert await writer.refute(claims.namespace, "c", wanted.uid) is True
     late.held.set()
     await until("the late PUT", lambda: any(method == "PUT" for _, method, _, _ in proxy.log))
@@ -385,7 +385,7 @@ async def test_no_status_write_is_sent_when_the_response_to_the_metadata_write_i
 
     result = await make_writer(client).write(wanted)
 
-    assert result.outcome is Outcome.RETRY
+    assert result.outcome is WriteOutcome.RETRY
     assert [method for _, method, _, _ in proxy.log] == ["PATCH"]
 
 
@@ -395,7 +395,7 @@ async def test_write_is_retried_after_http_429(client: Client, claims: Claims, p
 
     result = await make_writer(client).write(order(claims.create("c")))
 
-    assert result.outcome is Outcome.WRITTEN
+    assert result.outcome is WriteOutcome.WRITTEN
     assert time.monotonic() - started >= 1.0
 
 
@@ -405,7 +405,7 @@ async def test_outcome_is_unknown_when_every_status_write_gets_http_429(
     """HTTP clients repeat a PUT by themselves if the connection drops."""
     proxy.add(Rule("PUT", "/status", answer=(429, "TooManyRequests")))
 
-    assert (await make_writer(client).write(order(claims.create("c")))).outcome is Outcome.UNKNOWN
+    assert (await make_writer(client).write(order(claims.create("c")))).outcome is WriteOutcome.UNKNOWN
 
 
 async def test_writer_sends_no_request_without_the_lease(
@@ -415,7 +415,7 @@ async def test_writer_sends_no_request_without_the_lease(
 
     result = await make_writer(client, budget=-1.0).write(wanted)
 
-    assert result.outcome is Outcome.NO_LEASE
+    assert result.outcome is WriteOutcome.NO_LEASE
     assert proxy.log == []
 
 
@@ -427,7 +427,7 @@ async def test_no_status_write_is_sent_when_the_lease_expires_during_the_metadat
 
     result = await make_writer(client, budget=0.5, timeout=5).write(wanted)
 
-    assert result.outcome in (Outcome.NO_LEASE, Outcome.RETRY)
+    assert result.outcome in (WriteOutcome.NO_LEASE, WriteOutcome.RETRY)
     assert not any(method == "PUT" for _, method, _, _ in proxy.log)
 
 
@@ -442,7 +442,7 @@ async def test_slow_writes_in_one_namespace_do_not_delay_another_namespace(
 
     async with in_background(*map(writer.write, orders)) as slow:
         await until("the slow writes", lambda: webhook.hits)
-        assert (await writer.write(order(others.create("c")))).outcome is Outcome.WRITTEN
+        assert (await writer.write(order(others.create("c")))).outcome is WriteOutcome.WRITTEN
         assert not any(task.done() for task in slow)
     control_plane.request("DELETE", f"/api/v1/namespaces/{others.namespace}")
 
@@ -476,11 +476,11 @@ async def test_a_missing_binding_permission_is_reported(
         # The server follows its policies with a delay, and whatever comes after needs them as they were.
         for number in range(50):
             restored = await make_writer(client).write(order(claims.create(f"again{number}")))
-            if restored.outcome is Outcome.WRITTEN:
+            if restored.outcome is WriteOutcome.WRITTEN:
                 break
             await asyncio.sleep(0.2)
 
-    assert result.outcome is Outcome.FORBIDDEN
+    assert result.outcome is WriteOutcome.FORBIDDEN
     assert "resourceclaims/binding" in result.message
 
 
@@ -495,11 +495,11 @@ def deallocation(claim: Object, *pods: Object) -> Deallocation:
 
 async def free(writer: Writer, claims: Claims, name: str) -> None:
     """Take an allocation back: the reservation first."""
-    assert (await writer.release(deallocation(claims.get(name)))).outcome is Outcome.WRITTEN
+    assert (await writer.release(deallocation(claims.get(name)))).outcome is WriteOutcome.WRITTEN
     status = claims.get(name)["status"]
     assert status["allocation"]
     assert "reservedFor" not in status
-    assert (await writer.release(deallocation(claims.get(name)))).outcome is Outcome.WRITTEN
+    assert (await writer.release(deallocation(claims.get(name)))).outcome is WriteOutcome.WRITTEN
 
 
 async def test_deallocation_removes_allocation_record_and_finalizer(client: Client, claims: Claims) -> None:
@@ -525,7 +525,7 @@ async def test_claim_is_not_deallocated_when_it_is_in_use_or_has_changed(
         replace(deallocation(claim), pods={}),
         replace(deallocation(claim), resource_version=claim["metadata"]["resourceVersion"] + "0"),
     ):
-        assert (await writer.release(step)).outcome is Outcome.CONFLICT
+        assert (await writer.release(step)).outcome is WriteOutcome.CONFLICT
     assert claims.get("c")["status"] == claim["status"]
 
 
@@ -546,7 +546,7 @@ async def test_claim_is_not_deallocated_while_its_pod_is_being_bound(
     await writer.write(order(claims.create("c")))
 
     result = await writer.release(deallocation(claims.get("c"), pod))
-    assert (result.outcome, result.message) == (Outcome.CONFLICT, "pod p is being bound")
+    assert (result.outcome, result.message) == (WriteOutcome.CONFLICT, "pod p is being bound")
     assert claims.get("c")["status"]["reservedFor"]
 
 
@@ -1016,7 +1016,7 @@ async def test_a_leader_whose_machine_was_paused_allocates_nothing(
     assert any(method == "PATCH" for _, method, _, _ in proxy.log)
     awake.set()
 
-    assert (await writing).outcome is Outcome.RETRY
+    assert (await writing).outcome is WriteOutcome.RETRY
     assert "allocation" not in claims.get("c").get("status", {})
 
 
@@ -1025,7 +1025,9 @@ async def test_writes_succeed_when_the_clock_of_the_api_server_is_ahead(
 ) -> None:
     proxy.add(Rule(ahead=3600.0))
 
-    assert (await make_writer(claims_client[0]).write(order(claims.create("c")))).outcome is Outcome.WRITTEN
+    assert (
+        await make_writer(claims_client[0]).write(order(claims.create("c")))
+    ).outcome is WriteOutcome.WRITTEN
 
 
 def test_leader_keeps_the_lease_when_the_response_to_a_renewal_is_lost(candidates: Any) -> None:

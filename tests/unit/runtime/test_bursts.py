@@ -10,7 +10,7 @@ from harness.runtime.virtual_time import now
 
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.kube.kinds import CLAIMS, PODS
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.kube.reflector import Upsert
 from sharing_affinity.runtime.controller import BURST
 from sharing_affinity.runtime.writes.writer import Result
@@ -35,7 +35,7 @@ class SlowWriter:
     async def write(self, order, *_):
         self.claims.append(order.name)
         await self.answers.wait()
-        return Result(order.uid, Outcome.WRITTEN)
+        return Result(order.uid, WriteOutcome.WRITTEN)
 
 
 @asynccontextmanager

@@ -26,7 +26,7 @@ from sharing_affinity.engine.state import versions
 from sharing_affinity.engine.state.devices import device_index, extractor_health
 from sharing_affinity.kube import workloads
 from sharing_affinity.nodes import census, domains
-from sharing_affinity.runtime.reporting.metrics import Planner
+from sharing_affinity.runtime.reporting.metrics import PlannerLabel
 
 #: They keep former names up to a bound.
 CACHES = {
@@ -141,7 +141,7 @@ async def live(story, days, monkeypatch, *, leading=True, lasting=False):
                 await churn.play(loops, moments, day, lasting=lasting)
                 weights.append(churn.weigh([loops, *tasks], CACHES))
     assert not garbage
-    assert not any(loops.metric("planner_errors_total", planner=planner) for planner in Planner)
+    assert not any(loops.metric("planner_errors_total", planner=planner) for planner in PlannerLabel)
     series = {owner: [weight[owner] for weight in weights] for owner in weights[-1].keys() - CACHES}
     assert not {owner: one for owner, one in series.items() if all(starmap(lt, pairwise(one)))}
     return loops, weights

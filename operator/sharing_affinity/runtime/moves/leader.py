@@ -29,7 +29,7 @@ from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.leader.take_over import Lead
 from sharing_affinity.runtime.moves.executor import Executor
 from sharing_affinity.runtime.moves.owner import FailedError, OverdueError, Owner
-from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
+from sharing_affinity.runtime.reporting.metrics import Metrics, PlannerLabel
 
 INTERVAL: Final = 0.5
 """Minimum seconds between two questions to the engine."""
@@ -113,7 +113,7 @@ class Moves(Executor):
             await self.note_failed(owner, move.pod, FailedError(str(error)))
         except Exception:
             log.exception("moving failed")
-            self._metrics.count_errors(Planner.PREEMPTION)
+            self._metrics.count_errors(PlannerLabel.PREEMPTION)
         finally:
             self._busy -= owners
         await self._controller.ask(lambda engine: engine.take_back.end_round())
@@ -130,7 +130,7 @@ class Moves(Executor):
             await asyncio.sleep(durations.TAKE_BACK_RETRY)
         except Exception:
             log.exception("moving failed")
-            self._metrics.count_errors(Planner.PREEMPTION)
+            self._metrics.count_errors(PlannerLabel.PREEMPTION)
             await asyncio.sleep(durations.TAKE_BACK_RETRY)
         finally:
             self._busy.discard(owner)

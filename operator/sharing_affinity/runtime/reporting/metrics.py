@@ -21,7 +21,7 @@ from sharing_affinity.engine import DeviceState, Excluded, PoolId, PoolLocks, Re
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.engine.types import Ending, Review
 from sharing_affinity.kube.kinds import FEEDS
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.runtime.reporting.capacity_metrics import CapacityMetrics
 from sharing_affinity.runtime.reporting.namespace_metrics import NamespaceMetrics
 from sharing_affinity.runtime.reporting.series import Series
@@ -29,7 +29,7 @@ from sharing_affinity.runtime.reporting.series import Series
 PREFIX = "sharing_affinity_"
 
 
-class Planner(StrEnum):
+class PlannerLabel(StrEnum):
     """The values of the label ``planner`` in the error metric: parts whose exceptions stop no allocation."""
 
     PREEMPTION = "preemption"
@@ -197,14 +197,14 @@ class Metrics:
         # Create the series at zero, because rate() does not see the first increment otherwise.
         for result in ("placed", *(reason.value for reason in Reason)):
             self.decisions.labels(result)
-        for outcome in Outcome:
+        for outcome in WriteOutcome:
             self.writes.labels(outcome.value)
             self.releases.labels(outcome.value)
         for ending in Ending:
             self.reopenings.labels(ending.value)
         for answer in ("evicted", "refused", "failed"):
             self.evictions.labels(answer)
-        for planner in Planner:
+        for planner in PlannerLabel:
             self._planner_errors.labels(planner.value)
         for kind in FEEDS:
             self.refused_objects.labels(kind.kind)
@@ -259,7 +259,7 @@ class Metrics:
         self.count_moves(devices=review.repacked, pods=review.moved)
         for ending in review.endings:
             self.reopenings.labels(ending.value).inc()
-        self.count_errors(Planner.PREEMPTION, len(review.errors))
+        self.count_errors(PlannerLabel.PREEMPTION, len(review.errors))
 
     def count_moves(self, *, devices: int = 0, pods: int = 0) -> None:
         """Count the devices that moves have freed, and the moved pods."""
@@ -267,7 +267,7 @@ class Metrics:
         self._moved_pods.inc(pods)
         self.repacked = self.repacked[0] + devices, self.repacked[1] + pods
 
-    def count_errors(self, planner: Planner, errors: int = 1) -> None:
+    def count_errors(self, planner: PlannerLabel, errors: int = 1) -> None:
         """Count the exceptions of a planner. Any thread may call this."""
         self._planner_errors.labels(planner.value).inc(errors)
 

@@ -40,7 +40,7 @@ from sharing_affinity.process.spare_time import SpareTime
 from sharing_affinity.runtime.reporting import check_conditions
 from sharing_affinity.runtime.reporting.check_conditions import Checked
 from sharing_affinity.runtime.reporting.driver_conditions import INTERVAL
-from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
+from sharing_affinity.runtime.reporting.metrics import Metrics, PlannerLabel
 from sharing_affinity.runtime.reporting.statuses import keep_times, make_condition
 from sharing_affinity.runtime.reporting.views import apply_status
 
@@ -233,7 +233,7 @@ class OthersAffected:
             if self._leading():  # an operator that is stopping can start no thread
                 log.exception("replay failed", driver=name)
                 if self._metrics is not None:
-                    self._metrics.count_errors(Planner.ADOPTION)
+                    self._metrics.count_errors(PlannerLabel.ADOPTION)
             outlook, checked = Outlook(complete=False), None
         return outlook, checked, cost()
 

@@ -18,7 +18,7 @@ from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.kube.kinds import NODE_GROUPS
 from sharing_affinity.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.controller import Controller
-from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
+from sharing_affinity.runtime.reporting.metrics import Metrics, PlannerLabel
 
 SLICE: Final = 0.010
 """Seconds of scale-up planning in one turn of the control loop."""
@@ -105,7 +105,7 @@ class Planning:
             except Exception:
                 # Allocation must not depend on this.
                 log.exception("planning failed")
-                self._metrics.count_errors(Planner.SCALE_UP)
+                self._metrics.count_errors(PlannerLabel.SCALE_UP)
                 self.latest, spent = None, 5.0
                 await asyncio.sleep(spent)  # also an error before the plan must not flood the log
             ended, planned = controller.now(), revision

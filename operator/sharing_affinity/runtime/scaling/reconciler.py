@@ -27,7 +27,7 @@ from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.leader.take_over import Lead
 from sharing_affinity.runtime.reporting.events import Recorder
 from sharing_affinity.runtime.reporting.live_status import LiveStatus
-from sharing_affinity.runtime.reporting.metrics import Metrics, Planner
+from sharing_affinity.runtime.reporting.metrics import Metrics, PlannerLabel
 from sharing_affinity.runtime.scaling.group_status import group_status, pause_message, rest_message
 from sharing_affinity.runtime.scaling.placeholder_writes import PlaceholderWrites, Problem, is_refusal
 from sharing_affinity.runtime.scaling.planning import Planning
@@ -110,7 +110,7 @@ class NodeGroups:
             except Exception:
                 # Allocation must not depend on this.
                 log.exception("sweeping failed")
-                around.metrics.count_errors(Planner.SCALE_UP)
+                around.metrics.count_errors(PlannerLabel.SCALE_UP)
 
     async def _follow(self, name: str, uid: str) -> None:
         around, now = self._around, self._around.controller.now
@@ -151,7 +151,7 @@ class NodeGroups:
             except Exception:
                 # Allocation must not depend on this.
                 log.exception("reconciling failed", group=name)
-                around.metrics.count_errors(Planner.SCALE_UP)
+                around.metrics.count_errors(PlannerLabel.SCALE_UP)
                 pause = RETRY
 
 

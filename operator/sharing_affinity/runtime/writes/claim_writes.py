@@ -18,7 +18,7 @@ import structlog
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import ClaimWrite, Deallocation, Engine, Placed
 from sharing_affinity.engine.types import FollowUp, PlanOrder
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.runtime.reporting.metrics import Metrics
 from sharing_affinity.runtime.reporting.reporter import Reporting
 from sharing_affinity.runtime.writes import plan_orders
@@ -175,20 +175,20 @@ class ClaimWrites:
         started = self._clock()
         if needed and not all(await asyncio.gather(*needed)):
             why = "an allocation this one relied on was not written"
-            results = [Result(write.uid, Outcome.RETRY, why) for write in placed.writes]
+            results = [Result(write.uid, WriteOutcome.RETRY, why) for write in placed.writes]
         elif len(placed.writes) == 1:  # saves a task
             results = [await self._write(w, written[w.uid], priority) for w in placed.writes]
         else:
             results = await asyncio.gather(*(self._write(w, written[w.uid], priority) for w in placed.writes))
         for write, result in zip(placed.writes, results, strict=True):
-            written[write.uid].set_result(result.outcome is Outcome.WRITTEN)
+            written[write.uid].set_result(result.outcome is WriteOutcome.WRITTEN)
             self._metrics.writes.labels(result.outcome.value).inc()
             self._metrics.write_seconds.observe(self._clock() - started)
-            if result.outcome is not Outcome.WRITTEN:
+            if result.outcome is not WriteOutcome.WRITTEN:
                 self._failed(placed, write, result, decision)
             elif write.warm or write.cold:
                 self._metrics.count_starts(warm=write.warm, cold=write.cold)
-        if is_stored := all(result.outcome is Outcome.WRITTEN for result in results):
+        if is_stored := all(result.outcome is WriteOutcome.WRITTEN for result in results):
             self._reporting.allocated(placed, decision)
         await (self._confirm if is_stored else self._ask)(lambda engine: _end(engine, placed.writes, results))
         for uid, future in written.items():
@@ -204,7 +204,7 @@ class ClaimWrites:
         except Exception as error:
             # A defect must not block the claim, nor the placements that rely on it.
             log.exception("write failed", claim=f"{write.namespace}/{write.name}")
-            return Result(write.uid, Outcome.UNKNOWN, str(error))
+            return Result(write.uid, WriteOutcome.UNKNOWN, str(error))
 
     def _failed(self, placed: Placed, write: ClaimWrite, result: Result, decision: str) -> None:
         log.info(
@@ -215,13 +215,13 @@ class ClaimWrites:
             outcome=result.outcome.value,
             problem=result.message,
         )
-        if result.outcome is Outcome.UNKNOWN:
+        if result.outcome is WriteOutcome.UNKNOWN:
             self._lost.add()
-        elif result.outcome is Outcome.FORBIDDEN:
+        elif result.outcome is WriteOutcome.FORBIDDEN:
             self._pause(FORBIDDEN_PAUSE, result.message)
-        elif result.outcome is Outcome.DROPPED:
+        elif result.outcome is WriteOutcome.DROPPED:
             self._pause(DROPPED_PAUSE, result.message)
-        elif result.outcome is Outcome.REJECTED:
+        elif result.outcome is WriteOutcome.REJECTED:
             message = (
                 f"the API server refuses the allocation of claim {write.name}: {result.message}; "
                 "change what it names, or the policy that refuses it"
@@ -244,9 +244,9 @@ class ClaimWrites:
                 outcome=result.outcome.value,
                 problem=result.message,
             )
-            if result.outcome is Outcome.FORBIDDEN:
+            if result.outcome is WriteOutcome.FORBIDDEN:
                 self._pause(FORBIDDEN_PAUSE, result.message)
-            if result.outcome is not Outcome.WRITTEN:
+            if result.outcome is not WriteOutcome.WRITTEN:
                 # The watch shows what changed; until it does, asking again would give the same answer.
                 await self._rest(1.0)
         finally:
@@ -264,11 +264,11 @@ def _end(engine: Engine, writes: Iterable[ClaimWrite], results: Iterable[Result]
         if not engine.state.awaits(write):
             # The claim was deallocated and decided on again, before the last write of the pod ended.
             continue
-        if result.outcome is Outcome.WRITTEN:
+        if result.outcome is WriteOutcome.WRITTEN:
             engine.confirm(result.uid, result.resource_version, result.attempt)
-        elif result.outcome is Outcome.UNKNOWN:
+        elif result.outcome is WriteOutcome.UNKNOWN:
             engine.doubt(result.uid)
-        elif result.outcome is Outcome.REJECTED:
+        elif result.outcome is WriteOutcome.REJECTED:
             engine.reject(result.uid, result.attempt)
         else:
             engine.forget(result.uid, result.attempt)

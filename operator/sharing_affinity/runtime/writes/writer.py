@@ -40,7 +40,7 @@ from sharing_affinity.kube import wire
 from sharing_affinity.kube.client import MERGE_PATCH, STRATEGIC_PATCH, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import CLAIMS, PODS
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.writes.slots import Slots
 
@@ -60,7 +60,7 @@ class Result:
     """
 
     uid: str
-    outcome: Outcome
+    outcome: WriteOutcome
     message: str = ""
     resource_version: str = ""
     attempt: str = ""
@@ -124,12 +124,12 @@ class Writer:
             return Result(order.uid, ended.outcome, ended.message)
         except NoAnswerError as error:
             # The second request was not sent, so this attempt cannot allocate the claim.
-            return Result(order.uid, Outcome.RETRY, str(error))
+            return Result(order.uid, WriteOutcome.RETRY, str(error))
         if prepared["metadata"]["uid"] != order.uid:
-            return Result(order.uid, Outcome.GONE)
+            return Result(order.uid, WriteOutcome.GONE)
         status = prepared.get("status") or {}
         if status.get("allocation"):
-            return Result(order.uid, Outcome.TAKEN)
+            return Result(order.uid, WriteOutcome.TAKEN)
         consumer = marks.guard_for(order.reserved_for) if order.guarded else order.reserved_for
         changed = {**status, "allocation": order.allocation, "reservedFor": [consumer]}
         tries = 0
@@ -144,11 +144,11 @@ class Writer:
         try:
             written = await self._step(put, wanted, pace)
         except _Ended as ended:
-            doubtful = (Outcome.CONFLICT, Outcome.RETRY, Outcome.NO_LEASE) if tries else ()
-            outcome = Outcome.UNKNOWN if ended.outcome in doubtful else ended.outcome
+            doubtful = (WriteOutcome.CONFLICT, WriteOutcome.RETRY, WriteOutcome.NO_LEASE) if tries else ()
+            outcome = WriteOutcome.UNKNOWN if ended.outcome in doubtful else ended.outcome
             return Result(order.uid, outcome, ended.message)
         except NoAnswerError as error:
-            outcome = Outcome.UNKNOWN if error.sent or tries > 1 else Outcome.RETRY
+            outcome = WriteOutcome.UNKNOWN if error.sent or tries > 1 else WriteOutcome.RETRY
             return Result(order.uid, outcome, str(error))
         return await self._judge(order, written)
 
@@ -238,21 +238,21 @@ class Writer:
                 return Result(order.uid, ended.outcome, ended.message)
             except ApiError as error:
                 # The allocation is cleared, but the claim has changed again. The record is removed later.
-                return Result(order.uid, Outcome.WRITTEN, str(error))
+                return Result(order.uid, WriteOutcome.WRITTEN, str(error))
             except NoAnswerError as error:
-                return Result(order.uid, Outcome.RETRY, str(error))
+                return Result(order.uid, WriteOutcome.RETRY, str(error))
 
     async def _deallocate(self, order: Deallocation) -> Result:
         found = await self._step(partial(self._fetch, order.namespace, order.name))
         if found is None or found["metadata"]["uid"] != order.uid:
-            return Result(order.uid, Outcome.GONE)
+            return Result(order.uid, WriteOutcome.GONE)
         status = found.get("status") or {}
         if found["metadata"]["resourceVersion"] != order.resource_version or not status.get("allocation"):
-            return Result(order.uid, Outcome.CONFLICT, "the claim has changed")
+            return Result(order.uid, WriteOutcome.CONFLICT, "the claim has changed")
         reservations = status.get("reservedFor") or []
         gives_way, guarded = order.node is not None, bool(marks.stood_for(reservations))
         if not guarded and (gives_way or any(entry["uid"] not in order.pods for entry in reservations)):
-            return Result(order.uid, Outcome.CONFLICT, "the claim is in use")
+            return Result(order.uid, WriteOutcome.CONFLICT, "the claim is in use")
         # Read the pods after the claim: a later change of a pod also changes the claim, or finds it changed.
         for uid, name in order.pods.items():
             pods = await self._step(partial(self._pods_named, order.namespace, name))
@@ -260,18 +260,18 @@ class Writer:
                 if _has_other_claims(pod, order.name):
                     continue
                 if pod["spec"].get("nodeName") if gives_way else may_be_bound(pod):
-                    return Result(order.uid, Outcome.CONFLICT, f"pod {name} is being bound")
+                    return Result(order.uid, WriteOutcome.CONFLICT, f"pod {name} is being bound")
                 if gives_way:
                     await self._reset_refusal(order.namespace, name, pod)
         if gives_way:
             found = await self._step(partial(self._record_deallocation, found, order))
         elif reservations:
             await self._unreserve(order)
-            return Result(order.uid, Outcome.WRITTEN, "reservation removed")
+            return Result(order.uid, WriteOutcome.WRITTEN, "reservation removed")
         written = await self._step(partial(self._clear_allocation, found))
         if not reservations:
             await self._remove_record(written)
-        return Result(order.uid, Outcome.WRITTEN)
+        return Result(order.uid, WriteOutcome.WRITTEN)
 
     async def _unreserve(self, order: Deallocation) -> None:
         path = CLAIMS.item(order.namespace, order.name)
@@ -294,7 +294,7 @@ class Writer:
             try:
                 await self._step(lambda within: send(within=within))
             except _Ended as ended:  # a missing right must not pause allocations
-                raise _Ended(Outcome.CONFLICT, ended.message) from ended
+                raise _Ended(WriteOutcome.CONFLICT, ended.message) from ended
 
     async def _record_deallocation(self, claim: Mapping[str, Any], order: Deallocation, within: float) -> Any:
         """Add the node to a claim's record before deallocating, so that a new leader keeps the cool-down."""
@@ -313,10 +313,10 @@ class Writer:
         version = stored["metadata"]["resourceVersion"]
         allocation = (stored.get("status") or {}).get("allocation")
         if not same_devices(order.allocation, allocation):
-            return Result(order.uid, Outcome.TAKEN, "allocated by somebody else", version)
+            return Result(order.uid, WriteOutcome.TAKEN, "allocated by somebody else", version)
         lost = missing_fields(order.allocation, allocation)
         if not lost:
-            return Result(order.uid, Outcome.WRITTEN, "", version)
+            return Result(order.uid, WriteOutcome.WRITTEN, "", version)
         message = "the API server dropped " + ", ".join(lost) + ": a feature gate that is needed is off"
         log.error("fields dropped", claim=f"{order.namespace}/{order.name}", fields=lost)
         try:
@@ -324,8 +324,10 @@ class Writer:
             await self._remove_record(cleared)
         except (_Ended, ApiError, NoAnswerError) as error:
             # The allocation stays, and holds its device like any other.
-            return Result(order.uid, Outcome.WRITTEN, f"{message}; it could not be cleared: {error}", version)
-        return Result(order.uid, Outcome.DROPPED, message, version)
+            return Result(
+                order.uid, WriteOutcome.WRITTEN, f"{message}; it could not be cleared: {error}", version
+            )
+        return Result(order.uid, WriteOutcome.DROPPED, message, version)
 
     async def _prepare(self, order: ClaimWrite, attempt: str, within: float) -> Any:
         record = records.encode(order.record.with_attempt(attempt))
@@ -477,10 +479,10 @@ class Writer:
             await (pace or self._pacer.wait)()
             within = min(self._timeout, self._budget())
             if within <= 0:
-                raise _Ended(Outcome.NO_LEASE, "the lease does not cover a write now")
+                raise _Ended(WriteOutcome.NO_LEASE, "the lease does not cover a write now")
             if not wanted():
                 why = "the devices went to kube-scheduler or another pod, or another replica has led since"
-                raise _Ended(Outcome.RETRY, why)
+                raise _Ended(WriteOutcome.RETRY, why)
             try:
                 return await send(within)
             except ApiError as error:
@@ -491,7 +493,7 @@ class Writer:
 
 
 class _Ended(Exception):  # noqa: N818 - an early end, not an error
-    def __init__(self, outcome: Outcome, message: str) -> None:
+    def __init__(self, outcome: WriteOutcome, message: str) -> None:
         super().__init__(message)
         self.outcome, self.message = outcome, message
 
@@ -505,25 +507,25 @@ def _require_version(claim: bytes, version: str) -> None:
         raise ApiError(409, "Conflict", "the claim has changed")
 
 
-def classify(error: ApiError) -> tuple[Outcome, str]:
+def classify(error: ApiError) -> tuple[WriteOutcome, str]:
     """Return the outcome of a write, and a message, for an error from the API server."""
     text = "; ".join((error.message, *(cause for cause in error.causes if cause not in error.message)))
     if error.status == 404:
         # This is also the answer while the namespace is being deleted.
-        return Outcome.GONE, text
+        return WriteOutcome.GONE, text
     if error.status == 409:
-        return Outcome.CONFLICT, text
+        return WriteOutcome.CONFLICT, text
     if error.status == 429:
-        return Outcome.RETRY, text
+        return WriteOutcome.RETRY, text
     if error.status == 403 and "is being terminated" in text:
-        return Outcome.GONE, text
+        return WriteOutcome.GONE, text
     if error.status == 403 and ("admission webhook" in text or "denied request" in text):
         # A policy refuses this allocation; others may pass.
-        return Outcome.REJECTED, text
+        return WriteOutcome.REJECTED, text
     if error.status in (401, 403) or (error.status == 422 and BINDING_HINT in text):
         # Granular authorization answers 422 instead of 403.
-        return Outcome.FORBIDDEN, text
-    return Outcome.REJECTED, text
+        return WriteOutcome.FORBIDDEN, text
+    return WriteOutcome.REJECTED, text
 
 
 def may_be_bound(pod: Mapping[str, Any]) -> bool:

@@ -12,7 +12,7 @@ from harness.runtime.controllers import Lead, Silent, controller, until
 
 from sharing_affinity.engine import Applied
 from sharing_affinity.kube.kinds import CLAIMS
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.kube.reflector import FeedStatus
 from sharing_affinity.runtime.leader import stored_hints
 from sharing_affinity.runtime.writes.writer import Result
@@ -34,7 +34,7 @@ class Around(Silent):
 
     async def write(self, order, *_):
         self.places += [f"{result.pool}/{result.device}" for result in order.record.results]
-        return Result(order.uid, Outcome.WRITTEN)
+        return Result(order.uid, WriteOutcome.WRITTEN)
 
 
 @asynccontextmanager

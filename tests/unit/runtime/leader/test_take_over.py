@@ -14,7 +14,7 @@ from sharing_affinity.api.stored.record import encode
 from sharing_affinity.engine import Applied, ClaimWrite, Engine, Options
 from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.kube.kinds import CLAIMS
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.kube.reflector import FeedStatus, Upsert
 from sharing_affinity.runtime.writes import lost_writes
 from sharing_affinity.runtime.writes.writer import Result
@@ -53,7 +53,7 @@ class Writer:
 
     async def write(self, order: ClaimWrite, wanted: object, priority: int = 0) -> Result:
         self.written[order.name] = order.allocation["devices"]["results"][0]["device"]
-        return Result(order.uid, Outcome.WRITTEN)
+        return Result(order.uid, WriteOutcome.WRITTEN)
 
 
 async def test_late_result_for_a_lost_write_does_not_free_the_device_of_a_newer_write() -> None:

@@ -9,7 +9,7 @@ from sharing_affinity import __version__
 from sharing_affinity.engine import Reason
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.kube.kinds import FEEDS
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.runtime.reporting.metrics import Metrics
 
 
@@ -22,8 +22,8 @@ def test_metrics_expose_all_known_label_values_at_zero_from_the_start() -> None:
 
     for name, label, values in (
         ("decisions_total", "result", ["placed", *(reason.value for reason in Reason)]),
-        ("claim_writes_total", "outcome", [outcome.value for outcome in Outcome]),
-        ("releases_total", "outcome", [outcome.value for outcome in Outcome]),
+        ("claim_writes_total", "outcome", [outcome.value for outcome in WriteOutcome]),
+        ("releases_total", "outcome", [outcome.value for outcome in WriteOutcome]),
         ("refused_objects_total", "kind", [kind.kind for kind in FEEDS]),
         ("planner_errors_total", "planner", ["preemption", "scale-up", "adoption"]),
         ("parked_pods", "reason", [reason.value for reason in Reason]),

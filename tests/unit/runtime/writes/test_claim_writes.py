@@ -15,7 +15,7 @@ from harness.runtime.controllers import Lead, controller, until
 
 from sharing_affinity.engine import Applied, ClaimWrite, Decision, Engine, Options, PodKey
 from sharing_affinity.kube.kinds import FEEDS, PODS
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.kube.reflector import Removal, Upsert
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.reporting.metrics import Metrics
@@ -27,7 +27,7 @@ class Writer:
 
     def __init__(self) -> None:
         self.asked: list[str] = []
-        self._answers: dict[str, asyncio.Future[Outcome]] = {}
+        self._answers: dict[str, asyncio.Future[WriteOutcome]] = {}
         self.wanted: Callable[[], bool] = lambda: True
 
     async def write(self, order: ClaimWrite, wanted: Callable[[], bool], priority: int = 0) -> Result:
@@ -42,7 +42,7 @@ class Writer:
     async def refute(self, *_: object) -> bool:
         return True
 
-    def end(self, name: str, outcome: Outcome) -> None:
+    def end(self, name: str, outcome: WriteOutcome) -> None:
         self._answers[name].set_result(outcome)
 
 
@@ -69,7 +69,7 @@ async def test_recreated_pod_is_placed_while_the_claim_of_its_predecessor_is_bei
         await tested.deliver(PODS, [Removal("Pod", "default", "web-0", "one")])
         await observe(tested, o.claim("second", "A"), o.pod("web-0", ["second"], uid="two"))
         await until(lambda: writer.asked == ["first", "second"])
-        writer.end("first", Outcome.WRITTEN)
+        writer.end("first", WriteOutcome.WRITTEN)
 
 
 async def test_a_pod_is_tried_again_if_its_write_fails() -> None:
@@ -77,7 +77,7 @@ async def test_a_pod_is_tried_again_if_its_write_fails() -> None:
     async with running(writer, Engine(Options(fence_settle=0))) as tested:
         await observe(tested, o.claim("claim", "A"), o.pod("pod", ["claim"]))
         await until(lambda: writer.asked == ["claim"])
-        writer.end("claim", Outcome.CONFLICT)
+        writer.end("claim", WriteOutcome.CONFLICT)
 
         await until(lambda: writer.asked == ["claim", "claim"])
 
@@ -92,10 +92,10 @@ async def test_warm_and_cold_device_starts_are_counted_once_when_a_write_is_retr
     async with in_background(tested.run()):
         await until(lambda: len(writer.asked) == 3)
         for name in writer.asked:
-            writer.end(name, Outcome.CONFLICT if name == "cold" else Outcome.WRITTEN)
+            writer.end(name, WriteOutcome.CONFLICT if name == "cold" else WriteOutcome.WRITTEN)
         await until(lambda: writer.asked[3:] == ["cold"])
         assert samples(metrics, "device_starts_total") == {("warm",): 1, ("cold",): 0}
-        writer.end("cold", Outcome.WRITTEN)
+        writer.end("cold", WriteOutcome.WRITTEN)
         await until(lambda: not tested.writes.busy)
     assert samples(metrics, "device_starts_total") == {("warm",): 1, ("cold",): 1}
 
@@ -106,7 +106,7 @@ async def test_a_pod_deleted_during_a_failed_write_is_forgotten() -> None:
         await observe(tested, o.claim("first", "A"), o.pod("job", ["first"], uid="one"))
         await until(lambda: writer.asked == ["first"])
         await tested.deliver(PODS, [Removal("Pod", "default", "job", "one")])
-        writer.end("first", Outcome.CONFLICT)
+        writer.end("first", WriteOutcome.CONFLICT)
         await until(lambda: not tested.writes.busy)
 
         assert await tested.ask(
@@ -131,7 +131,7 @@ async def test_pending_write_is_withdrawn_when_its_devices_return_to_kube_schedu
         assert writer.wanted()
         await observe(tested, o.device_slice([{"name": "eth1"}, {"name": "eth2"}]))
         await until(lambda: not writer.wanted())
-        writer.end("claim", Outcome.RETRY)
+        writer.end("claim", WriteOutcome.RETRY)
         await until(lambda: not tested.writes.busy)
 
         assert (writer.asked, writer.hurried) == (["claim"], "uid-default-claim")
@@ -162,7 +162,7 @@ async def test_write_is_dropped_when_the_allocation_that_it_depends_on_fails() -
     async with running(writer, engine) as tested:
 
         async def fail() -> None:
-            writer.end("shared", Outcome.CONFLICT)
+            writer.end("shared", WriteOutcome.CONFLICT)
             await until(tested.writes._written["uid-default-shared"].done)
 
         await observe(tested, o.claim("shared", "A"), o.pod("one", ["shared"]))
@@ -182,12 +182,12 @@ async def test_late_result_of_an_old_write_does_not_affect_a_newer_write_of_the_
     async with running(writer, Engine(Options(fence_settle=0))) as tested:
         await observe(tested, o.claim("one", "A"), o.claim("two", "A"), o.pod("first", ["one", "two"]))
         await until(lambda: sorted(writer.asked) == ["one", "two"])
-        writer.end("one", Outcome.WRITTEN)
+        writer.end("one", WriteOutcome.WRITTEN)
         await observe(tested, o.allocated(o.claim("one", "A"), "eth1"))
         await tested.deliver(PODS, [Removal("Pod", "default", "first", "uid-default-first")])
         await observe(tested, o.claim("one", "A"), o.pod("second", ["one"]))
         await until(lambda: writer.asked.count("one") == 2)
-        writer.end("two", Outcome.CONFLICT)
+        writer.end("two", WriteOutcome.CONFLICT)
         await until(lambda: "uid-default-two" not in tested.writes._written)
 
         assert await tested.ask(lambda engine: tuple(engine.state.assumed)) == ("uid-default-one",)

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from sharing_affinity.kube.errors import ApiError
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.runtime.writes.writer import classify, missing_fields, same_devices
 
 ALLOCATION: dict[str, Any] = {
@@ -103,20 +103,20 @@ def test_missing_allocation_does_not_match_the_allocation_that_was_sent() -> Non
 @pytest.mark.parametrize(
     ("error", "outcome"),
     [
-        (ApiError(409, "Conflict", "the object has been modified"), Outcome.CONFLICT),
-        (ApiError(404, "NotFound", "not found"), Outcome.GONE),
-        (ApiError(403, "Forbidden", "namespace ns is being terminated"), Outcome.GONE),
-        (ApiError(403, "Forbidden", "cannot patch"), Outcome.FORBIDDEN),
-        (ApiError(401, "Unauthorized", "Unauthorized"), Outcome.FORBIDDEN),
-        (ApiError(429, "TooManyRequests", "later"), Outcome.RETRY),
+        (ApiError(409, "Conflict", "the object has been modified"), WriteOutcome.CONFLICT),
+        (ApiError(404, "NotFound", "not found"), WriteOutcome.GONE),
+        (ApiError(403, "Forbidden", "namespace ns is being terminated"), WriteOutcome.GONE),
+        (ApiError(403, "Forbidden", "cannot patch"), WriteOutcome.FORBIDDEN),
+        (ApiError(401, "Unauthorized", "Unauthorized"), WriteOutcome.FORBIDDEN),
+        (ApiError(429, "TooManyRequests", "later"), WriteOutcome.RETRY),
         (
             ApiError(422, "Invalid", "status.allocation.devices.results[0].shareID: Invalid value"),
-            Outcome.REJECTED,
+            WriteOutcome.REJECTED,
         ),
-        (ApiError(400, "BadRequest", "bad"), Outcome.REJECTED),
+        (ApiError(400, "BadRequest", "bad"), WriteOutcome.REJECTED),
     ],
 )
-def test_api_server_errors_are_mapped_to_write_outcomes(error: ApiError, outcome: Outcome) -> None:
+def test_api_server_errors_are_mapped_to_write_outcomes(error: ApiError, outcome: WriteOutcome) -> None:
     assert classify(error)[0] is outcome
 
 
@@ -129,5 +129,5 @@ def test_a_422_about_binding_is_a_missing_permission() -> None:
 
     outcome, message = classify(error)
 
-    assert outcome is Outcome.FORBIDDEN
+    assert outcome is WriteOutcome.FORBIDDEN
     assert "resourceclaims/binding" in message
