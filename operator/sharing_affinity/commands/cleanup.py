@@ -48,10 +48,10 @@ from sharing_affinity.kube.kinds import (
     TEMPLATES,
     Kind,
 )
-from sharing_affinity.kube.outcome import Outcome
+from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.leader import lease
-from sharing_affinity.runtime.moves import new_pod_first
+from sharing_affinity.runtime.moves import executor
 from sharing_affinity.runtime.moves.owner import Owner
 from sharing_affinity.runtime.writes.writer import Writer
 from sharing_affinity.simulator.workloads.workload import valid
@@ -314,7 +314,7 @@ class Remover:
             case Action.KEEP:
                 return leftover.obstacle
             case Action.RESTORE:
-                await new_pod_first.undo(Owner.of(self._client, parse_pod(leftover.raw)))
+                await executor.undo(Owner.of(self._client, parse_pod(leftover.raw)))
                 return ""
             case Action.UNANNOTATE:
                 await self._unannotate(meta["namespace"], meta["name"])
@@ -333,7 +333,7 @@ class Remover:
                     meta["namespace"], meta["name"], meta["uid"], meta["resourceVersion"], "uninstalled"
                 )
                 result = await self._writer.release(order)
-                return "" if result.outcome is Outcome.GONE else result.message
+                return "" if result.outcome is WriteOutcome.GONE else result.message
             case Action.REFUTE:
                 refuted = await self._writer.refute(meta["namespace"], meta["name"], meta["uid"])
                 return "" if refuted else "the claim was allocated meanwhile"
