@@ -203,7 +203,7 @@ spec:
                       format: int64
                       minimum: 1
                 sharingAffinity:
-                  description: The affinity keys of the pool. A claim must supply every one of them.
+                  description: The affinity keys of the pool. A claim must supply each one that has no default.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [name]
@@ -244,6 +244,14 @@ spec:
                         x-kubernetes-validations:
                           - rule: bytes(self).size() <= 10240
                             message: an expression has at most 10240 bytes of UTF-8
+                      default:
+                        description: |-
+                          The value of the key if no configuration gives one. A lock names the key only if it has
+                          another value. Such a key can be added while devices are in use. Unset: every claim
+                          must supply the key.
+                        type: string
+                        minLength: 1
+                        maxLength: 1024
             status:
               description: What the operator found, and the condition Published of the driver.
               type: object

@@ -144,7 +144,8 @@ def _add_devices(command: argparse.ArgumentParser) -> None:
     add = command.add_argument
     add("--devices", type=_positive, default=2, help="number of devices (default: %(default)s)")
     add("--slots", type=_positive, help="claims that can share a device (default: the profile's default)")
-    add("--pkey", action="store_true", help="nic: add the InfiniBand pkey as an affinity key")
+    # It has no effect: pkey is always a key of the NIC. A DaemonSet that names the flag must still start.
+    add("--pkey", action="store_true", help=argparse.SUPPRESS)
 
 
 def _positive(text: str) -> int:
@@ -173,7 +174,7 @@ def _run(arguments: argparse.Namespace) -> int:
         affinity=not a.no_affinity,
         publish=not a.no_publish,
         wait_for_kubelet=not a.publish_unregistered,
-        profile_options=ProfileOptions(a.devices, a.slots, a.pkey, a.program_seconds),
+        profile_options=ProfileOptions(a.devices, a.slots, a.program_seconds),
         fence_settle=a.fence_settle,
     )
     signals: queue.SimpleQueue[int] = queue.SimpleQueue()  # unlike an Event, it is safe in a handler
@@ -231,7 +232,7 @@ def _doctor(arguments: argparse.Namespace) -> int:
 def _slices(arguments: argparse.Namespace) -> int:
     configure("console", "critical")  # mistakes are printed below
     kind = find(arguments.profile)
-    options = ProfileOptions(arguments.devices, arguments.slots, arguments.pkey)
+    options = ProfileOptions(arguments.devices, arguments.slots)
     driver, node = driver_name(kind, arguments.driver_name), arguments.node_name or EXAMPLE_NODE
     mistakes: list[str] = []
     try:

@@ -29,6 +29,7 @@ import os
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
+from functools import cache
 from pathlib import Path
 
 import structlog
@@ -40,6 +41,7 @@ from .claims.resolve import Resolver, read_claim
 from .claims.status_writer import StatusWriter
 from .disk import Disk
 from .errors import IncompatibleError, PrepareError
+from .keys import KeyReader, in_force
 from .kube import KubeClient
 from .kubeletplugin.service import ClaimRef, PreparedDevice
 from .metrics import Metrics
@@ -74,9 +76,10 @@ class ClaimPreparer:
         """
         claim = read_claim(self.api, ref, seconds)  # step 1
         known = self.devices.snapshot().claims.get(ref.uid)
-        wanted = self.resolver.resolve(claim, known, self.extractors)  # step 2
+        published = cache(self.extractors)
+        wanted = self.resolver.resolve(claim, known, published)  # step 2
         try:
-            prepared = self.devices.prepare(wanted)  # steps 3 to 7
+            prepared = self.devices.prepare(wanted, () if wanted is known else published())  # steps 3 to 7
         except PrepareError as error:
             if isinstance(error, IncompatibleError):
                 self.metrics.rejected(error.key)
@@ -119,19 +122,25 @@ class DeviceState:
         self._lock_file = self.directory / LOCK_FILE
         self._claim_locks = FileLocks(self._lock_file, "claim")
         self._device_locks = FileLocks(self._lock_file, "device")
+        self._keys = KeyReader()
         self.recovered = 0
         self._log = structlog.get_logger("affinity_driver.state")
 
-    def prepare(self, wanted: PreparedClaim) -> tuple[PreparedDevice, ...]:
-        """Prepare a resolved claim. Raises PrepareError, and then leaves nothing behind."""
+    def prepare(
+        self, wanted: PreparedClaim, published: Sequence[Extractor] = ()
+    ) -> tuple[PreparedDevice, ...]:
+        """Prepare a claim that was resolved with the ``published`` extractors.
+
+        Raises PrepareError, and then leaves nothing behind.
+        """
         with self._claim_locks.held(wanted.uid):
             self._repair_cdi_files(contents=False)
-            claim = self._begin(wanted)  # steps 3 and 4
+            claim = self._begin(wanted, published)  # steps 3 and 4
             try:
                 for share in claim.shares:  # step 5
                     if not share.admin:
                         with self._device_locks.held(share.device):
-                            self._profile.configure(share.device, share.keys)
+                            self._profile.configure(share.device, self._profile.shown(share).keys)
                 files = {}
                 for name, share in self._shares(claim).items():
                     with self._device_locks.held(share.device):
@@ -180,14 +189,14 @@ class DeviceState:
         with file_lock(self._lock_file):
             return self._load()
 
-    def _begin(self, wanted: PreparedClaim) -> PreparedClaim:
+    def _begin(self, wanted: PreparedClaim, published: Sequence[Extractor]) -> PreparedClaim:
         stored = None
         try:
             with file_lock(self._lock_file):
                 state = self._load()
                 stored = state.claims.get(wanted.uid)
                 if stored is None or stored.results == wanted.results:
-                    return self._admit(state, wanted)
+                    return self._admit(state, wanted, published)
         except IncompatibleError:
             if stored is not None:  # interrupted by a crash or a reboot, and it does not fit any more
                 self._roll_back(stored)
@@ -195,9 +204,11 @@ class DeviceState:
         self._log.info("claim was allocated again; undoing its previous allocation", claim=str(stored))
         self._undo(stored)
         with file_lock(self._lock_file):
-            return self._admit(self._load(), wanted)
+            return self._admit(self._load(), wanted, published)
 
-    def _admit(self, state: NodeState, wanted: PreparedClaim) -> PreparedClaim:
+    def _admit(
+        self, state: NodeState, wanted: PreparedClaim, published: Sequence[Extractor]
+    ) -> PreparedClaim:
         """Return the claim if it is prepared, else check it and store it as Started."""
         stored = state.claims.get(wanted.uid)
         if stored is not None and stored.phase is Phase.COMPLETED:
@@ -207,7 +218,7 @@ class DeviceState:
             for device in self._profile.devices()
         }
         try:
-            check_compatible(state, wanted, capacities, self.cdi.driver)
+            check_compatible(self._with_all_keys(state, published), wanted, capacities, self.cdi.driver)
         except IncompatibleError as error:
             holders = [str(state.claims[uid]) for uid in error.holders if uid in state.claims]
             self._log.warning("claim refused", claim=str(wanted), reason=str(error), holders=holders)
@@ -215,6 +226,15 @@ class DeviceState:
         claim = replace(wanted, phase=Phase.STARTED)
         self._file.save(state.with_claim(claim))
         return claim
+
+    def _with_all_keys(self, state: NodeState, published: Sequence[Extractor]) -> NodeState:
+        """Give older claims today's keys. The result is never stored, so a rollback finds its own keys."""
+        extractors = in_force(published, self._profile.extractors())
+        claims = {
+            uid: replace(claim, shares=tuple(self._keys.completed(one, extractors) for one in claim.shares))
+            for uid, claim in state.claims.items()
+        }
+        return replace(state, claims=claims)
 
     def _complete(self, claim: PreparedClaim, files: Files) -> PreparedClaim:
         with file_lock(self._lock_file):

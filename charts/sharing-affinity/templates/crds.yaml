@@ -1193,7 +1193,7 @@ spec:
                 - resourceSliceCount
                 type: object
               sharingAffinity:
-                description: The affinity keys of the pool. A claim must supply every one of them.
+                description: The affinity keys of the pool. A claim must supply each one that has no default.
                 items:
                   properties:
                     apiGroup:
@@ -1203,6 +1203,14 @@ spec:
                       maxLength: 253
                       minLength: 1
                       pattern: ^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)$
+                      type: string
+                    default:
+                      description: |-
+                        The value of the key if no configuration gives one. A lock names the key only if it has
+                        another value. Such a key can be added while devices are in use. Unset: every claim
+                        must supply the key.
+                      maxLength: 1024
+                      minLength: 1
                       type: string
                     expression:
                       description: |-

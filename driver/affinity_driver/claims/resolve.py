@@ -7,34 +7,21 @@ Which configs apply to a request, and which affinity keys they yield, is the ope
 configs strictly: a misspelt field is an error.
 """
 
-import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from affinity_driver.errors import ClaimChangedError, ConfigError
+from affinity_driver.errors import ClaimChangedError
 from affinity_driver.json_types import JsonObject
+from affinity_driver.keys import KeyReader, in_force
 from affinity_driver.kube import ApiError, KubeClient
 from affinity_driver.kubeletplugin.service import ClaimRef
 from affinity_driver.profiles.base import Profile
 from affinity_driver.profiles.checked import CheckedProfile
 from affinity_driver.state.prepared import Phase, PreparedClaim, Share
-from sharing_affinity.affinity.extraction import (
-    CelEvaluator,
-    Extracted,
-    Unsatisfied,
-    extract,
-    in_scope_configs,
-)
-from sharing_affinity.api import (
-    Allocation,
-    AllocationResult,
-    BadObject,
-    DeviceConfig,
-    Extractor,
-    parse_allocation,
-)
+from sharing_affinity.affinity.extraction import in_scope_configs
+from sharing_affinity.api import Allocation, AllocationResult, BadObject, Extractor, parse_allocation
 
-from .settings import settings_of
+from .settings import merged_config, settings_of
 
 
 def claim_path(namespace: str, name: str) -> str:
@@ -65,8 +52,7 @@ class Resolver:
 
     def __post_init__(self) -> None:
         self._profile = CheckedProfile.of(self.profile)
-        self._evaluator = CelEvaluator()
-        self._lock = threading.Lock()
+        self._keys = KeyReader()
 
     def resolve(
         self, claim: JsonObject, known: PreparedClaim | None, extractors: Callable[[], Sequence[Extractor]]
@@ -82,7 +68,7 @@ class Resolver:
             (result.request, result.pool, result.device, result.share_id or None) for result in results
         }:
             return known
-        published = extractors()
+        published, own = extractors(), self._profile.extractors()
         shares = []
         for result in results:
             configs = in_scope_configs(allocation.configs, self.driver, result.request)
@@ -92,10 +78,13 @@ class Resolver:
                 device=result.device,
                 share_id=result.share_id or None,
                 settings=settings_of(self._profile, configs, result.request, claim["metadata"]["uid"]),
-                keys=self._keys(published, configs, result.request, result.admin),
+                keys={},
                 consumed={name: str(amount) for name, amount in result.consumed.items()},
                 admin=result.admin,
             )
+            share = self._keys.with_keys(share, configs, published, own)
+            if not share.admin and (merged := merged_config(configs)) is not None:
+                self._keys.check_merged(share, merged, in_force(published, own))
             shares.append(share)
         metadata = claim["metadata"]
         identity = metadata["uid"], metadata["namespace"], metadata["name"]
@@ -112,20 +101,6 @@ class Resolver:
             if result.device not in devices:
                 raise ClaimChangedError(f"device {result.device} does not exist on this node")
         return ours
-
-    def _keys(
-        self, extractors: Sequence[Extractor], configs: Sequence[DeviceConfig], request: str, admin: bool
-    ) -> Mapping[str, str]:
-        """The affinity keys. A request with admin access needs none."""
-        with self._lock:  # the evaluator is not thread-safe
-            outcome = extract(extractors, configs, self._evaluator)
-        if isinstance(outcome, Extracted):
-            return dict(outcome.keys)
-        if not isinstance(outcome, Unsatisfied):
-            raise ConfigError(f"request {request}: {outcome.message}")
-        if admin:
-            return {}
-        raise ConfigError(f"no config for request {request} sets {', '.join(outcome.missing)}")
 
 
 def _allocation(claim: JsonObject) -> Allocation:

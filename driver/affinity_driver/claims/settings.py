@@ -6,6 +6,7 @@ replace a value of the class.
 """
 
 from collections.abc import Sequence
+from functools import reduce
 
 from affinity_driver.errors import ConfigError
 from affinity_driver.json_types import Json, JsonObject
@@ -23,7 +24,7 @@ def settings_of(
     """
     settings: JsonObject = {}
     parameters: Json = None
-    ordered = sorted(configs, key=lambda config: config.source == FROM_CLAIM)
+    ordered = _class_first(configs)
     for number, config in enumerate(ordered, 1):
         same_type = _type(parameters) == _type(config.parameters)
         parameters = _merged(parameters, config.parameters) if same_type else config.parameters
@@ -41,6 +42,18 @@ def settings_of(
             place = f"config of {owner}" if str(error) == str(decoded) else "merged configs"
             raise ConfigError(f"{place} for request {request}: {error}") from error
     return settings
+
+
+def merged_config(configs: Sequence[DeviceConfig]) -> Json:
+    """Merge the parameters of several configs of one apiVersion and kind. None for other configs."""
+    ordered = [config.parameters for config in _class_first(configs)]
+    if len(ordered) < 2 or any(_type(one) != _type(ordered[0]) for one in ordered):
+        return None
+    return reduce(_merged, ordered)
+
+
+def _class_first(configs: Sequence[DeviceConfig]) -> list[DeviceConfig]:
+    return sorted(configs, key=lambda config: config.source == FROM_CLAIM)
 
 
 def _decode(profile: CheckedProfile, parameters: Json) -> JsonObject | ConfigError:

@@ -101,7 +101,6 @@ own config or through its DeviceClass. Only a SharingAffinityDriver can give a k
 * `devices=2`: `--devices`, read by a profile that simulates its devices.
 * `slots=None`: `--slots`, read by `slot_capacity()`, in place of `default_slots`.
 * `program_seconds=None`: `--program-seconds`, read by `self.hardware`, in place of the class value.
-* `pkey=False`: `--pkey`, read by the example NIC driver.
 
 `self.hardware` is an `affinity_driver.hardware.MockDevices`. It keeps the values of each device in a file.
 They survive a restart of the driver, and with `survives_reboot = True` also a reboot.
@@ -136,7 +135,6 @@ class ProfileOptions:
 
     devices: int = 2
     slots: int | None = None
-    pkey: bool = False
     program_seconds: float | None = None
 
 

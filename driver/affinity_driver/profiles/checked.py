@@ -14,6 +14,7 @@ import time
 import traceback
 from collections.abc import Callable, Iterable, Mapping
 from copy import deepcopy
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -21,8 +22,10 @@ import structlog
 
 from affinity_driver.errors import HardwareError, PrepareError
 from affinity_driver.json_types import Json, JsonObject
+from affinity_driver.keys import KeyReader
 from affinity_driver.state.prepared import Share
 from sharing_affinity.api import Extractor
+from sharing_affinity.api.extractors import for_slice
 
 from .base import Device, DeviceNode, Mount, Profile
 from .definition import sets_up_shares
@@ -52,6 +55,7 @@ class CheckedProfile:
         self.sets_up_shares = sets_up_shares(type(profile))
         self._profile = profile
         self._answers: dict[str, tuple[Any, ...]] = {}
+        self._keys = KeyReader()
         self._logged: dict[str, float] = {}
         self._log = structlog.get_logger("affinity_driver.profile")
 
@@ -79,7 +83,12 @@ class CheckedProfile:
 
     def extractors(self) -> tuple[Extractor, ...]:
         """After a failure those of the last call: with a key missing, a device would be shared wrongly."""
-        return self._latest("extractors", lambda result: _list_of(result, "Extractor", Extractor))
+        return self._latest("extractors", _extractors)
+
+    def shown(self, share: Share) -> Share:
+        """The share as the profile gets it: ``keys`` has all keys, also if the share is older than a key."""
+        extractors = self._answers.get("extractors") or self.extractors()
+        return replace(share, keys=self._keys.completed(share, extractors).all_keys, default_keys={})
 
     def decode(self, parameters: Json) -> JsonObject:
         return self._call("decode", "", _json_object, deepcopy(parameters))  # extractors read them next
@@ -95,14 +104,15 @@ class CheckedProfile:
             self._report("release", device, _raised(error), error)
 
     def prepare_share(self, share: Share, name: str) -> tuple[DeviceNode | Mount, ...]:
-        return self._call("prepare_share", share.device, _container_files, share, name)
+        return self._call("prepare_share", share.device, _container_files, self.shown(share), name)
 
     def unprepare_share(self, share: Share, name: str) -> None:
         # The kubelet writes no Event about a failed unprepare, so every error is reported.
-        self._call("unprepare_share", share.device, _done, share, name, expected=())
+        self._call("unprepare_share", share.device, _done, self.shown(share), name, expected=())
 
     def environment(self, share: Share, required: bool = True) -> Mapping[str, str]:
         """``required`` is for a share without files: runtimes refuse a CDI device that changes nothing."""
+        share = self.shown(share)
         return self._call("environment", share.device, lambda result: _variables(result, required), share)
 
     def fault(self, device: str) -> str:
@@ -115,7 +125,7 @@ class CheckedProfile:
     def report(self, share: Share) -> JsonObject:
         """Empty after a failure, so that the claim still gets its conditions."""
         try:
-            return self._call("report", share.device, _status, share, expected=())
+            return self._call("report", share.device, _status, self.shown(share), expected=())
         except MistakeError:
             return {}
 
@@ -181,6 +191,16 @@ def _list_of(result: object, wanted: str, *kinds: type) -> tuple[Any, ...]:
         if not isinstance(entry, kinds):
             raise _WrongResultError(f"a list with {_wrong(entry, wanted)}")
     return entries
+
+
+def _extractors(result: object) -> tuple[Extractor, ...]:
+    extractors = _list_of(result, "Extractor", Extractor)
+    for extractor in extractors:
+        if not isinstance(extractor.default, str):
+            raise _WrongResultError(
+                f'key {extractor.name} with a default that is no string; write it like "false" or "1500"'
+            )
+    return tuple(map(for_slice, extractors))
 
 
 def _container_files(result: object) -> tuple[DeviceNode | Mount, ...]:

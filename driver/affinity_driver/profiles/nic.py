@@ -1,4 +1,7 @@
-"""A NIC that up to 16 pods share if they need the same subnet.
+"""A NIC that up to 16 pods share if they need the same subnet and the same InfiniBand partition.
+
+``subnet`` is a required key, and ``pkey`` an optional one. ``mtu`` and ``vlan`` are set for each share, as on
+a virtual function, so pods on one NIC can differ in them. A container gets each setting as a variable.
 
 The opaque config has two versions: ``v1beta1`` calls the field ``subnetID``, ``v1`` calls it ``subnet``.
 The extractor reads both, so claims of both versions can share a NIC while users migrate.
@@ -31,10 +34,12 @@ parameters.apiVersion == "{V1BETA1}"
   ? parameters.?subnetID.orValue("")
   : parameters.?subnet.orValue("")"""
 _PKEY = 'parameters.?pkey.orValue("")'
+DEFAULT_PKEY = "0xffff"
+"""The default partition of InfiniBand."""
 
 
 class NicProfile(Profile):
-    """Shared NICs. Option ``--pkey`` adds the InfiniBand partition as a second affinity key."""
+    """Shared NICs with one subnet and one partition at a time."""
 
     name: ClassVar[str] = "nic"
     driver: ClassVar[str] = "nic.sharingaffinity.dev"
@@ -43,8 +48,10 @@ class NicProfile(Profile):
         return [self._device(number) for number in range(1, self.options.devices + 1)]
 
     def extractors(self) -> Sequence[Extractor]:
-        subnet = Extractor("subnet", _SUBNET, GROUP, KIND)
-        return [Extractor("pkey", _PKEY, GROUP, KIND), subnet] if self.options.pkey else [subnet]
+        return [
+            Extractor("pkey", _PKEY, GROUP, KIND, default=DEFAULT_PKEY),
+            Extractor("subnet", _SUBNET, GROUP, KIND),
+        ]
 
     def decode(self, parameters: Json) -> JsonObject:
         """Settings with the field names of ``v1``."""
@@ -54,7 +61,8 @@ class NicProfile(Profile):
         return settings
 
     def configure(self, device: str, keys: Mapping[str, str]) -> None:
-        self.hardware.program(device, keys)
+        # A NIC is in the default partition until it is programmed for another one.
+        self.hardware.program(device, dict(sorted(keys.items() - {("pkey", DEFAULT_PKEY)})))
 
     def release(self, device: str) -> None:
         self.hardware.reset(device)
@@ -72,8 +80,6 @@ class NicProfile(Profile):
             for name in ("pkey", "mtu", "vlan")
             if name in share.settings
         }
-        if "pkey" in share.keys:
-            values["PKEY"] = share.keys["pkey"]
         return self.variables("NIC", share, values)
 
     def _device(self, number: int) -> Device:

@@ -12,7 +12,7 @@ from affinity_driver.profiles.base import Device
 from sharing_affinity.affinity import extraction
 from sharing_affinity.affinity.cost_advice import estimated_cost
 from sharing_affinity.api import Extractor, names
-from sharing_affinity.api.extractors import FIELDS, PRECEDENCE
+from sharing_affinity.api.extractors import DEFAULT, FIELDS, PRECEDENCE
 
 from .slices import Pool, problems
 
@@ -52,7 +52,7 @@ def _extractors(extractors: Sequence[Extractor]) -> Iterator[str]:
     environment, cost = extraction.environment(), 0
     for extractor in extractors:
         fields = [*extractor.as_json(), *([PRECEDENCE] if extractor.last_only else [])]
-        if unknown := [field for field in fields if field not in FIELDS]:
+        if unknown := [field for field in fields if field not in (*FIELDS, DEFAULT)]:
             yield f"extractor {extractor.name}: only a {names.DRIVER_KIND} can have {' and '.join(unknown)}"
         if refusal := extraction.refusal(extractor, environment):
             yield f"extractor {refusal.message}"

@@ -5,6 +5,10 @@ when all schedulers have seen the fence: until then kube-scheduler may still all
 
 An old custom resource definition drops ``keepsSetting``. The pool is then published without it, with the
 Event ``DroppedFields``. The field is sent again after `RESEND_SECONDS`, until the API server stores it.
+
+An old definition also drops ``default``, which would make an optional key required, and close all devices in
+use. A dry run finds that out first. The pool is then published without its optional keys, with the same
+Event. The driver still compares them when it prepares a claim.
 """
 
 import time
@@ -25,7 +29,7 @@ from sharing_affinity.api.sharing.rollout import Rollout, published, rolled_out,
 
 from .compare import differences, gates_of
 from .loop import Loop
-from .plan import Verb, Write, fence_ages, has_open_devices, keep_fence_age, plan
+from .plan import Verb, Write, fence_ages, has_open_devices, keep_fence_age, onto, plan
 from .slices import METADATA_SLICES, RESOURCE_SLICES, Member, Pool, members, problems
 
 MAX_MESSAGE = 4096
@@ -62,6 +66,7 @@ class Publisher:
         self._extractors: tuple[Extractor, ...] | None = None
         self._as_stored: dict[tuple[str, str], tuple[JsonObject, JsonObject, float]] = {}
         self._dropped: dict[tuple[str, str], str] = {}
+        self._left_out = ""
         self._renewals: deque[float] = deque(maxlen=CALM_RENEWALS)
         self._log = structlog.get_logger("affinity_driver.publish")
 
@@ -76,6 +81,7 @@ class Publisher:
         rollout = self._current_rollout(pool, existing[METADATA_SLICES])
         if rollout is not None:
             pool = replace(pool, extractors=rollout.extractors)
+        pool = self._storable(pool, existing[METADATA_SLICES])
         settling = self._settling(pool, existing)
         if settling > 0:
             pool = replace(pool, extractors=())
@@ -123,6 +129,36 @@ class Publisher:
         self._log.info("roll-out finished: this driver version has the same extractors", pool=pool.node)
         self._rollout = None
         return None
+
+    def _storable(self, pool: Pool, metadata: Sequence[JsonObject]) -> Pool:
+        """The pool without its optional keys, if the API server would drop their defaults."""
+        optional = tuple(extractor for extractor in pool.extractors if extractor.default)
+        if not optional or self._stores_defaults(replace(pool, extractors=optional), metadata):
+            self._left_out = ""
+            return pool
+        problem = (
+            f"the API server drops the default of key {', '.join(one.name for one in optional)}; "
+            "upgrade the operator and its custom resource definitions"
+        )
+        if problem != self._left_out:
+            self._left_out = problem
+            self.metrics.dropped_fields(METADATA_SLICES, len(optional))
+            self._report("DroppedFields", problem)
+        required = tuple(extractor for extractor in pool.extractors if not extractor.default)
+        # A pool needs one key. Without any, not even the claims that set it would get a device.
+        return replace(pool, extractors=required or optional)
+
+    def _stores_defaults(self, pool: Pool, metadata: Sequence[JsonObject]) -> bool:
+        if any(extractor.default for extractor in published(metadata)):
+            return True
+        member = members(pool)[0]
+        body = member.with_generation(1)
+        if there := next((item for item in metadata if item["metadata"]["name"] == member.name), None):
+            body = {**body, "spec": {**there["spec"], "sharingAffinity": body["spec"]["sharingAffinity"]}}
+            stored = self.api.update(f"{METADATA_SLICES}/{member.name}?dryRun=All", onto(there, body))
+        else:
+            stored = self.api.create(f"{METADATA_SLICES}?dryRun=All", body)
+        return any(extractor.default for extractor in published([stored]))
 
     def _settling(self, pool: Pool, existing: Mapping[str, Sequence[JsonObject]]) -> float:
         """Seconds until the extractors may be published."""
@@ -194,7 +230,7 @@ class Publisher:
         existing = {
             item["metadata"]["name"]: (item.get("status") or {}).get("conditions") or [] for item in metadata
         }
-        problem = "; ".join(self._dropped[key] for key in sorted(self._dropped))
+        problem = "; ".join(filter(None, (self._left_out, *map(self._dropped.get, sorted(self._dropped)))))
         condition = {
             "type": "Published",
             "status": "False" if problem else "True",

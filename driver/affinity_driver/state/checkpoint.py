@@ -87,6 +87,8 @@ def _share_to_json(share: Share) -> JsonObject:
         body["shareID"] = share.share_id
     if share.admin:
         body["adminAccess"] = True
+    if share.default_keys:
+        body["defaultKeys"] = dict(share.default_keys)
     return body
 
 
@@ -100,6 +102,7 @@ def _share_from_json(item: JsonObject) -> Share:
         settings=dict(item["settings"]),
         consumed=_texts(item.get("consumed", {})),
         admin=item.get("adminAccess") is True,
+        default_keys=_texts(item.get("defaultKeys", {})),
     )
 
 

@@ -3,7 +3,8 @@
 The operator allocates by the same rules. The driver checks them again, since another allocator could have
 written the allocation. For each share without admin access:
 
-Rule 1: its affinity keys equal those of every other share of the device.
+Rule 1: its affinity keys equal those of every other share of the device. A key that has its default counts
+only if both shares know it. A claim that is prepared again is judged by the keys that it was admitted with.
 Rule 2: no share of the device has the same share ID. A share without a share ID has the device to itself.
 Rule 3: all shares together fit the device's capacity.
 """
@@ -35,15 +36,16 @@ def check_compatible(
             *state.holders(share.device, besides=claim.uid),
             *(holder for holder in own if holder[1].device == share.device),
         ]
-        _check_keys(claim, share, others)
+        _check_keys(claim, share, others, is_new=claim.uid not in state.claims)
         _check_share_id(claim, share, others)
         _check_capacity(claim, share, others, capacities[share.device], driver)
 
 
-def _check_keys(claim: PreparedClaim, share: Share, others: Sequence[Holder]) -> None:
-    for key in sorted({*share.keys, *(key for _, other in others for key in other.keys)}):
-        wanted = share.keys.get(key)
-        differing = [holder for holder in others if holder[1].keys.get(key) != wanted]
+def _check_keys(claim: PreparedClaim, share: Share, others: Sequence[Holder], *, is_new: bool) -> None:
+    of_others = (key for _, other in others for key in other.keys if is_new)
+    for key in sorted({*share.all_keys, *of_others}):
+        wanted = share.all_keys.get(key)
+        differing = [holder for holder in others if _differ(key, share, holder[1])]
         if differing:
             # The kubelet copies this text into an Event, which more people read than the claim: no values.
             lacks = f"; this claim has no {key}" if wanted is None else ""
@@ -52,6 +54,12 @@ def _check_keys(claim: PreparedClaim, share: Share, others: Sequence[Holder]) ->
                 key,
                 _uids(differing),
             )
+
+
+def _differ(key: str, one: Share, other: Share) -> bool:
+    if key in one.all_keys and key in other.all_keys:
+        return one.all_keys[key] != other.all_keys[key]
+    return key in one.keys or key in other.keys
 
 
 def _check_share_id(claim: PreparedClaim, share: Share, others: Sequence[Holder]) -> None:

@@ -34,6 +34,16 @@ class Share:
     settings: JsonObject
     consumed: Mapping[str, str] = field(default_factory=dict)
     admin: bool = False
+    default_keys: Mapping[str, str] = field(default_factory=dict)
+    """Private: the optional keys that have their default. A profile gets them as a part of ``keys``.
+
+    They are stored apart, because a driver version without these keys refuses every claim that lacks one of
+    the ``keys`` of a holder.
+    """
+
+    @property
+    def all_keys(self) -> dict[str, str]:
+        return {**self.keys, **self.default_keys}
 
     @property
     def result(self) -> tuple[str, str, str, str | None]:

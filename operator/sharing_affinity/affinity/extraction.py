@@ -17,6 +17,9 @@ A SharingAffinityDriver can change two of these rules. With ``default``, a key w
 With ``configPrecedence: Last``, an extractor reads only the last config of its API group and kind, where the
 claim's configs follow those of the DeviceClass. Earlier configs give neither values nor errors.
 
+A SharingAffinitySlice can have a ``default`` too. Its key is then *optional*, and is left out of the result
+while it has that value. Only a result that would be empty names the defaults, because no keys mean no lock.
+
 A key with a ``podLabel`` reads no config. It has the value of that label, or else its default.
 
 A preferred key follows the same rules, but alone and with a cost limit of its own. Whatever would be an error
@@ -35,7 +38,7 @@ valid.
 from __future__ import annotations
 
 import sys
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
@@ -46,9 +49,16 @@ from sharing_affinity.affinity.key_inputs import in_scope_configs as in_scope_co
 from sharing_affinity.api import DeviceConfig, Extractor, names
 from sharing_affinity.api.dra.classes import FROM_CLAIM, FROM_CLASS
 from sharing_affinity.api.dra.pod_labels import NO_LABELS, Labels
-from sharing_affinity.api.extractors import FieldExtractor, LabelExtractor
+from sharing_affinity.api.extractors import (
+    FieldExtractor,
+    LabelExtractor,
+    OptionalExtractor,
+    defaults_in,
+    label_keys,
+)
 from sharing_affinity.api.keys import KeyMap, cut, key_map, shorten, without
 from sharing_affinity.api.sharing.config_fields import VARIABLES as VARIABLES
+from sharing_affinity.api.stored.record import RecordedResult
 
 _EVALUATION: Final = 250
 """Bytes of an :class:`Evaluation` beside its texts."""
@@ -315,6 +325,7 @@ def _merge(
     slice_errors: list[tuple[str, str, str]] = []
     claim_errors: list[ClaimError] = []
     keys: dict[str, str] = {}
+    defaults: dict[str, str] = {}
     missing: list[str] = []
     cost = 0
     for extractor in sorted(extractors, key=lambda e: e.name):
@@ -338,6 +349,8 @@ def _merge(
         chosen = sorted(values[FROM_CLAIM] or values[FROM_CLASS])
         if len(chosen) > 1:
             claim_errors.append(ClaimError(extractor.name, (chosen[0], chosen[1])))
+        elif isinstance(extractor, OptionalExtractor) and chosen in ([], [extractor.default]):
+            defaults[extractor.name] = extractor.default
         elif chosen or extractor.default:
             keys[extractor.name] = chosen[0] if chosen else extractor.default
         else:
@@ -348,7 +361,7 @@ def _merge(
         return claim_errors[0]
     if missing:
         return Unsatisfied(tuple(missing))
-    return Extracted(key_map(keys))
+    return Extracted(key_map(keys or defaults))
 
 
 def _evaluations(
@@ -366,27 +379,34 @@ def _evaluations(
 
 def holder_keys(
     extraction: Extraction,
-    recorded: KeyMap | None,
-    label_keys: Collection[str] = (),
+    recorded: RecordedResult | None,
+    extractors: Sequence[Extractor],
     *,
     is_adopted: bool = False,
 ) -> Extraction | KeysChanged:
     """The keys of a claim that holds a device, or why they are unknown.
 
-    They are extracted from the configs in its allocation with the pool's current extractors. If they differ
-    from the keys recorded at its allocation, the device takes no new claim until the holder is gone.
+    They are extracted from the configs in its allocation with the pool's current ``extractors``. If they
+    differ from the keys recorded at its allocation, the device takes no new claim until the holder is gone.
 
-    What the driver never sees cannot change the setting of a device, and is not compared. These are the
-    ``label_keys``, and the keys that were added or removed since, if the driver ``is_adopted``.
+    What cannot change the setting of a device is not compared:
+
+    * keys from pod labels, which the driver never sees;
+    * an optional key that was added since, or was removed and had its default;
+    * any key that was added or removed since, if the driver ``is_adopted``.
     """
-    if isinstance(extraction, Extracted) and recorded is not None:
-        keys = without(extraction.keys, label_keys) if label_keys else extraction.keys
-        if recorded != keys and not (is_adopted and _agree(recorded, keys)):
-            return KeysChanged(recorded, keys)
+    if not isinstance(extraction, Extracted) or recorded is None:
+        return extraction
+    defaults = defaults_in(extraction.keys, extractors)
+    if recorded.keys == extraction.keys and recorded.default_keys == defaults:
+        return extraction
+    then = dict(recorded.default_keys + recorded.keys)
+    now = dict(defaults + without(extraction.keys, label_keys(extractors)))
+    harmless = {one.name for one in extractors if isinstance(one, OptionalExtractor)}
+    harmless.update(dict(recorded.default_keys))
+    compared = then.keys() & now.keys()
+    if not is_adopted:
+        compared |= (then.keys() ^ now.keys()) - harmless
+    if any(then.get(name) != now.get(name) for name in compared):
+        return KeysChanged(key_map(then), key_map(now))
     return extraction
-
-
-def _agree(first: KeyMap, second: KeyMap) -> bool:
-    """Check that the keys which both have are equal."""
-    values = dict(first)
-    return all(values.get(name, value) == value for name, value in second)

@@ -11,8 +11,8 @@ the driver does without a config (``default``), and with several (``configPreced
 ``expression``.
 
 A `field` stands for an expression, so locks, costs and messages have one mechanism. Only a
-SharingAffinityDriver has it: the slices of drivers keep the shape of the KEP, and older operators can read
-them.
+SharingAffinityDriver has it. A SharingAffinitySlice keeps the shape of the KEP, and adds only ``default``:
+see :class:`OptionalExtractor`.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ import re
 import sys
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, fields, replace
+from dataclasses import astuple, dataclass, fields, replace
 from typing import Any, Final
 
 from sharing_affinity.api import names
-from sharing_affinity.api.keys import ABSENT
+from sharing_affinity.api.keys import ABSENT, KeyMap
 from sharing_affinity.api.parsing.reader import Reader
 
 ANY: Final = "*"
@@ -86,6 +86,15 @@ class Extractor:
         default = {DEFAULT: self.default} if self.default else {}
         preferred = {PREFERRED: True} if self.preferred else {}
         return {"name": self.name, **chosen, "expression": self.expression, **default, **preferred}
+
+
+@dataclass(frozen=True, slots=True)
+class OptionalExtractor(Extractor):
+    """An extractor of a SharingAffinitySlice that has a ``default``.
+
+    A lock names this key only if it has another value. So a claim has the same lock before and after its
+    driver gains the key: on old and new nodes during a rollout, and after a rollback.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -163,9 +172,30 @@ def expanded(extractor: Extractor) -> Extractor:
     return Extractor(*(getattr(extractor, attribute.name) for attribute in fields(Extractor)))
 
 
+def for_slice(extractor: Extractor) -> Extractor:
+    """Return an extractor with an expression as it is read back from a SharingAffinitySlice."""
+    if not extractor.default or type(extractor) is not Extractor:
+        return extractor
+    return OptionalExtractor(*astuple(extractor))
+
+
+def defaults_in(keys: KeyMap, extractors: Iterable[Extractor]) -> KeyMap:
+    """Return the optional keys that have their default in a lock, whether or not the lock names them."""
+    optional = [(one.name, one.default) for one in extractors if isinstance(one, OptionalExtractor)]
+    return tuple(sorted(pair for pair in optional if dict(keys).get(*pair) == pair[1])) if optional else ()
+
+
 def read_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extractor, ...]:
-    """The field ``sharingAffinity`` of a spec. Paths of unknown fields are added to ``unsupported``."""
+    """The native field ``sharingAffinity``. Paths of unknown fields are added to ``unsupported``."""
     return spec.many("sharingAffinity", lambda entry: _read(entry, unsupported))
+
+
+def read_slice_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extractor, ...]:
+    """As :func:`read_extractors`, with the ``default`` that a SharingAffinitySlice can have."""
+    return spec.many(
+        "sharingAffinity",
+        lambda entry: for_slice(replace(_read(entry, unsupported, DEFAULT), default=entry.text(DEFAULT))),
+    )
 
 
 def read_driver_extractors(spec: Reader, unsupported: list[str]) -> tuple[Extractor, ...]:
@@ -193,9 +223,9 @@ def _read(entry: Reader, unsupported: list[str], *more_fields: str) -> Extractor
     unsupported.extend(entry.unknown(*FIELDS, *more_fields))
     name = sys.intern(entry.text("name", None))
     group, kind = sys.intern(entry.text("apiGroup") or ANY), sys.intern(entry.text("kind") or ANY)
-    if more_fields and sum(map(entry.has, (FIELD, "expression", POD_LABEL))) != 1:
+    if FIELD in more_fields and sum(map(entry.has, (FIELD, "expression", POD_LABEL))) != 1:
         raise entry.fail("", FIELD_OR_EXPRESSION)
-    if more_fields and entry.has(POD_LABEL):
+    if POD_LABEL in more_fields and entry.has(POD_LABEL):
         try:
             check_label(label := entry.text(POD_LABEL), has_type=entry.has("apiGroup") or entry.has("kind"))
         except ValueError as error:

@@ -227,9 +227,9 @@ def test_new_driver_version_replaces_the_extractors_except_in_a_held_pool(
     rollout.run("hold", f"--pool={node}")
     assert rollout.place("held", subnet="a")[0] == node
     for driver in drivers:
-        driver.restart(profile_options=ProfileOptions(devices=1, pkey=True))
-    # The new version has a second key. Where it is held the pool stays as it was, and prepares too.
-    wait_for("the new version's keys", lambda: rollout.published(other).keys() == {"subnet", "pkey"})
+        driver.restart(profile="harness.driver.strict_nic")
+    # The new version has a further key. Where it is held the pool stays as it was, and prepares too.
+    wait_for("the new version's keys", lambda: rollout.published(other).keys() == {*before, "vlan"})
     assert rollout.published(node) == before
     claim = rollout.site.get_claim("held")
     assert drivers[0].kubelet.prepare(claim)[claim["metadata"]["uid"]].error == ""

@@ -150,7 +150,7 @@ def test_edited_slices_are_restored(
 
 
 def test_large_pools_are_split_in_order(installed: Cluster, node: str, kubeconfig: Path, root: Path) -> None:
-    options = driver_options(root, node, profile_options=ProfileOptions(devices=150, pkey=True))
+    options = driver_options(root, node, profile_options=ProfileOptions(devices=150))
     with running(options, kubeconfig):
         generation(installed, node)
         slices, (metadata,) = pool_objects(installed, node)

@@ -101,7 +101,10 @@ def test_the_status_of_a_prepared_claim_has_its_device(nic: NodeDriver) -> None:
     assert conditions(entry)["Ready"]["reason"] == "Prepared"
     locked = conditions(entry)["AffinityLocked"]
     assert (locked["status"], locked["message"]) == ("True", 'subnet="a"')
-    assert entry["data"] == {"keys": {"subnet": "a"}, "settings": {"mtu": 9000, "subnet": "a"}}
+    assert entry["data"] == {
+        "keys": {"pkey": "0xffff", "subnet": "a"},
+        "settings": {"mtu": 9000, "subnet": "a"},
+    }
     assert entry["networkData"]["interfaceName"] == "eth1"
     assert entry["networkData"]["hardwareAddress"].startswith("02:")
     nic.kubelet.unprepare(claim)

@@ -101,6 +101,11 @@ def test_an_unknown_precedence_fails_closed():
     )
 
 
-def test_a_slice_has_no_default():
-    w = World(o.node(), o.device_class(), o.metadata_slice([SUBNET]), o.device_slice())
+def test_the_native_field_has_no_default():
+    w = World(
+        o.node(),
+        o.device_class(),
+        o.device_slice(count=2),
+        o.device_slice([], "keys", count=2, sharingAffinity=[SUBNET]),
+    )
     assert "sharingAffinity[0].default" in w.refuse("pod", "A").message

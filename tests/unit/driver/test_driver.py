@@ -13,7 +13,6 @@ from affinity_driver.driver import Driver, DriverOptions
 from affinity_driver.errors import ConfigError, PrepareError
 from affinity_driver.kube import ApiError
 from affinity_driver.kubeletplugin.service import ClaimRef
-from affinity_driver.profiles import ProfileOptions
 
 NIC = "nic.sharingaffinity.dev"
 
@@ -42,10 +41,8 @@ def root() -> Iterator[Path]:
         yield Path(folder)
 
 
-def driver(root: Path, publish: bool = False, **profile: Any) -> Driver:
-    options = DriverOptions(
-        "nic", "node-a", root, root / "cdi", publish=publish, profile_options=ProfileOptions(**profile)
-    )
+def driver(root: Path, publish: bool = False, profile: str = "nic") -> Driver:
+    options = DriverOptions(profile, "node-a", root, root / "cdi", publish=publish)
     made = Driver(options, Claims())  # type: ignore[arg-type]
     made.directory.mkdir(parents=True, exist_ok=True)
     made.state.start()
@@ -55,9 +52,9 @@ def driver(root: Path, publish: bool = False, **profile: Any) -> Driver:
 def test_prepared_claims_keep_their_keys_when_extractors_change(root: Path) -> None:
     """The kubelet restarts after an upgrade that asks for one more key, which their claims do not have."""
     before = driver(root).preparer.prepare(ClaimRef("default", "old", "old"), 10)
-    after = driver(root, pkey=True)
+    after = driver(root, profile="harness.driver.strict_nic")
     assert after.preparer.prepare(ClaimRef("default", "old", "old"), 10) == before
-    with pytest.raises(ConfigError, match="sets pkey"):
+    with pytest.raises(ConfigError, match="sets vlan"):
         after.preparer.prepare(ClaimRef("default", "new", "new"), 10)
 
 

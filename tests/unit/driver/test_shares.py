@@ -22,7 +22,7 @@ class Functions(PROFILES["nic"], ShareProfile):
     """A share is two files, so it can be half set up."""
 
     def prepare_share(self, share, name):
-        assert share.admin or self.hardware.values(share.device) == share.keys
+        assert share.admin or {"pkey": "0xffff", **self.hardware.values(share.device)} == share.keys
         for path in self._files(name):
             if not path.exists():
                 self.hardware.disk.write(path, b"")

@@ -47,7 +47,7 @@ def one(expression, **fields):
         (one("1090"), "string"),
         (one(""), "0 bytes"),
         (one('"a"', api_group="radio.example.com/v1"), "without a version"),
-        (one('"a"', default="a"), "only a SharingAffinityDriver can have default"),
+        (one('"a"', default="a"), ""),
         (one('"a"', preferred=True), "only a SharingAffinityDriver can have preferred"),
         (one('"a"') * 2, "declared 2 times"),
         (one(COSTLY), ""),

@@ -8,7 +8,12 @@ from typing import Final
 
 from sharing_affinity.api import names
 from sharing_affinity.api.apps.shares import Share, parse_share
-from sharing_affinity.api.extractors import PRECEDENCE, Extractor, read_driver_extractors, read_extractors
+from sharing_affinity.api.extractors import (
+    PRECEDENCE,
+    Extractor,
+    read_driver_extractors,
+    read_slice_extractors,
+)
 from sharing_affinity.api.parsing.meta import ObjectMeta, read_meta
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.api.sharing import bounds
@@ -78,7 +83,7 @@ def parse_metadata_slice(raw: object) -> MetadataSlice:
         pool=sys.intern(pool.text("name", None)),
         generation=pool.integer("generation"),
         count=pool.integer("resourceSliceCount", None),
-        extractors=read_extractors(spec, unsupported),
+        extractors=read_slice_extractors(spec, unsupported),
         unsupported=tuple(unsupported),
         keeps_setting=spec.flag(KEEPS_SETTING),
     )

@@ -14,7 +14,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from sharing_affinity.api import names
-from sharing_affinity.api.extractors import Extractor, extractor_problems, read_extractors, same_extractors
+from sharing_affinity.api.extractors import (
+    Extractor,
+    extractor_problems,
+    read_slice_extractors,
+    same_extractors,
+)
 from sharing_affinity.api.parsing.reader import Reader
 
 _Object = dict[str, Any]
@@ -40,7 +45,7 @@ def published(metadata: Sequence[Mapping[str, Any]]) -> tuple[Extractor, ...]:
         extractor
         for item in metadata
         if item["spec"]["pool"].get("generation", 0) == newest
-        for extractor in read_extractors(Reader(item["spec"], "spec", _DOCUMENT), [])
+        for extractor in read_slice_extractors(Reader(item["spec"], "spec", _DOCUMENT), [])
     )
 
 
@@ -75,7 +80,7 @@ def decode(text: str) -> Rollout | None:
     unknown: list[str] = []
     try:
         content = json.loads(text)
-        extractors = read_extractors(Reader(content, "", _DOCUMENT), unknown)
+        extractors = read_slice_extractors(Reader(content, "", _DOCUMENT), unknown)
     except ValueError, AttributeError:
         return None
     if not extractors or unknown or extractor_problems(extractors):

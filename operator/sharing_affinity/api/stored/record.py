@@ -5,7 +5,8 @@ The value is a JSON object: ``{"attempt": id, "allocationTimestamp": RFC 3339 se
 ``results`` has an entry for each allocation result. ``shareID`` is empty for a device that is not shared, and
 ``keys`` for a device outside affinity pools. ``keys`` are those from configs, never the claim's namespace.
 Keys from pod labels stand in ``"labelKeys"``, which a result has only if there are any. They are never
-compared, so that such a key can be added and removed while devices are in use.
+compared, so that such a key can be added and removed while devices are in use. The optional keys of a
+SharingAffinitySlice that had their default stand in ``"defaultKeys"``, so that a changed default is noticed.
 
 Before the allocation gives way to another pod, the record gets ``"releasedFrom"`` with the name of its node.
 That is empty if the devices belong to no node.
@@ -42,6 +43,7 @@ class RecordedResult:
     share_id: str
     keys: KeyMap
     label_keys: KeyMap = ()
+    default_keys: KeyMap = ()
 
     @property
     def identity(self) -> tuple[str, str, str, str, str]:
@@ -81,6 +83,7 @@ def encode(record: Record) -> str:
                     "shareID": r.share_id,
                     "keys": dict(r.keys),
                     **({"labelKeys": dict(r.label_keys)} if r.label_keys else {}),
+                    **({"defaultKeys": dict(r.default_keys)} if r.default_keys else {}),
                 }
                 for r in record.results
             ],
@@ -124,10 +127,11 @@ def _decode_result(entry: Any) -> RecordedResult | None:
         return None
     keys = _decode_keys(entry.get("keys", {}))
     of_labels = _decode_keys(entry["labelKeys"]) if "labelKeys" in entry else ()
-    if keys is None or of_labels is None:
+    defaults = _decode_keys(entry["defaultKeys"]) if "defaultKeys" in entry else ()
+    if keys is None or of_labels is None or defaults is None:
         return None
     return RecordedResult(
-        shared(request), shared(driver), shared(pool), shared(device), share, keys, of_labels
+        shared(request), shared(driver), shared(pool), shared(device), share, keys, of_labels, defaults
     )
 
 

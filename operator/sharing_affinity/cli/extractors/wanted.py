@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from sharing_affinity.api import AffinityDriver, Extractor, names, parse_affinity_driver
-from sharing_affinity.api.extractors import expanded, label_keys
+from sharing_affinity.api.extractors import expanded, for_slice, label_keys
 from sharing_affinity.api.sharing.bounds import ACCEPTED_VALUES, LOCK_LIMITS
 from sharing_affinity.api.sharing.custom_objects import ALLOCATION_POLICY, MAX_EXTRA_DEVICES
 from sharing_affinity.api.sharing.last_settings import KEEPS_SETTING
@@ -74,17 +74,17 @@ def _driver(args: argparse.Namespace) -> str:
 
 
 def _listed(name: str, pool: LivePool, listed: Extractors) -> Extractors:
-    if pool.metadata and any(e.default or e.last_only or e.preferred for e in listed):
+    if pool.metadata and any(e.last_only or e.preferred for e in listed):
         raise CommandError(
-            f"pool {name} publishes its own extractors; only a {names.DRIVER_KIND} has default and "
-            "configPrecedence, and preferred keys"
+            f"pool {name} publishes its own extractors; only a {names.DRIVER_KIND} has "
+            "configPrecedence and preferred keys"
         )
     if pool.metadata and label_keys(listed):
         raise CommandError(
             f"pool {name} publishes its own extractors; only a {names.DRIVER_KIND} has podLabel"
         )
     if pool.metadata:
-        return tuple(map(expanded, listed))  # a SharingAffinitySlice has no ``field``
+        return tuple(for_slice(expanded(e)) for e in listed)  # a SharingAffinitySlice has no ``field``
     # A list replaces the extractors, and leaves the other fields of the object alone.
     keeps_last = any(extractor.last_only for extractor in pool.extractors)
     return tuple(replace(extractor, last_only=True) for extractor in listed) if keeps_last else listed

@@ -181,14 +181,14 @@ def _hold(
     assert allocation is not None
     recorded = None
     if managed and record is not None and allocation.fits(record):
-        recorded = next(entry.keys for entry in record.results if entry.identity == result.identity)
+        recorded = next(entry for entry in record.results if entry.identity == result.identity)
 
     required = label_keys(one for one in extractors if not one.preferred)
     labels = with_absent(holder_labels(claim, label_keys(extractors), of_pod), required.values())
     inputs = key_inputs(claim, result.driver, result.request, Allocated(allocation, labels))
     of_labels = tuple(required)
     extraction = extract(extractors, inputs.configs, evaluator, inputs.labels)
-    outcome = holder_keys(extraction, recorded, of_labels, is_adopted=is_adopted)
+    outcome = holder_keys(extraction, recorded, extractors, is_adopted=is_adopted)
     held = claim.meta.uid, *claim.key, result.request, result.share_id, result.consumed
     return Hold(*held, *_keys(outcome), label_keys=of_labels)
 

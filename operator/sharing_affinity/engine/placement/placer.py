@@ -36,6 +36,7 @@ from sharing_affinity.allocator.result import allocation
 from sharing_affinity.allocator.search import Paused
 from sharing_affinity.api import Claim, Node, Pod, Record, RecordedResult
 from sharing_affinity.api.dra.pod_labels import NO_LABELS
+from sharing_affinity.api.extractors import defaults_in
 from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.keys import without, without_namespace
 from sharing_affinity.api.parsing.reader import format_time
@@ -106,7 +107,7 @@ def _recorded(result: Mapping[str, Any], choice: Chosen) -> RecordedResult:
     identity = result["request"], *choice.candidate.id, result.get("shareID", "")
     keys = without_namespace(choice.keys) if pool.by_namespace else choice.keys
     if not pool.label_keys:
-        return RecordedResult(*identity, keys)
+        return RecordedResult(*identity, keys, default_keys=defaults_in(keys, pool.extractors))
     of_labels = tuple([pair for pair in keys if pair[0] in pool.label_keys])
     return RecordedResult(*identity, without(keys, pool.label_keys), of_labels)
 

@@ -18,7 +18,7 @@ from affinity_driver.state.prepared import Share
 
 @pytest.fixture(params=sorted(PROFILES))
 def profile(request: pytest.FixtureRequest, tmp_path: Path) -> Profile:
-    return Rig.make(tmp_path, profile=request.param, options=ProfileOptions(pkey=True)).profile
+    return Rig.make(tmp_path, profile=request.param).profile
 
 
 def test_published_pool_is_valid(profile: Profile) -> None:

@@ -112,9 +112,9 @@ class Holders:
         claim, allocation, record = holding
         if allocation is None:
             return self.ledger.place(uid, self._recorded(claim, record))
-        recorded: dict[tuple[str, ...], KeyMap] = {}
+        recorded: dict[tuple[str, ...], RecordedResult] = {}
         if record is not None and allocation.fits(record):
-            recorded = {r.identity: r.keys for r in record.results}
+            recorded = {r.identity: r for r in record.results}
         self.unextracted.pop(uid, None)
         holds = []
         for result in allocation.results:
@@ -189,7 +189,7 @@ class Holders:
         request: str,
         pool: Pool,
         inputs: KeyInputs,
-        recorded: KeyMap | None,
+        recorded: RecordedResult | None,
     ) -> tuple[KeyMap | None, str]:
         """Return the keys of an allocation result, or ``None`` and why they are unknown."""
         if not pool.extractors and not pool.declared:
@@ -201,7 +201,7 @@ class Holders:
             return None, EXTRACTING
         if isinstance(outcome, SliceError):
             self._health.note(claim.meta.uid, request, pool, outcome)
-        match holder_keys(outcome, recorded, pool.label_keys, is_adopted=pool.declared):
+        match holder_keys(outcome, recorded, pool.extractors, is_adopted=pool.declared):
             case Extracted(keys):
                 return with_namespace(keys, claim.meta.namespace) if pool.by_namespace else keys, ""
             case KeysChanged():

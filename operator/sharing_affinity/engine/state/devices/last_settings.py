@@ -20,6 +20,7 @@ from typing import Final
 
 from sharing_affinity.affinity.locks import DeviceId, Ledger, LockState
 from sharing_affinity.affinity.pools import Pool, PoolId
+from sharing_affinity.api.extractors import OptionalExtractor
 from sharing_affinity.api.sharing.last_settings import (
     UNUSED,
     LastSetting,
@@ -130,8 +131,13 @@ class LastSettings:
             return False
         missing = {n: last for n, last in stored.devices.items() if n not in known.devices and last != UNUSED}
         if pool.complete:
-            names = [extractor.name for extractor in pool.extractors]
-            missing = {n: last for n, last in missing.items() if [key for key, _ in last.keys] in ([], names)}
+            names = {extractor.name for extractor in pool.extractors}
+            optional = {one.name for one in pool.extractors if isinstance(one, OptionalExtractor)}
+            missing = {
+                n: last
+                for n, last in missing.items()
+                if not last.keys or dict(last.keys).keys() | optional == names
+            }
         # The floor is not stored. One that is too high only favours the settings that come next.
         lowest = min((last.retention for last in missing.values()), default=0.0)
         self._floors[pool.driver] = max(self._floors.get(pool.driver, 0.0), lowest - 1)
