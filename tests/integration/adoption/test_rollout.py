@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import io
 import json
+import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import redirect_stderr, redirect_stdout
@@ -30,6 +32,7 @@ from harness.driver.nic import (
 
 from affinity_driver.profiles import ProfileOptions
 from e2e.cluster import wait_for
+from e2e.product import ROOT
 from sharing_affinity import cli
 
 pytestmark = pytest.mark.integration
@@ -242,7 +245,14 @@ def test_new_driver_version_replaces_the_extractors_except_in_a_held_pool(
     # Drained: the new version's own extractors are rolled out, and the annotation goes with the roll-out.
     drivers[0].kubelet.unprepare(claim)
     rollout.drain("held")
-    rollout.run("apply", "-f", rollout.file_of(rollout.extractors(other)), "--wait=120")
+    printed = rollout.folder / "pool.yaml"
+    command = ["slices", "--profile=harness.driver.strict_nic", f"--driver-name={rollout.site.driver}"]
+    printed.write_text(
+        subprocess.check_output(
+            [sys.executable, "-m", "affinity_driver", *command], text=True, cwd=ROOT / "tests"
+        )
+    )
+    rollout.run("apply", "-f", str(printed), "--wait=120")
     assert rollout.extractors(node) == rollout.extractors(other)
     wait_for("no roll-out is left", lambda: not _annotated(rollout.site, node))
 

@@ -54,7 +54,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
             "-f",
             "--extractors",
             metavar="FILE",
-            help="replace all extractors by those in FILE: a list, or a SharingAffinityDriver",
+            help="replace all extractors by those in FILE: a list, a SharingAffinityDriver, or the output of "
+            "affinity-driver slices",
         )
         change.add_argument(
             "--retire",

@@ -53,7 +53,12 @@ def read(args: argparse.Namespace) -> Wanted:
     if not any(map(extractors_file.is_manifest, parsed)):
         listed = extractors_file.parse(parsed, args.extractors)
         return Wanted(_driver(args), lambda name, pool: _listed(name, pool, listed))
-    found = driver_manifests.accepted(documents.unwrapped(parsed), args.extractors)
+    objects = documents.unwrapped(parsed)
+    slices = [one for one in objects if one.raw["kind"] == names.SLICE_KIND]
+    if slices and not any(one.raw["kind"] == names.DRIVER_KIND for one in objects):
+        driver, listed = extractors_file.of_slices(slices, args.extractors, args.driver)
+        return Wanted(driver, lambda name, pool: _listed(name, pool, listed))
+    found = driver_manifests.accepted(objects, args.extractors)
     chosen = [driver for name, driver in found.items() if args.driver in (None, name)]
     if len(chosen) != 1:
         raise CommandError(f"set --driver to a {names.DRIVER_KIND} of {args.extractors}: {', '.join(found)}")

@@ -8,7 +8,7 @@
 
 The rules are those of a SharingAffinityDriver. So an entry can also have ``field``, ``podLabel``, ``default``
 and ``preferred``, and ``configPrecedence`` can stand beside the list. Every mistake is reported with its
-line.
+line. The file can also be the bare list, or have the SharingAffinitySlices that a driver publishes.
 """
 
 from __future__ import annotations
@@ -18,10 +18,16 @@ from typing import Final
 
 from sharing_affinity.affinity.cost_advice import cost_advice, estimated_cost
 from sharing_affinity.affinity.extraction import CelEvaluator
-from sharing_affinity.api import BadObject, Extractor, names
-from sharing_affinity.api.extractors import LAST, PRECEDENCE, extractor_problems, read_driver_extractor
+from sharing_affinity.api import BadObject, Extractor, names, parse_metadata_slice
+from sharing_affinity.api.extractors import (
+    LAST,
+    PRECEDENCE,
+    expanded,
+    extractor_problems,
+    read_driver_extractor,
+)
 from sharing_affinity.api.parsing.reader import Reader
-from sharing_affinity.simulator.files.documents import Document, InputError
+from sharing_affinity.simulator.files.documents import Document, InputError, located
 
 FIELD: Final = "sharingAffinity"
 _ENTRY_FIELDS: Final = ("name", "field", "expression", "podLabel", "apiGroup", "kind", "default", "preferred")
@@ -44,17 +50,19 @@ def parse(documents: Sequence[Document], file: str) -> tuple[Extractor, ...]:
     if len(filled) > 1:
         raise InputError([f"{filled[1].locate()}: a list of extractors must be the only document"])
     document = filled[0]
-    if not _has_entries(document.raw):
+    is_bare = isinstance(document.raw, list)
+    content = {FIELD: document.raw} if is_bare else document.raw
+    if not _has_entries(content):
         raise InputError([f"{document.locate()}: {_EXPECTED}"])
 
     # A forgotten dash joins two entries, and the first extractor would be removed from the cluster.
     problems = [(line, f"{name}: is set twice") for line, name in document.repeated_fields()]
-    last_only = PRECEDENCE in document.raw
-    if last_only and document.raw[PRECEDENCE] != LAST:
+    last_only = PRECEDENCE in content
+    if last_only and content[PRECEDENCE] != LAST:
         problems.append((document.line(PRECEDENCE), f"{PRECEDENCE}: must be {LAST}"))
     found: list[tuple[int, Extractor]] = []
-    for index, entry in enumerate(document.raw[FIELD]):
-        path = f"{FIELD}[{index}]"
+    for index, entry in enumerate(content[FIELD]):
+        path = f"{'' if is_bare else FIELD}[{index}]"
         try:
             found.append((document.line(path), _extractor(entry, last_only)))
         except BadObject as error:
@@ -63,6 +71,33 @@ def parse(documents: Sequence[Document], file: str) -> tuple[Extractor, ...]:
     if problems:
         raise InputError(f"{document.file}:{line}: {problem}" for line, problem in sorted(problems))
     return tuple(sorted((extractor for _, extractor in found), key=lambda extractor: extractor.name))
+
+
+def of_slices(
+    documents: Sequence[Document], file: str, driver: str | None
+) -> tuple[str, tuple[Extractor, ...]]:
+    """Return the driver and the extractors of SharingAffinitySlices. Raises :class:`InputError`."""
+    pools: dict[tuple[str, str], list[tuple[int, Extractor]]] = {}
+    for document in documents:
+        metadata = located(document, parse_metadata_slice)
+        if driver not in (None, metadata.driver):
+            continue
+        for path in metadata.unsupported:
+            raise InputError([document.describe(path, "unknown field")])
+        if not metadata.extractors:
+            raise InputError([document.describe(f"spec.{FIELD}", "must have at least one entry")])
+        pools.setdefault((metadata.driver, metadata.pool), []).extend(
+            (document.line(f"spec.{FIELD}[{index}]"), expanded(extractor))
+            for index, extractor in enumerate(metadata.extractors)
+        )
+    if not pools:
+        raise InputError([f"{file}: no {names.SLICE_KIND} of driver {driver} in it"])
+    if len({(name, frozenset(one for _, one in found)) for (name, _), found in pools.items()}) > 1:
+        raise InputError([f"{file}: the pools differ in their driver or extractors; keep the slices of one"])
+    (name, _), found = pools.popitem()
+    if problems := sorted(_extractor_problems(found)):
+        raise InputError(f"{file}:{line}: {problem}" for line, problem in problems)
+    return name, tuple(sorted((extractor for _, extractor in found), key=lambda extractor: extractor.name))
 
 
 def _has_entries(raw: object) -> bool:

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import textwrap
 from argparse import Namespace
 from pathlib import Path
 
 import pytest
+import yaml
+from harness.builders import objects as o
 from harness.cli.extractors import parse_list
 
 from sharing_affinity.api import Extractor
 from sharing_affinity.cli.extractors import wanted
+from sharing_affinity.commands.extractors.pools import LivePool
 from sharing_affinity.simulator.files.errors import InputError
 
 GOOD = """\
@@ -108,3 +112,37 @@ def test_list_that_mentions_api_version_is_not_taken_for_a_manifest(
     file = tmp_path / "list"
     file.write_bytes(text.encode(encoding))
     assert wanted.read(Namespace(extractors=str(file), driver="d")).manifest is None
+
+
+def test_a_bare_list_is_read_with_its_lines():
+    entries = textwrap.dedent(GOOD.partition("\n")[2])
+    assert parse_list(entries) == parse_list(GOOD)
+    with pytest.raises(InputError, match="f:5: feild: unknown field"):
+        parse_list(entries + "- name: vlan\n  feild: vlan")
+
+
+def of_slices(folder, *slices, driver=None):
+    (folder / "pool.yaml").write_text(yaml.safe_dump_all([*slices, o.device_slice(), o.node()]))
+    return wanted.read(Namespace(extractors=str(folder / "pool.yaml"), driver=driver))
+
+
+def test_the_slices_of_a_driver_give_its_name_and_extractors(tmp_path):
+    published = o.metadata_slice([{**o.PKEY, "default": "0xffff"}, o.SUBNET])
+    pool = LivePool(("eth1",), (published,))
+    found = of_slices(tmp_path, published, o.metadata_slice(published["spec"]["sharingAffinity"], pool="b"))
+    assert (found.driver, found.of("node-a", pool)) == (o.DRIVER, pool.extractors)
+
+
+@pytest.mark.parametrize(
+    ("slices", "driver", "problem"),
+    [
+        ([o.metadata_slice()], "other.example.com", "no SharingAffinitySlice of driver other"),
+        ([o.metadata_slice(), o.metadata_slice([o.PKEY], pool="b")], None, "the pools differ"),
+        ([o.metadata_slice([{**o.SUBNET, "defualt": "a"}])], None, "defualt: unknown field"),
+        ([o.metadata_slice([{"name": "a", "expression": "objekt.a"}])], None, "undeclared reference"),
+        ([o.metadata_slice([])], None, "must have at least one entry"),
+    ],
+)
+def test_slices_without_one_valid_list_are_refused(tmp_path, slices, driver, problem):
+    with pytest.raises(InputError, match=problem):
+        of_slices(tmp_path, *slices, driver=driver)
