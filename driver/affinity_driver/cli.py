@@ -1,6 +1,6 @@
 """The ``affinity-driver`` command.
 
-Exit codes: 0 good, 1 something is wrong (``doctor``), 2 bad input, 3 no access to the
+Exit codes: 0 good, 1 something is wrong (``doctor``, ``check``), 2 bad input, 3 no access to the
 API server or to the node's folders.
 
 ``run`` and ``doctor`` import gRPC only when they start. So the other commands work without the extra
@@ -21,7 +21,7 @@ import structlog
 
 from sharing_affinity import __version__
 from sharing_affinity.process._boolean_flags import BooleanParser
-from sharing_affinity.process.terminal import escaped_output
+from sharing_affinity.process.terminal import escaped_output, safe_message
 
 from . import _command, node_status
 from .hardware import MockDevices, boot_id
@@ -34,12 +34,13 @@ from .profiles.definition import create, driver_name
 from .publish.preview import EXAMPLE_NODE, preview
 from .publish.slices import Pool, problems
 
-GOOD, BAD_INPUT, NO_ACCESS = 0, 2, 3
+GOOD, WRONG, BAD_INPUT, NO_ACCESS = 0, 1, 2, 3
 
 
 def parser() -> argparse.ArgumentParser:
     top: argparse.ArgumentParser = BooleanParser(
-        prog="affinity-driver", description="A DRA driver for mock devices that pods share."
+        prog="affinity-driver",
+        description="A DRA driver for devices that pods share. Its profile describes the hardware.",
     )
     top.add_argument(
         "--version", action="version", version=f"%(prog)s {__version__}", help="show the version and exit"
@@ -57,7 +58,7 @@ def parser() -> argparse.ArgumentParser:
         "--program-seconds",
         type=float,
         metavar="SECONDS",
-        help="time to program a device (default: the profile's)",
+        help="time to program a simulated device (default: the profile's)",
     )
     add("--no-affinity", action="store_true", help="let kube-scheduler share the devices freely")
     settle = "after tainting devices in use, publish extractors this much later (default: %(default)g)"
@@ -106,6 +107,19 @@ def parser() -> argparse.ArgumentParser:
     add("--device-class", metavar="NAME", help="name of the DeviceClass (default: the driver's name)")
     add("--node-name", help="a Node of your own files (default: also print an example Node)")
     slices.set_defaults(function=_slices)
+
+    check = commands.add_parser("check", help="find the configs in manifests that the driver would refuse")
+    _command.add_profile(check)
+    check.add_argument(
+        "-f",
+        "--filename",
+        action="extend",
+        nargs="+",
+        required=True,
+        metavar="FILE",
+        help="file or folder with DeviceClasses, ResourceClaims and templates, or - for standard input",
+    )
+    check.set_defaults(function=_check)
     return top
 
 
@@ -142,7 +156,7 @@ def _add_node(command: argparse.ArgumentParser) -> None:
 
 def _add_devices(command: argparse.ArgumentParser) -> None:
     add = command.add_argument
-    add("--devices", type=_positive, default=2, help="number of devices (default: %(default)s)")
+    add("--devices", type=_positive, default=2, help="number of simulated devices (default: %(default)s)")
     add("--slots", type=_positive, help="claims that can share a device (default: the profile's default)")
     # It has no effect: pkey is always a key of the NIC. A DaemonSet that names the flag must still start.
     add("--pkey", action="store_true", help=argparse.SUPPRESS)
@@ -252,6 +266,36 @@ def _slices(arguments: argparse.Namespace) -> int:
         print("warning: the profile finds no devices on this machine", file=sys.stderr)
     print(preview(pool, arguments.device_class or driver, with_node=not arguments.node_name), end="")
     return GOOD
+
+
+def _check(arguments: argparse.Namespace) -> int:
+    from sharing_affinity.simulator.files import documents
+
+    from .check import check
+
+    configure("console", "critical")  # mistakes are printed below
+    kind = find(arguments.profile)
+    driver = driver_name(kind, arguments.driver_name)
+    try:
+        objects = documents.read(arguments.filename)
+        with tempfile.TemporaryDirectory() as folder:
+            report = check(objects, create(kind, ProfileOptions(), MockDevices(Path(folder), "")), driver)
+    except documents.InputError as error:
+        print("\n".join(map(safe_message, error.lines)), file=sys.stderr)
+        return BAD_INPUT
+    except MistakeError as error:
+        return _command.fail(error, BAD_INPUT)
+    except (OSError, RuntimeError) as error:
+        return _command.fail(f"cannot create {kind.__name__} on this machine: {error}", NO_ACCESS)
+    if not report.checked:
+        return _command.fail(
+            f"the files have no DeviceClass, claim or template for driver {driver}; check --profile",
+            BAD_INPUT,
+        )
+    for problem in report.problems:
+        print(safe_message(problem))
+    print(f"{report.checked} object(s) checked, {len(report.problems) or 'no'} problem(s) found")
+    return WRONG if report.problems else GOOD
 
 
 def _api(arguments: argparse.Namespace) -> KubeClient:

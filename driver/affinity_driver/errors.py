@@ -23,6 +23,10 @@ class ConfigError(PrepareError):
     outcome = "config"
 
 
+class MissingFieldError(ConfigError):
+    """The config is valid as far as it goes. Another config of the request may have the rest."""
+
+
 class IncompatibleError(PrepareError):
     """A device is in use, perhaps with another value for ``key``. ``holders`` are UIDs of claims."""
 

@@ -26,7 +26,7 @@ from sharing_affinity.api import DeviceConfig, Extractor
 from sharing_affinity.api.dra.classes import FROM_CLAIM
 from sharing_affinity.api.extractors import ANY
 
-from .errors import ConfigError
+from .errors import ConfigError, MissingFieldError
 from .json_types import Json
 from .state.prepared import Share
 
@@ -58,7 +58,7 @@ class KeyReader:
             case Unsatisfied() if share.admin:
                 return share
             case Unsatisfied(missing):
-                raise ConfigError(f"no config for request {share.request} sets {', '.join(missing)}")
+                raise MissingFieldError(f"no config for request {share.request} sets {', '.join(missing)}")
             case error:
                 raise ConfigError(f"request {share.request}: {error.message}")
         for extractor in in_force(published, own):

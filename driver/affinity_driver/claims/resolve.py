@@ -8,7 +8,7 @@ configs strictly: a misspelt field is an error.
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from affinity_driver.errors import ClaimChangedError
 from affinity_driver.json_types import JsonObject
@@ -19,7 +19,14 @@ from affinity_driver.profiles.base import Profile
 from affinity_driver.profiles.checked import CheckedProfile
 from affinity_driver.state.prepared import Phase, PreparedClaim, Share
 from sharing_affinity.affinity.extraction import in_scope_configs
-from sharing_affinity.api import Allocation, AllocationResult, BadObject, Extractor, parse_allocation
+from sharing_affinity.api import (
+    Allocation,
+    AllocationResult,
+    BadObject,
+    DeviceConfig,
+    Extractor,
+    parse_allocation,
+)
 
 from .settings import merged_config, settings_of
 
@@ -68,27 +75,34 @@ class Resolver:
             (result.request, result.pool, result.device, result.share_id or None) for result in results
         }:
             return known
-        published, own = extractors(), self._profile.extractors()
+        published, metadata = extractors(), claim["metadata"]
         shares = []
         for result in results:
-            configs = in_scope_configs(allocation.configs, self.driver, result.request)
             share = Share(
                 request=result.request,
                 pool=result.pool,
                 device=result.device,
                 share_id=result.share_id or None,
-                settings=settings_of(self._profile, configs, result.request, claim["metadata"]["uid"]),
                 keys={},
+                settings={},
                 consumed={name: str(amount) for name, amount in result.consumed.items()},
                 admin=result.admin,
             )
-            share = self._keys.with_keys(share, configs, published, own)
-            if not share.admin and (merged := merged_config(configs)) is not None:
-                self._keys.check_merged(share, merged, in_force(published, own))
-            shares.append(share)
-        metadata = claim["metadata"]
+            configs = in_scope_configs(allocation.configs, self.driver, result.request)
+            shares.append(self.configured(share, configs, published, metadata["uid"]))
         identity = metadata["uid"], metadata["namespace"], metadata["name"]
         return PreparedClaim(*identity, Phase.STARTED, tuple(shares))
+
+    def configured(
+        self, share: Share, configs: Sequence[DeviceConfig], published: Sequence[Extractor], uid: str = ""
+    ) -> Share:
+        """Give a share the settings and keys of its configs. Raises PrepareError."""
+        own = self._profile.extractors()
+        share = replace(share, settings=settings_of(self._profile, configs, share.request, uid))
+        share = self._keys.with_keys(share, configs, published, own)
+        if not share.admin and (merged := merged_config(configs)) is not None:
+            self._keys.check_merged(share, merged, in_force(published, own))
+        return share
 
     def _our_results(self, allocation: Allocation) -> list[AllocationResult]:
         ours = [result for result in allocation.results if result.driver == self.driver]

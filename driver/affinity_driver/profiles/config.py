@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from affinity_driver.errors import ConfigError
+from affinity_driver.errors import ConfigError, MissingFieldError
 from affinity_driver.json_types import Json, JsonObject
 
 _TYPES = {
@@ -40,8 +40,9 @@ def decode_fields(parameters: Json, schemas: Mapping[tuple[str, str], Mapping[st
                 settings[name] = field.check(parameters[name])
             except ValueError as error:
                 raise ConfigError(f"parameters.{name}: {error}") from error
-        elif field.required:
-            raise ConfigError(f"parameters.{name}: required")
+    for name, field in fields.items():
+        if field.required and name not in parameters:
+            raise MissingFieldError(f"parameters.{name}: required")
     return settings
 
 
