@@ -126,7 +126,7 @@ spec:
                   format: int64
                   minimum: 0
                 keys:
-                  description: The affinity keys that a claim must set.
+                  description: The affinity keys. A claim must set each one that has no default.
                   type: array
                   x-kubernetes-list-type: atomic
                   maxItems: 256

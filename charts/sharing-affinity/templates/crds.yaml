@@ -957,7 +957,7 @@ spec:
                 minimum: 0
                 type: integer
               keys:
-                description: The affinity keys that a claim must set.
+                description: The affinity keys. A claim must set each one that has no default.
                 items:
                   maxLength: 63
                   type: string

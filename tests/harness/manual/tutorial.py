@@ -39,6 +39,20 @@ def commands(start: str, end: str, checkout: Path = ROOT) -> Iterator[tuple[str,
                 yield shlex.join(argv), expected
 
 
+def add_optional_key(project: Path) -> None:
+    """Make the changes that the page shows as a diff."""
+    (diff,) = re.findall(r"(?ms)^```diff\n(.*?)^```$", TEXT)
+    for part in re.split(r"(?m)^--- ", diff)[1:]:
+        name, _, hunks = part.partition("\n")
+        text = (project / name).read_text()
+        for hunk in hunks.split("@@\n"):
+            lines = hunk.splitlines(keepends=True)
+            old, new = ("".join(line[1:] for line in lines if line[0] != other) for other in "+-")
+            assert text.count(old) == 1, old
+            text = text.replace(old, new)
+        (project / name).write_text(text)
+
+
 def run(folder: Path, environment: dict[str, str], script: str, expected: tuple[str, ...] = ()) -> str:
     done = subprocess.run(
         ["sh", "-ec", script], cwd=folder, env=environment, capture_output=True, text=True, timeout=400

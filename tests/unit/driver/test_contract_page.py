@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 
 import affinity_driver
+from affinity_driver.profiles import find
+from affinity_driver.testing import Node
 from sharing_affinity.commands.lint import slices
 from sharing_affinity.simulator.files.documents import read
 
@@ -20,6 +23,15 @@ def test_example_objects_make_a_usable_pool(tmp_path: Path) -> None:
     documents = read([str(path)])
     assert [document.raw["kind"] for document in documents] == ["ResourceSlice", "SharingAffinitySlice"]
     assert slices.lint(documents) == []
+
+
+def test_the_driver_in_the_reference_of_the_library_works(tmp_path: Path) -> None:
+    page = (ROOT / "docs/reference/driver-library.md").read_text()
+    (code,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    (tmp_path / "can.py").write_text(code)
+    node = Node(find(str(tmp_path / "can.py")), tmp_path)
+    node.prepare("one", "can0", {"apiVersion": "can.example.com/v1", "kind": "CanConfig", "bitrate": 500000})
+    assert f"`{json.dumps(node.profile.hardware.values('can0'))}`" in page
 
 
 def test_files_exist() -> None:

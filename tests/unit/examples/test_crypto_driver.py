@@ -1,14 +1,16 @@
 """docs/tasks/python-driver.md shows the files of its project, and the steps without a cluster work."""
 
 import os
+import re
 import sysconfig
 import venv
+import zipfile
 from pathlib import Path
 
 import pytest
 import yaml
 from harness.manual import tutorial
-from harness.manual.transcripts import File, steps
+from harness.manual.transcripts import File, sections, steps
 
 from e2e.product import MANIFESTS, ROOT
 
@@ -54,13 +56,44 @@ def lending_environment(folder):
     return {"PATH": f"{folder}/bin:{os.defpath}", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", **tutorial.OFFLINE}
 
 
-def test_a_copy_is_installed_with_the_wheel_and_tested_and_simulated(tmp_path):
+@pytest.fixture
+def installed(tmp_path):
+    """A copy of the project, and the environment in which the page has installed it."""
     project = tutorial.copy(tmp_path)
     environment = lending_environment(project / ".venv") | {"CLONE": str(ROOT)}
-    _copy_and_activate, *commands = tutorial.commands("Copy the project", "Build the image")
-    for command in commands:
+    _copy_and_activate, install = tutorial.commands("Copy the project", "Describe the hardware")
+    tutorial.run(project, environment, *install)
+    return project, environment
+
+
+def test_a_copy_is_installed_with_the_wheel_and_tested_and_simulated(installed):
+    project, environment = installed
+    for command in tutorial.commands("Describe the hardware", "Build the image"):
         tutorial.run(project, environment, *command)
     library = tutorial.run(project, environment, "python -c 'import affinity_driver as a; print(a.__file__)'")
     assert Path(library).resolve().is_relative_to(project)
     deployed = yaml.safe_load((project / "deploy/deviceclass.yaml").read_text())
     assert deployed in yaml.safe_load_all((project / "pool.yaml").read_text())
+
+    wrong = (
+        "sed 's/queues: 4/queues: 40/' try.yaml | affinity-driver check --profile crypto_driver.profile -f -"
+    )
+    (problem,) = re.findall(r"`(parameters.queues: .*?)`", tutorial.TEXT)
+    assert problem in tutorial.run(project, environment, f"{wrong} || test $? = 1")
+
+
+def test_a_copy_is_renamed_as_its_readme_says(installed):
+    project, environment = installed
+    tutorial.add_optional_key(project)  # its tests must pass too
+    (rename,) = steps(sections((project / "README.md").read_text())["Rename the driver"])
+    assert "6 passed" in tutorial.run(project, environment, rename.text)
+
+    tutorial.run(project, environment, "pip wheel --no-deps --wheel-dir built .")
+    (wheel,) = project.glob("built/can_driver-*.whl")
+    assert "can_driver/profile.py" in zipfile.ZipFile(wheel).namelist()
+    files = (path.relative_to(tutorial.PROJECT) for path in tutorial.PROJECT.rglob("*.yaml"))
+    for name in ("Dockerfile", "pyproject.toml", *files):
+        assert not re.search(r"crypto.(example|driver)", (project / name).read_text()), name
+    (profile,) = re.findall(r"ENV (DRIVER_PROFILE=.*)", (project / "Dockerfile").read_text())
+    pool = tutorial.run(project, environment, f"{profile} affinity-driver slices")
+    assert yaml.safe_load((project / "deploy/deviceclass.yaml").read_text()) in yaml.safe_load_all(pool)
