@@ -18,7 +18,8 @@ _MAX_SHOWN: Final = 300
 _NO_BOUND: Final = 2**60
 """An unknown size counts as 2**64, and reading a text costs a tenth of its size."""
 _MANUAL: Final = "docs/tasks/cel.md says what to write instead"
-_EXAMPLE: Final = "string(parameters.?vlan.hasValue() ? parameters.vlan : 0)"
+_EXAMPLE: Final = 'parameters.?vlan.hasValue() ? string(parameters.vlan) : ""'
+_OWN_DEFAULT: Final = 'a value for a missing field overrides the DeviceClass, so prefer "" and a `default`; '
 _OR_VALUE: Final = re.compile(
     r"""(?P<before>\bstring\(\s*|\+\s*)?
     (?<![\w.?])(?P<field>[A-Za-z_]\w*(?:\.\??\w+|\[\d+\])+)
@@ -56,7 +57,9 @@ def cost_advice(*expressions: str, declared: bool = False) -> str:
         if rewritten != expression and declared and (field := plain_field(expression)):
             return f"the result of orValue() has no known size, so {field_advice(field)}"
         if rewritten != expression and len(rewritten) <= _MAX_SHOWN:
-            return f"the result of orValue() has no known size, so write: {quoted(rewritten)}"
+            has_default = any(one["otherwise"].strip("'\"") for one in _OR_VALUE.finditer(expression))
+            caution = _OWN_DEFAULT if has_default else ""
+            return f"{caution}the result of orValue() has no known size, so write: {quoted(rewritten)}"
     if any(map(_OPTIONAL.search, expressions)):
         return f"{_MANUAL}; read an optional field as in {quoted(_EXAMPLE)}"
     return _MANUAL

@@ -83,7 +83,7 @@ def test_pool_is_complete_fenced_and_owned(
         assert device["capacity"]["slots"]["requestPolicy"]["default"] == "1"
     assert devices["spec"]["pool"]["resourceSliceCount"] == 1
     assert metadata["spec"]["pool"]["resourceSliceCount"] == 2
-    assert [entry["name"] for entry in metadata["spec"]["sharingAffinity"]] == ["subnet"]
+    assert [entry["name"] for entry in metadata["spec"]["sharingAffinity"]] == ["pkey", "subnet"]
     conditions = {item["type"]: item["status"] for item in metadata["status"]["conditions"]}
     assert conditions["Published"] == "True"
     uid = installed.request("GET", f"/api/v1/nodes/{node}")["metadata"]["uid"]

@@ -69,6 +69,13 @@ def test_other_optional_fields_get_an_example_that_is_admitted(refused):
     assert estimate(example) <= names.POOL_COST_BUDGET < estimate(refused)
 
 
+def test_no_advice_silently_puts_a_default_into_the_expression():
+    assert "overrides the DeviceClass" in cost_advice("string(parameters.?vlan.orValue(0))")
+    assert "DeviceClass" not in cost_advice('string(parameters.?vlan.orValue(""))')
+    example = cost_advice('parameters.?vlan.optMap(v, string(v)).orValue("")').partition(" as in ")[2]
+    assert values(yaml.safe_load(example))[0] == ""
+
+
 def test_other_causes_are_left_to_the_manual():
     assert cost_advice("parameters.list.sort()[0]") == "docs/tasks/cel.md says what to write instead"
     harmless = 'parameters.?a.orValue("") == "x" ? parameters.list.sort()[0] : ""'

@@ -63,5 +63,5 @@ def test_the_commands_print_what_the_page_shows(cli, tmp_path, monkeypatch) -> N
 
 
 def test_there_is_something_to_test() -> None:
-    assert len(IDIOMS) >= 5
+    assert len(IDIOMS) >= 6
     assert len(REFUSED) >= 8
