@@ -11,6 +11,7 @@ import argparse
 import contextlib
 import os
 import queue
+import re
 import signal
 import sys
 import tempfile
@@ -277,7 +278,7 @@ def _check(arguments: argparse.Namespace) -> int:
     kind = find(arguments.profile)
     driver = driver_name(kind, arguments.driver_name)
     try:
-        objects = documents.read(arguments.filename)
+        objects = documents.read(arguments.filename, say=lambda lines: documents.warn(map(_without_k, lines)))
         with tempfile.TemporaryDirectory() as folder:
             report = check(objects, create(kind, ProfileOptions(), MockDevices(Path(folder), "")), driver)
     except documents.InputError as error:
@@ -296,6 +297,11 @@ def _check(arguments: argparse.Namespace) -> int:
         print(safe_message(problem))
     print(f"{report.checked} object(s) checked, {len(report.problems) or 'no'} problem(s) found")
     return WRONG if report.problems else GOOD
+
+
+def _without_k(warning: str) -> str:
+    """Reword the file reader's advice for a kustomization: this command has no ``-k``."""
+    return re.sub(r"use -k (.*)", r"pipe `kubectl kustomize \1` to -f -", warning)
 
 
 def _api(arguments: argparse.Namespace) -> KubeClient:

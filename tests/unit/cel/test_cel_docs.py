@@ -48,7 +48,10 @@ def test_optional_numbers_and_booleans_give_their_values() -> None:
     configs = [{}, {"vlan": 0, "link": {"trust": False}}, {"vlan": 7, "link": {"trust": True}}]
     programs = [ENVIRONMENT.compile(block, "string") for block in IDIOMS if "hasValue()" in block]
     values = [[program.evaluate({"parameters": from_json(one)}) for one in configs] for program in programs]
-    assert values == [["", "0", "7"], ["", "false", "true"]]  # a value in place of "" would override the class
+    assert values == [
+        ["", "0", "7"],
+        ["", "false", "true"],
+    ]  # a value in place of "" would override the class
 
 
 def test_the_commands_print_what_the_page_shows(cli, tmp_path, monkeypatch) -> None:

@@ -104,6 +104,10 @@ def test_a_class_may_lack_a_required_field_but_have_no_wrong_one(check):
     ("content", "error"),
     [
         ("[", "f.yaml:1: not YAML"),
+        (
+            "{apiVersion: kustomize.config.k8s.io/v1beta1, kind: Kustomization}",
+            "pipe `kubectl kustomize DIR`",
+        ),
         ("subnet: a", "f.yaml:1: kind is missing"),
         ([{**claim(config()), "spec": {"devices": 5}}], "spec.devices"),
         ([{**claim(config()), "apiVersion": "resource.k8s.io/v1beta1"}], "use resource.k8s.io/v1"),

@@ -33,6 +33,7 @@ from sharing_affinity.api.extractors import (
     PREFERRED,
     FieldExtractor,
     LabelExtractor,
+    expanded,
 )
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.api.sharing.bounds import ACCEPTED_VALUES, LOCK_LIMITS
@@ -130,7 +131,9 @@ def _claims(documents: Sequence[Document], slices: Sequence[MetadataSlice]) -> I
     for document, request in requests(documents, slices):
         configs = in_scope_configs(request.configs, request.driver, request.request)
         equals = [replace(config, source=FROM_CLAIM) for config in configs]
-        native = [replace(extractor, default="", last_only=False) for extractor in request.extractors]
+        native = [
+            replace(expanded(extractor), default="", last_only=False) for extractor in request.extractors
+        ]
         outcome = extract(native, equals, evaluator)
         if not isinstance(request.extraction, Extracted):
             continue

@@ -63,6 +63,15 @@ def test_native_lint_reports_default_and_precedence_and_the_claims_that_need_the
     ]
 
 
+def test_native_lint_reports_the_optional_key_of_a_slice(cli: Cli) -> None:
+    extractor = {**PORTABLE, "expression": 'parameters.?subnetID.orValue("")', "default": "A"}
+    found = findings(cli, o.metadata_slice([extractor]), o.claim("silent", configs=[o.config(o.nic())]))
+    assert [message.partition(";")[0] for _, _, message in found] == [
+        "subnet: the native field has no default",
+        "request nic: relies on the default of key subnet",
+    ]
+
+
 def test_native_lint_reports_preferred_keys(cli: Cli) -> None:
     tier = {"name": "tier", "expression": "parameters.tier", "preferred": True}
     ((_, path, message),) = findings(cli, o.affinity_driver([PORTABLE, tier]), o.claim("c", "A"))

@@ -209,6 +209,14 @@ def test_a_damaged_sharing_affinity_pool_restores_no_settings(damage):
     assert (w.last(), w.use("A")) == ({}, "n000/d0")
 
 
+def test_a_setting_that_names_no_optional_key_is_restored():
+    w = Warm(2)
+    w.publish("n001", generation=2, extractors=[o.SUBNET, {**o.PKEY, "default": "0xffff"}])
+    w.use("A", on="n001")
+    w.restart(w.views())
+    assert w.last() == {"n001/d0": "A"}
+
+
 def test_stored_settings_are_not_restored_after_the_extractors_have_changed():
     w = used()
     views = w.views()
