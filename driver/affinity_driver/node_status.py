@@ -29,7 +29,7 @@ def describe(state: NodeState, hardware: MockDevices) -> JsonObject:
                 "uid": claim.uid,
                 "request": share.request,
                 "shareID": share.share_id,
-                "keys": dict(share.keys),
+                "keys": dict(share.lock),
                 "adminAccess": share.admin,
                 "phase": claim.phase.value,
             }
@@ -39,7 +39,7 @@ def describe(state: NodeState, hardware: MockDevices) -> JsonObject:
         "devices": dict(sorted(devices.items())),
         "hardware": {
             name: {
-                "lock": next((dict(share.keys) for _, share in state.holders(name)), None),
+                "lock": next((dict(share.lock) for _, share in state.holders(name)), None),
                 "programmed": hardware.values(name),
                 "fault": hardware.fault(name),
             }

@@ -31,7 +31,7 @@ def on_page(pattern):
     return found
 
 
-def build_image(project, root, name):
+def build_image(project, root, image):
     """Follow the Dockerfile without Docker: pip runs on this host, and installs into a layer.
 
     Python and the locked dependencies are layers of the driver's image, in place of FROM and of downloads.
@@ -62,7 +62,7 @@ def build_image(project, root, name):
     for script in (root / "app/bin").iterdir():
         layer.file(f"usr/local/bin/{script.name}", b"#!/usr/local/bin/python3\n" + script.read_bytes(), 0o755)
     archive = root / "image.tar"
-    write_archive(archive, [name], [base, dependencies, layer.content()], config)
+    write_archive(archive, [image], [base, dependencies, layer.content()], config)
     return archive
 
 

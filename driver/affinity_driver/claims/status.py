@@ -63,9 +63,9 @@ def timed(entries: Sequence[JsonObject], existing: Sequence[JsonObject], now: st
 def _lock(share: Share) -> _Condition:
     if share.admin:
         return ("False", "AdminAccess", "admin access holds no device")
-    if not share.keys:
+    if not share.lock:
         return ("False", "NoKeys", "the device has no affinity keys")
-    return ("True", "Locked", ", ".join(f"{key}={json.dumps(share.keys[key])}" for key in sorted(share.keys)))
+    return ("True", "Locked", ", ".join(f"{key}={json.dumps(share.lock[key])}" for key in sorted(share.lock)))
 
 
 def _entry(driver: str, share: Share, ready: _Condition, lock: _Condition) -> JsonObject:

@@ -46,6 +46,11 @@ class Share:
         return {**self.keys, **self.default_keys}
 
     @property
+    def lock(self) -> Mapping[str, str]:
+        """The keys as the operator's lock names them: defaults only if there is nothing else."""
+        return self.keys or self.default_keys
+
+    @property
     def result(self) -> tuple[str, str, str, str | None]:
         """The allocation result, without what follows from configs."""
         return (self.request, self.pool, self.device, self.share_id)

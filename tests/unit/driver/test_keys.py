@@ -5,8 +5,10 @@ import json
 import pytest
 from harness.driver.driver_rig import Rig
 
+from affinity_driver.claims import status
 from affinity_driver.claims.resolve import Resolver
 from affinity_driver.errors import ConfigError, IncompatibleError
+from affinity_driver.node_status import describe
 from affinity_driver.profiles.nic import GROUP, KIND, V1, NicProfile
 from affinity_driver.testing import Node
 from sharing_affinity.api import Extractor, expression_for
@@ -66,6 +68,14 @@ def test_a_default_inside_the_expression_cannot_override_the_class(tmp_path):
     with pytest.raises(ConfigError, match="key vlan has another value in the merged configs"):
         node.prepare("wrong", "eth1", A, class_config={**A, "vlan": 5})
     assert node.prepare("both", "eth1", {**A, "vlan": 6}, class_config={**A, "vlan": 5}).env["vlan"] == "6"
+
+
+def test_a_claim_with_only_defaults_shows_its_lock(tmp_path):
+    rig = Rig.make(tmp_path, profile=type("OnlyOptional", (NicProfile,), {"extractors": lambda _: [VLAN]}))
+    prepare(rig, "one", A)
+    state = rig.state.snapshot()
+    assert describe(state, rig.profile.hardware)["hardware"]["eth1"]["lock"] == {"vlan": "1"}
+    assert status._lock(state.claims["one"].shares[0]) == ("True", "Locked", 'vlan="1"')
 
 
 def test_a_default_that_is_no_string_is_a_mistake(tmp_path):
