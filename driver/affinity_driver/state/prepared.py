@@ -32,6 +32,21 @@ class Share:
     settings: JsonObject
     consumed: Mapping[str, str] = field(default_factory=dict)
     admin: bool = False
+    default_keys: Mapping[str, str] = field(default_factory=dict)
+    """Private: the optional keys that have their default. A profile gets them as a part of ``keys``.
+
+    They are stored apart, because a driver version without these keys refuses every claim that lacks one of
+    the ``keys`` of a holder.
+    """
+
+    @property
+    def all_keys(self) -> dict[str, str]:
+        return {**self.keys, **self.default_keys}
+
+    @property
+    def lock(self) -> Mapping[str, str]:
+        """The keys as the operator's lock names them: defaults only if there is nothing else."""
+        return self.keys or self.default_keys
 
     @property
     def result(self) -> tuple[str, str, str, str | None]:

@@ -81,7 +81,7 @@ def test_pool_is_complete_fenced_and_owned(
         assert device["capacity"]["slots"]["requestPolicy"]["default"] == "1"
     assert devices["spec"]["pool"]["resourceSliceCount"] == 1
     assert metadata["spec"]["pool"]["resourceSliceCount"] == 2
-    assert [entry["name"] for entry in metadata["spec"]["sharingAffinity"]] == ["subnet"]
+    assert [entry["name"] for entry in metadata["spec"]["sharingAffinity"]] == ["pkey", "subnet"]
     conditions = {item["type"]: item["status"] for item in metadata["status"]["conditions"]}
     assert conditions["Published"] == "True"
     uid = installed.request("GET", f"/api/v1/nodes/{node}")["metadata"]["uid"]
@@ -148,7 +148,7 @@ def test_edited_slices_are_restored(
 
 
 def test_large_pools_are_split_in_order(installed: Cluster, node: str, kubeconfig: Path, root: Path) -> None:
-    options = driver_options(root, node, profile_options=ProfileOptions(devices=150, pkey=True))
+    options = driver_options(root, node, profile_options=ProfileOptions(devices=150))
     with running(options, kubeconfig):
         generation(installed, node)
         slices, (metadata,) = pool_objects(installed, node)
