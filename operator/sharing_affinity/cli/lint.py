@@ -35,7 +35,8 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "cost, and the rules of pools. ResourceSlices are optional. With them, also the pool's size and its "
         "taints are checked. SharingAffinityNodeGroups are checked against their schema. Pods, workloads, "
         "claims, their templates and DeviceClasses are checked for unknown fields, wrong types, and "
-        "invalid values that affect which devices a pod gets.",
+        "invalid values that affect which devices a pod gets. Names that the API server refuses are "
+        "errors too.",
         epilog=_EPILOG,
     )
     _arguments.add_manifests(parser, "objects to check")
@@ -72,6 +73,7 @@ def run(args: argparse.Namespace) -> int:
     from sharing_affinity.api import names
     from sharing_affinity.cli._flags import _arguments
     from sharing_affinity.commands.lint import warnings
+    from sharing_affinity.commands.lint.invalid_names import invalid_names
     from sharing_affinity.commands.lint.native import native_findings
     from sharing_affinity.commands.lint.slices import KINDS, lint, refusals
     from sharing_affinity.simulator.api_server import validation
@@ -101,6 +103,7 @@ def run(args: argparse.Namespace) -> int:
     native = args.target == "native"
     findings = lint(documents, rule_fences=args.rule_fences, version=args.kubernetes_version, native=native)
     findings += refusals(documents, args.kubernetes_version)
+    findings += list(invalid_names(documents, args.kubernetes_version, findings))
     if native:
         findings += native_findings(documents)
     problems, found = warnings.check(documents, findings)
