@@ -1,3 +1,4 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # Claims that accept any of several subnets: one entry of firstAvailable for each subnet, with a config of its own.
 # Each pod has the name of its template.
 #

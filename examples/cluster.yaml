@@ -1,5 +1,5 @@
-# A stand-in for a cluster with the example NIC driver: one node with two clean NICs. It
-# is for commands on files. Do not apply it.
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
+# A stand-in for a cluster with the example NIC driver: one node with two clean NICs.
 #
 #   sharing-affinity simulate -f examples/cluster.yaml
 ---

@@ -1,3 +1,4 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # Interfaces of cni-dra-driver. Linux does not put macvlan and ipvlan links on one interface, and all ipvlan links of an
 # interface have one mode. The macvlan pods share one node, and storage gets the other. The router needs ipvlan in
 # another mode, and waits.

@@ -1,3 +1,4 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # The mock GPUs of dra-example-driver, which need no hardware. Two pods that divide a GPU into four parts share it, and
 # a pod with long time slices takes the other GPU. The notebook has no config, which is a third setting, and waits.
 #

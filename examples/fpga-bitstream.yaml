@@ -1,7 +1,10 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # An FPGA has one bitstream at a time (KEP-5981, story 2). Pods with the same bitstream share an FPGA. Other pods get
 # another FPGA, or wait.
 #
 #   sharing-affinity simulate -f examples/fpga-bitstream.yaml
+#
+# For a cluster, use examples/stories/fpga.yaml.
 ---
 apiVersion: v1
 kind: Node

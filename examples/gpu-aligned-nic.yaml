@@ -1,3 +1,4 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # A shared NVIDIA GPU and a NIC of dranet on the same PCIe root, in one claim. Each root has one GPU and two virtual
 # functions. inference-1 and inference-2 share a GPU, and training gets the other. inference-3 waits: its GPU has no
 # NIC left, and the free NIC is beside a GPU with another interval.

@@ -1,3 +1,4 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # Only pods of one tier share an NVIDIA GPU. The tier is a label of the pod; the claims have no settings. chat and
 # reports get a GPU each. sandbox has no tier, and waits although both GPUs have room.
 #

@@ -1,3 +1,4 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # Pods take idle GPUs before they share one. The two pods of the Job get a GPU each, on one node. Without
 # allocationPolicy, they share one GPU.
 #

@@ -1,3 +1,4 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # A cluster without the operator, as in a dump. Two tiers share one GPU, and the other GPU is idle.
 #
 #   sharing-affinity locks -f examples/mixed-gpus.yaml --driver gpu.nvidia.com -L tier

@@ -1,3 +1,4 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # A pool in the form of KEP-5981: the extractors are in a ResourceSlice, and no device is tainted. No released
 # API server has this field. Two pods share the radio, and the pod with another band waits.
 # docs/tasks/upgrade.md#move-to-the-native-feature has the commands to try it.

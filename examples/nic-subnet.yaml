@@ -1,8 +1,11 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # A NIC has one subnet at a time (KEP-5981, story 3). The pods of subnet-x share eth1, and the pod of subnet-y gets
 # eth2. The pod without a subnet waits.
 #
 #   sharing-affinity simulate -f examples/nic-subnet.yaml
 #   sharing-affinity explain pod plain -f examples/nic-subnet.yaml
+#
+# For a cluster, use examples/stories/subnet.yaml.
 ---
 apiVersion: v1
 kind: Node

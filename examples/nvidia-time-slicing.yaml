@@ -1,3 +1,4 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # NVIDIA GPUs that pods share by time slicing. All pods on a GPU need the same settings; the driver refuses others. The
 # first pods take the two GPUs. The notebook has no config, which for the driver is a third setting, and waits.
 #

@@ -1,7 +1,8 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # Pods with different VLANs may share a NIC, but work better apart. red and green get a
 # NIC each, because half of the NICs stay clean. With --clean-reserve=1, they share one.
 # Only an adopted driver can have a preferred key. On a cluster, you need only the first
-# object; do not apply the whole file.
+# object.
 #
 #   sharing-affinity simulate -f examples/preferred-key.yaml
 #   sharing-affinity simulate -f examples/preferred-key.yaml --clean-reserve=1

@@ -1,3 +1,4 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # web-2 joins web-1, although node-b has more free CPU. web-3 prefers a node with an SSD, and locks a second NIC there.
 #
 #   sharing-affinity simulate -f examples/preferred-node.yaml -o wide

@@ -1,10 +1,13 @@
-# An RDMA NIC has one partition key at a time (KEP-5981, story 1). Pods a and b need 0x8001 and share mlx5_0. Pod c
-# needs 0x8002 and gets mlx5_1. Pod d needs a third key, and waits.
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
+# An RDMA NIC has one partition key at a time (KEP-5981, story 1). Pods a and b need 0x8001 and share mlx5-0. Pod c
+# needs 0x8002 and gets mlx5-1. Pod d needs a third key, and waits.
 #
 #   sharing-affinity simulate -f examples/rdma-partition-key.yaml
 #   sharing-affinity explain pod d -f examples/rdma-partition-key.yaml
 #
 # explain looks at one pod alone. Without the other pods of this file, pod d would get a device.
+#
+# For a cluster, use examples/stories/rdma.yaml.
 ---
 apiVersion: v1
 kind: Node
@@ -38,7 +41,7 @@ spec:
   nodeName: node-c
   pool: {name: node-c, generation: 1, resourceSliceCount: 1}
   devices:
-    - name: mlx5_0
+    - name: mlx5-0
       allowMultipleAllocations: true
       taints:
         - key: sharingaffinity.dev/managed
@@ -49,7 +52,7 @@ spec:
           requestPolicy:
             default: "1"
             validRange: {min: "1", max: "16"}
-    - name: mlx5_1
+    - name: mlx5-1
       allowMultipleAllocations: true
       taints:
         - key: sharingaffinity.dev/managed

@@ -1,5 +1,6 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # Two running replicas, as in a dump, that lock one NIC each. So db waits. With repacking,
-# one replica moves to the other's NIC, and db starts. Do not apply this file:
+# one replica moves to the other's NIC, and db starts.
 # docs/tasks/density.md has the steps for a cluster.
 #
 #   sharing-affinity simulate -f examples/cluster.yaml examples/repacking.yaml examples/second-deployment.yaml

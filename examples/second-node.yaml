@@ -1,5 +1,5 @@
-# A second node for cluster.yaml. The replicas of web now use one NIC on each node. Do not
-# apply this file.
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
+# A second node for cluster.yaml. The replicas of web now use one NIC on each node.
 #
 #   sharing-affinity simulate -f examples/cluster.yaml examples/second-node.yaml examples/deployment.yaml
 ---

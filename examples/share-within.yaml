@@ -1,3 +1,4 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # Only pods of one namespace share a NIC. So shop gets another NIC than web, although both
 # need subnet-a.
 #

@@ -1,3 +1,4 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # An adopted driver, and two Deployments that need different subnets. The pods of each share one NIC.
 #
 #   sharing-affinity simulate -f examples/two-subnets.yaml

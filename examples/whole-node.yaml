@@ -1,3 +1,4 @@
+--- null # Only for "sharing-affinity simulate". This line makes kubectl refuse the file.
 # The pod "small" joins "first" on node-a. So node-b stays whole for "training", which needs both of its GPUs.
 # With --scoring-strategy=LeastAllocated, "small" takes node-b, and "training" waits.
 #

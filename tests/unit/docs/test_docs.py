@@ -118,7 +118,7 @@ def test_the_first_example_is_the_file_that_it_names() -> None:
 
 def test_the_config_in_concepts_is_that_of_the_file_that_it_names() -> None:
     (shown,) = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/concepts.md").read_text(), re.DOTALL)
-    objects = yaml.safe_load_all((ROOT / "examples/nvidia-time-slicing.yaml").read_text())
+    objects = filter(None, yaml.safe_load_all((ROOT / "examples/nvidia-time-slicing.yaml").read_text()))
     (template,) = (one for one in objects if one["metadata"]["name"] == "short")
     assert yaml.safe_load(shown)["config"] == template["spec"]["spec"]["devices"]["config"]
 

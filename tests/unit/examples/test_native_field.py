@@ -17,7 +17,7 @@ OVER_OBJECT = {"name": "band", "expression": 'object.kind != "RadioConfig" ? "" 
 
 def example(*extractors: Json, **spec: Any) -> list[Json]:
     """The objects of the example, with these changes to the slice of extractors, which is the first."""
-    objects = list(yaml.safe_load_all((recipes.EXAMPLES / "native-field.yaml").read_text()))
+    objects = list(filter(None, yaml.safe_load_all((recipes.EXAMPLES / "native-field.yaml").read_text())))
     objects[0]["spec"] |= spec | ({"sharingAffinity": list(extractors)} if extractors else {})
     return objects
 

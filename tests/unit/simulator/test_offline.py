@@ -47,7 +47,7 @@ BASE = [o.node(), o.device_class(), o.metadata_slice(), o.device_slice()]
 @pytest.mark.parametrize(
     ("example", "pending", "locks"),
     [
-        ("rdma-partition-key", ["d"], {"mlx5_0": {"pkey": "0x8001"}, "mlx5_1": {"pkey": "0x8002"}}),
+        ("rdma-partition-key", ["d"], {"mlx5-0": {"pkey": "0x8001"}, "mlx5-1": {"pkey": "0x8002"}}),
         (
             "fpga-bitstream",
             ["video-1"],
