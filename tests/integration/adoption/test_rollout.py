@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import io
 import json
+import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import redirect_stderr, redirect_stdout
@@ -30,6 +32,7 @@ from harness.driver.nic import (
 
 from affinity_driver.profiles import ProfileOptions
 from e2e.cluster import wait_for
+from e2e.product import ROOT
 from sharing_affinity import cli
 
 pytestmark = pytest.mark.integration
@@ -227,9 +230,9 @@ def test_new_driver_version_replaces_the_extractors_except_in_a_held_pool(
     rollout.run("hold", f"--pool={node}")
     assert rollout.place("held", subnet="a")[0] == node
     for driver in drivers:
-        driver.restart(profile_options=ProfileOptions(devices=1, pkey=True))
-    # The new version has a second key. Where it is held the pool stays as it was, and prepares too.
-    wait_for("the new version's keys", lambda: rollout.published(other).keys() == {"subnet", "pkey"})
+        driver.restart(profile="harness.driver.strict_nic")
+    # The new version has a further key. Where it is held the pool stays as it was, and prepares too.
+    wait_for("the new version's keys", lambda: rollout.published(other).keys() == {*before, "vlan"})
     assert rollout.published(node) == before
     claim = rollout.site.get_claim("held")
     assert drivers[0].kubelet.prepare(claim)[claim["metadata"]["uid"]].error == ""
@@ -242,7 +245,14 @@ def test_new_driver_version_replaces_the_extractors_except_in_a_held_pool(
     # Drained: the new version's own extractors are rolled out, and the annotation goes with the roll-out.
     drivers[0].kubelet.unprepare(claim)
     rollout.drain("held")
-    rollout.run("apply", "-f", rollout.file_of(rollout.extractors(other)), "--wait=120")
+    printed = rollout.folder / "pool.yaml"
+    command = ["slices", "--profile=harness.driver.strict_nic", f"--driver-name={rollout.site.driver}"]
+    printed.write_text(
+        subprocess.check_output(
+            [sys.executable, "-m", "affinity_driver", *command], text=True, cwd=ROOT / "tests"
+        )
+    )
+    rollout.run("apply", "-f", str(printed), "--wait=120")
     assert rollout.extractors(node) == rollout.extractors(other)
     wait_for("no roll-out is left", lambda: not _annotated(rollout.site, node))
 
