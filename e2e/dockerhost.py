@@ -46,7 +46,8 @@ def obstacle() -> str | None:
         return (
             f"kind needs Docker, but {reason}\n"
             "Install or start Docker, and check that `docker version` works without sudo.\n"
-            "Without Docker, `make try` shows the same on files."
+            "Without Docker, `make demo CLUSTER=local KEEP=1` leaves a local cluster with the same\n"
+            "installation. It needs Go, and root on Linux. `make try` needs no cluster."
         )
     if reason := wrong_cgroups():
         return (

@@ -47,7 +47,8 @@ Start pods that need two subnets. See which NICs they share, and why one pod wai
   sharing-affinity locks
   sharing-affinity explain pod web-3
 
-docs/quick-start.md explains the output, and how to adopt a driver. Remove the cluster with:
+docs/quick-start.md explains the output, and how to adopt a driver. docs/stories.md plays the three
+stories of KEP-5981. Remove the cluster with:
 
   make kind-down"""
 OUR_PODS = f"/api/v1/pods?labelSelector={OURS}"

@@ -9,6 +9,7 @@ from sharing_affinity import cli
 
 EXAMPLE = "examples/fpga-bitstream.yaml"
 INTRODUCTION = """\
+This is story 2 of KEP-5981 (DRA sharing affinity), played without a cluster.
 An FPGA holds one bitstream at a time, so only pods that need the same bitstream can share it.
 In this example, four pods ask two FPGAs for three bitstreams.
 """
@@ -40,6 +41,7 @@ def main() -> int:
         return code
     if not given:
         print("With your own manifests: make try FILE=manifests.yaml")
+        print("The KEP's three stories with kubectl apply: docs/stories.md")
     print("On a real cluster: make kind-up, or make demo")
     return 0
 

@@ -9,7 +9,7 @@ from contextlib import redirect_stdout
 
 import pytest
 from harness.manual.reader import Reader
-from harness.manual.transcripts import sections
+from harness.manual.transcripts import sections, steps
 
 from e2e import backends, demo, run
 from e2e.product import ROOT
@@ -64,6 +64,17 @@ def test_the_quick_start_adopts_the_driver_under_running_pods(reader):
     assert "/shop-" not in stopped
     read(reader, "Undo the adoption", "Restore the example driver", "Share a device")
     reader.check("kubectl diff --server-side -k manifests/overlays/quick-start")
+
+
+def test_the_stories_work_in_reverse_order(reader):
+    """With the shipped timers and images. tests/e2e/test_stories.py has the order of the page."""
+    text = (ROOT / "docs/stories.md").read_text().replace("sharing-affinity-control-plane", "node-a")
+    first, *others = sections(text).values()
+    for section in (first, *reversed(others)):
+        reader.follow(section)
+    assert output(reader, "kubectl get pods,deployments,resourceclaimtemplates") == ""
+    reader.check("kubectl diff --server-side -k manifests/overlays/quick-start")
+    reader.take(list(steps(PAGE["Add simulated FPGAs"]))[-1], None)  # removes their driver
 
 
 def test_the_examples_keep_two_vlans_apart(reader):

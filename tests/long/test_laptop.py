@@ -120,6 +120,19 @@ def test_quick_start_with_make(user):
     assert user.output("cat ~/.kube/config") == OTHER_CLUSTER
 
 
+def test_quick_start_cluster_plays_the_stories(user):
+    """docs/stories.md on kind. tests/e2e/test_stories.py plays it on the local cluster."""
+    user.output(block("Start a cluster", "make kind-up"))
+    user.profile = ACTIVATE
+    user.output(block("Share a device", "kubectl wait"))
+    user.follow((ROOT / "docs/stories.md").read_text())
+    assert user.output("kubectl get pods,deployments,resourceclaimtemplates") == ""
+    user.output(block("Remove everything", "make kind-down"))
+    user.profile = "true"
+    user.output(block("Remove everything", "docker image rm"))
+    assert_nothing_is_left(user)
+
+
 def test_quick_start_by_hand(user):
     user.profile = f"export PATH={user.laptop.programs()}:$HOME/.local/bin:$PATH"
     start = time.monotonic()

@@ -53,9 +53,9 @@ class Reader:
             daemonset["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/hostname": "node-a"}
             self.write(name, yaml.safe_dump(daemonset))
         (folder / "dra-sharing-affinity").symlink_to(ROOT)
-        (folder / "examples").mkdir()
-        for path in (ROOT / "examples").glob("*.yaml"):
-            self.write(f"examples/{path.name}", path.read_text())
+        (folder / "examples/stories").mkdir(parents=True)
+        for path in (*ROOT.glob("examples/*.yaml"), *ROOT.glob("examples/stories/*.yaml")):
+            self.write(str(path.relative_to(ROOT)), path.read_text())
         self.write("my-values.yaml", "{}")
 
     def write(self, name, text):

@@ -46,7 +46,9 @@ def test_up_says_what_is_wrong_with_docker(docker, capsys, script, reason):
     if script:
         docker(script)
     assert quickstart.main(["up"]) == 1
-    assert capsys.readouterr().err.startswith(f"kind-up: kind needs Docker, but {reason}\nInstall or start")
+    said = capsys.readouterr().err
+    assert said.startswith(f"kind-up: kind needs Docker, but {reason}\nInstall or start")
+    assert "`make demo CLUSTER=local KEEP=1` leaves a local cluster" in said
 
 
 def test_up_stops_at_once_on_cgroup_v1(docker, capsys):

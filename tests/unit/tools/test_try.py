@@ -26,6 +26,7 @@ def attempt(monkeypatch, capsys):
 def test_the_example_shows_who_shares_and_who_waits_and_why(attempt):
     code, output, errors = attempt("")
     assert (code, errors) == (0, "")
+    assert output.startswith("This is story 2 of KEP-5981")
     assert len(re.findall(r"inference-\S+ +node-b/fpga-0", output)) == 2
     assert re.search(r"video-1 .*locked to other values", output)
     assert output.endswith("make kind-up, or make demo\n")
