@@ -64,8 +64,9 @@ def test_each_example_for_the_cluster_has_a_result():
 
 
 def test_the_index_lists_every_example():
-    listed = re.findall(r"\]\(([^/)]+)\)", (EXAMPLES / "README.md").read_text())
-    assert sorted([*listed, "README.md"]) == sorted(path.name for path in EXAMPLES.glob("[!.]*"))
+    listed = re.findall(r"\]\(([^#.][^)]*)\)", (EXAMPLES / "README.md").read_text())
+    paths = (*EXAMPLES.glob("[!.]*"), *EXAMPLES.glob("stories/*"))
+    assert sorted([*listed, "README.md"]) == sorted(str(path.relative_to(EXAMPLES)) for path in paths)
 
 
 def test_pages_show_examples_as_they_are():
