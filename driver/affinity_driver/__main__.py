@@ -2,12 +2,12 @@
 
 import sys
 
+lazy from affinity_driver import cli
+
 
 def main() -> int:
     """Run the command, or name the extra that the installation lacks."""
     try:
-        from affinity_driver import cli
-
         return cli.main()
     except ModuleNotFoundError as error:
         if (error.name or "").partition(".")[0] in ("affinity_driver", "sharing_affinity", "kubernetes_cel"):

@@ -23,6 +23,7 @@ import structlog
 from sharing_affinity import __version__
 from sharing_affinity.process._boolean_flags import BooleanParser
 from sharing_affinity.process.terminal import escaped_output, safe_message
+lazy from sharing_affinity.simulator.files import documents
 
 from . import _command, node_status
 from .hardware import MockDevices, boot_id
@@ -34,6 +35,9 @@ from .profiles.checked import CheckedProfile, MistakeError
 from .profiles.definition import create, driver_name
 from .publish.preview import EXAMPLE_NODE, preview
 from .publish.slices import Pool, problems
+lazy from . import doctor, probes
+lazy from .check import check
+lazy from .driver import Driver, DriverOptions, instance_name
 
 GOOD, WRONG, BAD_INPUT, NO_ACCESS = 0, 1, 2, 3
 
@@ -171,9 +175,6 @@ def _positive(text: str) -> int:
 
 
 def _run(arguments: argparse.Namespace) -> int:
-    from . import probes
-    from .driver import Driver, DriverOptions, instance_name
-
     configure(arguments.log_format, arguments.log_level)
     log = structlog.get_logger("affinity_driver")
     if not arguments.node_name:
@@ -233,8 +234,6 @@ def _status(arguments: argparse.Namespace) -> int:
 
 
 def _doctor(arguments: argparse.Namespace) -> int:
-    from . import doctor
-
     if not arguments.node_name:
         return _command.fail("set --node-name or $NODE_NAME", BAD_INPUT)
     directory, kind_class = _command.directory(arguments).absolute(), find(arguments.profile).name
@@ -270,10 +269,6 @@ def _slices(arguments: argparse.Namespace) -> int:
 
 
 def _check(arguments: argparse.Namespace) -> int:
-    from sharing_affinity.simulator.files import documents
-
-    from .check import check
-
     configure("console", "critical")  # mistakes are printed below
     kind = find(arguments.profile)
     driver = driver_name(kind, arguments.driver_name)

@@ -7,6 +7,7 @@ each probe takes longer than the probe.
 import threading
 from collections.abc import Callable, Mapping
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import override
 
 from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, generate_latest
 
@@ -48,7 +49,8 @@ def serve(
             self.end_headers()
             self.wfile.write(body)
 
-        def log_message(self, format: str, *arguments: object) -> None:  # noqa: A002
+        @override
+        def log_message(self, format: str, *arguments: object) -> None:
             """Log nothing."""
 
     server = ThreadingHTTPServer((address, port), Handler, bind_and_activate=False)

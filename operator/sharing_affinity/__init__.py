@@ -1,6 +1,6 @@
 """Sharing affinity (KEP-5981) for stock Kubernetes.
 
-This is the map of the code. docs/design/index.md has the components, and CONTRIBUTING.md the decisions.
+This is the map of the code. docs/design/ describes the system, and has the decisions.
 
 The way of one pod:
 
@@ -72,10 +72,12 @@ Rules that concern several modules:
 * Predictions are made by the code that decides (`engine/state/what_if.py`). Tests carry out each prediction.
 * A short wait causes no eviction, move or new node. A planner first checks whether the pod fits once unused
   capacity is no longer reserved.
-* A plan closes its devices, and is stored, before it evicts (`engine/features/preemption/`). Otherwise
+* A plan closes its devices, and is stored, before it evicts (`engine/features/plans/`). Otherwise
   replacements would join, and a new leader would not know the plan.
 * All moves follow one list of rules (`engine/features/moves/`). A move stores its destination, because
   kube-scheduler's filters would still count the old pod.
+* One planner finds the pods that move for another pod (`engine/features/room_planner/`).
+* A waiting pod gets help in one order (`Resort` in `engine/extension_points.py`).
 * Reports and planners run in spare time (`process/spare_time.py`), in short steps. Events may come between
   them.
 * Deleted objects are removed from memory. `tests/unit/runtime/test_months.py` lists the bounded caches that
@@ -106,6 +108,8 @@ The code uses these words, besides those of docs/concepts.md.
 * successor: the pod that a controller would create in place of another
 * released: a pod that a move has taken out of its ReplicaSet
 * open move: a move whose old pod is released and still runs
+* chain: moves that only give the pods of further moves a place
+* repack: to evict pods whose replacements have a reserved place
 * survey: a list of the devices whose pods may fit on other devices
 * owe: a plan has evicted a replica whose replacement has no node yet
 * verdict: whether a rollout can finish, or why a node or device is refused

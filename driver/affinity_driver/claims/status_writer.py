@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from typing import override
 
 import structlog
 
@@ -43,6 +44,7 @@ class _Note:
     refused: tuple[PreparedClaim, PrepareError] | None = None
     failures: int = 0
 
+    @override
     def __str__(self) -> str:
         return f"{self.namespace}/{self.name}"
 

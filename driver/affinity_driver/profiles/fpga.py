@@ -17,7 +17,7 @@ import shutil
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import ClassVar
+from typing import ClassVar, override
 
 from affinity_driver.hardware import MockDevices
 from affinity_driver.json_types import Json, JsonObject
@@ -46,23 +46,29 @@ class FpgaProfile(ShareProfile):
     survives_reboot: ClassVar[bool] = True
     keeps_setting: ClassVar[bool] = True
 
+    @override
     def devices(self) -> Sequence[Device]:
         return [self._device(number) for number in range(self.options.devices)]
 
+    @override
     def extractors(self) -> Sequence[Extractor]:
         return [Extractor("bitstream", 'parameters.?bitstream.orValue("")', GROUP, KIND)]
 
+    @override
     def decode(self, parameters: Json) -> JsonObject:
         return decode_fields(parameters, _SCHEMAS)
 
+    @override
     def configure(self, device: str, keys: Mapping[str, str]) -> None:
         self.hardware.program(device, keys)
 
+    @override
     def release(self, device: str) -> None:
         """Keep the bitstream for the next claim. Remove shares that a driver without shares has left."""
         with suppress(FileNotFoundError):
             shutil.rmtree(_shares(self.hardware, device))
 
+    @override
     def prepare_share(self, share: Share, name: str) -> Sequence[DeviceNode | Mount]:
         node = DeviceNode(_DEVICE_FILE, read_only=share.admin)
         # For programs that read /dev/fpga0 instead of $FPGA_DEVICE_FILE. Real hardware needs only the node.
@@ -77,10 +83,12 @@ class FpgaProfile(ShareProfile):
         # One container can have several shares, so each needs a path of its own.
         return [node, zeros, Mount(f"/run/fpga/{share.share_id or share.device}", folder)]
 
+    @override
     def unprepare_share(self, share: Share, name: str) -> None:
         with suppress(FileNotFoundError):
             shutil.rmtree(_shares(self.hardware, share.device) / name)
 
+    @override
     def environment(self, share: Share) -> Mapping[str, str]:
         """``FPGA_BITSTREAM``, ``FPGA_DEVICE_FILE`` and others, also with the device in the name."""
         values = {"BITSTREAM": share.keys.get("bitstream", ""), "SHARE_ID": share.share_id or ""}

@@ -9,7 +9,7 @@ The extractor reads both, so claims of both versions can share a NIC while users
 
 import hashlib
 from collections.abc import Mapping, Sequence
-from typing import ClassVar
+from typing import ClassVar, override
 
 from affinity_driver.json_types import Json, JsonObject
 from affinity_driver.state.prepared import Share
@@ -44,15 +44,18 @@ class NicProfile(Profile):
     name: ClassVar[str] = "nic"
     driver: ClassVar[str] = "nic.sharingaffinity.dev"
 
+    @override
     def devices(self) -> Sequence[Device]:
         return [self._device(number) for number in range(1, self.options.devices + 1)]
 
+    @override
     def extractors(self) -> Sequence[Extractor]:
         return [
             Extractor("pkey", _PKEY, GROUP, KIND, default=DEFAULT_PKEY),
             Extractor("subnet", _SUBNET, GROUP, KIND),
         ]
 
+    @override
     def decode(self, parameters: Json) -> JsonObject:
         """Settings with the field names of ``v1``."""
         settings = decode_fields(parameters, _SCHEMAS)
@@ -60,17 +63,21 @@ class NicProfile(Profile):
             settings["subnet"] = settings.pop("subnetID")
         return settings
 
+    @override
     def configure(self, device: str, keys: Mapping[str, str]) -> None:
         # A NIC is in the default partition until it is programmed for another one.
         self.hardware.program(device, dict(sorted(keys.items() - {("pkey", DEFAULT_PKEY)})))
 
+    @override
     def release(self, device: str) -> None:
         self.hardware.reset(device)
 
+    @override
     def report(self, share: Share) -> JsonObject:
         network = {"interfaceName": share.device, "hardwareAddress": _mac(share)}
         return {**super().report(share), "networkData": network}
 
+    @override
     def environment(self, share: Share) -> Mapping[str, str]:
         """``NIC_SUBNET``, ``NIC_MAC`` and others, also with the device in the name."""
         subnet = share.keys.get("subnet", "")

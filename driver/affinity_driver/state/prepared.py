@@ -7,6 +7,7 @@ share with admin access holds nothing.
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
+from typing import override
 
 from affinity_driver.json_types import JsonObject
 
@@ -62,6 +63,7 @@ class PreparedClaim:
     phase: Phase
     shares: tuple[Share, ...]
 
+    @override
     def __str__(self) -> str:
         return f"{self.namespace}/{self.name} ({self.uid})"
 

@@ -17,7 +17,6 @@ lazy from sharing_affinity.commands.drain import rights
 lazy from sharing_affinity.commands.rebalance import planning, procedure, remedy
 lazy from sharing_affinity.engine.features.rebalancing.planner import RebalancePlan
 lazy from sharing_affinity.engine.features.rebalancing.scope import Scope
-lazy from sharing_affinity.engine.reports.lock_table import affinity_pools
 lazy from sharing_affinity.kube.client import Client
 lazy from sharing_affinity.kube.kinds import PODS
 lazy from sharing_affinity.process.interruption import cancelled_by_signals
@@ -151,7 +150,7 @@ def _tell(line: str) -> None:
 
 def _check(simulation: Simulation, scope: Scope) -> None:
     """Refuse a mistyped driver or namespace, which would look like a cluster in balance."""
-    drivers = sorted({driver for driver, _ in affinity_pools(simulation.engine.state)})
+    drivers = sorted({driver for driver, _ in simulation.engine.reports.affinity_pools()})
     if not drivers or scope.driver not in ("", *drivers):
         subject = f'driver "{scope.driver}" has no' if scope.driver else "no driver has"
         hint = (

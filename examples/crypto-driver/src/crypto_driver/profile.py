@@ -4,6 +4,7 @@ import shutil
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import override
 
 from affinity_driver.json_types import Json, JsonObject
 from affinity_driver.profiles.base import Device, DeviceNode, Mount, ShareProfile
@@ -25,6 +26,7 @@ class CryptoProfile(ShareProfile):
     driver = "crypto.example.com"
     default_slots = 8
 
+    @override
     def devices(self) -> Sequence[Device]:
         attributes = {"model": {"string": "mock-crypto"}}
         return [
@@ -32,18 +34,23 @@ class CryptoProfile(ShareProfile):
             for number in range(self.options.devices)
         ]
 
+    @override
     def extractors(self) -> Sequence[Extractor]:
         return [KEY_RING]
 
+    @override
     def decode(self, parameters: Json) -> JsonObject:
         return decode_fields(parameters, {(f"{GROUP}/v1", KIND): FIELDS})
 
+    @override
     def configure(self, device: str, keys: Mapping[str, str]) -> None:
         self.hardware.program(device, keys)
 
+    @override
     def release(self, device: str) -> None:
         self.hardware.reset(device)
 
+    @override
     def prepare_share(self, share: Share, name: str) -> Sequence[DeviceNode | Mount]:
         session = self._session(name)
         session.mkdir(parents=True, exist_ok=True)  # calls can repeat
@@ -54,10 +61,12 @@ class CryptoProfile(ShareProfile):
             Mount(f"/run/crypto/{share.share_id}", session),
         ]
 
+    @override
     def unprepare_share(self, share: Share, name: str) -> None:
         with suppress(FileNotFoundError):
             shutil.rmtree(self._session(name))
 
+    @override
     def environment(self, share: Share) -> Mapping[str, str]:
         return {
             "CRYPTO_DEVICE": share.device,

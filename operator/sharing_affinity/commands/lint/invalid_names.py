@@ -11,6 +11,7 @@ from typing import Any, Final
 from sharing_affinity.api import KubernetesVersion
 from sharing_affinity.api.keys import shorten
 from sharing_affinity.api.kubernetes_version import DEFAULT_VERSION
+from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.commands.lint.slices import LintFinding, finding
 from sharing_affinity.simulator.api_server import fields, pod_rules
 from sharing_affinity.simulator.api_server.rules import (
@@ -23,7 +24,7 @@ from sharing_affinity.simulator.api_server.rules import (
     Form,
 )
 from sharing_affinity.simulator.files import kinds
-from sharing_affinity.simulator.files.documents import JSON, NAMESPACED, Document
+from sharing_affinity.simulator.files.documents import NAMESPACED, Document
 
 _POOL: Final = Form(
     rf"(?=.{{1,253}}$){DOMAIN}(/{DOMAIN})*",

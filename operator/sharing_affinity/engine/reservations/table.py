@@ -1,6 +1,6 @@
 """The table of all reservations. It also computes how many more devices a namespace may lock.
 
-* A plan that closes reserves whole devices for the waiting pod. :mod:`preemption.plans` lists whom it admits.
+* A plan that closes reserves whole devices for the waiting pod. :mod:`plans.plan` lists whom it admits.
 * A plan that evicts or repacks also reserves the devices' counters, room on the node, and a part of the lock
   limit. It admits newer pods of higher priority.
 * A moved workload has shares and room for its replacements, and the part of the lock limit for their way
