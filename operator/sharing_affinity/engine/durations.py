@@ -171,14 +171,10 @@ The API server deletes Events after an hour.
 """
 
 # Repacking
-REPACK_SURVEY_REUSE: Final = 2.0
-"""Pending pods share one list of the devices that can be emptied for this long, unless they may preempt."""
 EVICTION_IN_FLIGHT: Final = 5.0
 """A requested eviction may take this long to show up in the watch."""
 REPACK_READ_LIMIT: Final = 10.0
-"""After this long, a search reads no further workloads. The next search begins at other nodes."""
-REPACK_RETRY: Final = 30.0
-"""Repacking is tried this often for a pending pod, because the end of any pod may have made it possible."""
+"""After this long, a plan of moves reads no further workloads, and examines no further devices."""
 REPACK_MOVES_WINDOW: Final = 3600.0
 """The period in which `--repack-moves` counts the moved pods of a namespace."""
 

@@ -20,7 +20,7 @@ def test_a_backoff_reaches_its_maximum_and_stays_there():
 
 def test_a_queueing_hint_is_faster_than_the_periodic_retry():
     """The periodic retry would otherwise place these pods, and the metric would count a missing hint."""
-    assert max(LONGEST_RETRY, d.HAND_OVER_RECHECK, d.REPACK_RETRY) < d.MAX_IN_UNSCHEDULABLE
+    assert max(LONGEST_RETRY, d.HAND_OVER_RECHECK) < d.MAX_IN_UNSCHEDULABLE
 
 
 def test_a_pod_that_waits_for_other_binds_is_retried_before_bind_wait_expires():
@@ -99,7 +99,7 @@ def test_a_preemption_plan_is_stored_checked_and_retried_before_its_deadlines():
 
 def test_repacking_is_retried_only_after_its_cached_input_has_expired():
     """The retry would otherwise repeat the last search with the same input."""
-    assert max(d.REPACK_SURVEY_REUSE, d.WORKLOAD_READ_FRESH) < d.REPACK_RETRY
+    assert d.WORKLOAD_READ_FRESH < d.TAKE_BACK_RETRY
 
 
 def read_at_import(node):

@@ -125,7 +125,7 @@ class _JobLosses(NamedTuple):
         return False
 
 
-class _Emptying(Policy):
+class _Repacking(Policy):
     """Empties whole devices by the rules of `--repack`. ``found`` has the drains simulated so far."""
 
     empties_whole_devices = True
@@ -193,7 +193,7 @@ class _Emptying(Policy):
         return list(filter(None, takewhile(bool, moves)))
 
 
-class _Draining(_Emptying):
+class _Draining(_Repacking):
     """The rules of ``drain``: also the pods of Jobs leave, and nothing steers the replacements."""
 
     @override
@@ -262,7 +262,7 @@ class _Draining(_Emptying):
 
 class DrainSearch:
     def __init__(self, state: Handle, now: float, *, repacking: bool) -> None:
-        self._state, self._policy = state, (_Emptying if repacking else _Draining)(state, now)
+        self._state, self._policy = state, (_Repacking if repacking else _Draining)(state, now)
 
     def run(self) -> Drains:
         """Find all devices that can be freed together, whether or not a pod waits."""
@@ -281,6 +281,8 @@ class DrainSearch:
         planner = RoomPlanner(policy, Survey(sources))
         with self._state.scenario() as world:
             for pod in waiting if sources else ():
+                if not policy.is_complete:
+                    break
                 like = self._state.likeness(pod.key)
                 if like not in hopeless and not self._state.evaluations.answer(
                     partial(self._serve, planner, pod, world)

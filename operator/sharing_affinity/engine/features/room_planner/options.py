@@ -95,6 +95,11 @@ class Obstacles:
     pinned: set[str] = field(default_factory=set)
     """The drivers with a device whose pods were not allowed to move, or have found no place."""
 
+    def add(self, other: Obstacles) -> None:
+        self.postponed |= other.postponed
+        self.unsteady |= other.unsteady
+        self.pinned |= other.pinned
+
 
 class OptionSearch:
     """Lists the options of one plan. It notes in ``obstacles`` why a group of pending pods gets none."""
@@ -149,7 +154,7 @@ class OptionSearch:
         """Note that the pods of these devices have to stay."""
         self._obstacles.pinned.update(source.id[0] for source in sources if source.room is Room.ALL)
 
-    def _note_kept(self, sources: Sequence[Source], waiting: Pod, *, is_unsteady: bool = False) -> None:
+    def note_kept(self, sources: Sequence[Source], waiting: Pod, *, is_unsteady: bool = False) -> None:
         """Note that a device cannot be emptied. Of several, it is not known which."""
         if len(sources) == 1 and not self._policy.movers.workloads.awaited:
             self._survey.kept[sources[0].id] = waiting.priority
@@ -158,12 +163,10 @@ class OptionSearch:
             elif sources[0].room is Room.ALL:
                 self._survey.pinned.add(sources[0].id[0])
 
-    def note_no_place(self, option: Option, waiting: Pod) -> None:
+    def note_no_place(self, option: Option) -> None:
         """Note that the first pod of an option has found no place."""
         pod = max(option.pods, key=self._policy.starts_first)
         self._underway.work_left -= _VAIN_SEARCH
-        if not option.is_partial:
-            self._note_kept(option.sources, waiting)
         tried = self._underway.without_place.setdefault(pod.owner_uid, set())
         tried.add(self._state.devices_of(pod))
         if len(tried) >= _REPLICAS:
@@ -257,14 +260,14 @@ class OptionSearch:
                 continue
             if self._those_that_may_move(pods, waiting) != pods:
                 self.note_pinned(sources)
-                self._note_kept(sources, waiting)
+                self.note_kept(sources, waiting)
                 continue
             objections = set(filter(None, map(policy.objection, pods)))
             has_released = any(source.id in self._underway.released for source in sources)
             is_begun = has_released and objections == {Stay.OPEN_MOVE}
             objection = bool(objections) and not is_begun
             if objection and not may_stay:
-                self._note_kept(sources, waiting, is_unsteady=True)
+                self.note_kept(sources, waiting, is_unsteady=any(map(policy.starts_first, pods)))
             # Once a read is needed, the plan is made again anyway. So it only collects further reads.
             if workloads.awaited or (objection and need.like in obstacles.unsteady):
                 continue

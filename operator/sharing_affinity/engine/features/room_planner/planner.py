@@ -7,7 +7,7 @@
 All methods raise `NotReady`, `Abort` and `NodeError`.
 """
 
-from collections.abc import Collection, Hashable
+from collections.abc import Collection, Hashable, Iterable
 from dataclasses import replace
 from functools import partial
 from itertools import islice
@@ -84,12 +84,12 @@ class RoomPlanner:
     def for_pending(self, like: Hashable, pod: Pod, world: Scenario) -> Clearance | None:
         """Simulate the cheapest moves after which a pending pod fits. ``like`` is its group of equal pods."""
         need = PodInNeed(like, self._with_claims(pod), partial(self._fits, pod))
-        failed: dict[frozenset[str], Option] = {}  # the cheapest option for each set of controllers
+        failed: list[Option] = []
         options = self.options.for_need(need, world)
         while (option := next(options, None)) is not None:
-            if step := self._move_all(option, need, world, self.options):
+            if step := self._move_all(option, need, world):
                 return Clearance(option, step.moves, [step])
-            failed.setdefault(frozenset(pod.owner_uid for pod in option.pods), option)
+            failed.append(option)
             self.options.note_pinned(option.sources)
             if option.is_partial and any(map(self.options.lacks_place, option.pods)):
                 options = self.options.for_need(need, world)  # another pod of these devices may have a place
@@ -97,10 +97,11 @@ class RoomPlanner:
             self.obstacles.postponed.add(like)  # the open moves may be making that place
         if like in self.obstacles.postponed:
             return None
-        for option in islice(failed.values(), min(_CHAINS, _VAIN_CHAINS - self._survey.vain_chains)):
-            if clearance := self._chain(need, option, world):
-                return clearance
-            self._survey.vain_chains += 1
+        if clearance := self._first_chain(need, failed, world):
+            return clearance
+        for option in failed:
+            if not option.is_partial and any(map(self.options.lacks_place, option.pods)):
+                self.options.note_kept(option.sources, pod)
         return None
 
     def for_replacement(
@@ -118,9 +119,7 @@ class RoomPlanner:
 
         need = PodInNeed(like, policy.movers.mover(pod), fits, may_go_to, excluded)
         for option in islice(self._further_options.for_need(need, world), _CHAINS):
-            if all(map(policy.starts_first, option.pods)) and (
-                step := self._move_all(option, need, world, self._further_options)
-            ):
+            if all(map(policy.starts_first, option.pods)) and (step := self._move_all(option, need, world)):
                 return step
         return None
 
@@ -139,20 +138,30 @@ class RoomPlanner:
             attempt = world.attempt(self._with_claims(pod), self._now)
             return attempt is not None and on_node(node, attempt.packing()) is not None
 
-    def _move_all(
-        self, option: Option, need: PodInNeed, outer: Scenario, options: OptionSearch
-    ) -> Step | None:
+    def _move_all(self, option: Option, need: PodInNeed, outer: Scenario) -> Step | None:
         """Simulate the moves of an option, and keep them in ``outer`` if the pod in need then fits."""
         closed = {*self.underway.closed, *need.excluded}
         with self._state.scenario() as world:
             moves = self._policy.move_all(option, need.mover.pod, closed, world)
             if not moves:
-                options.note_no_place(option, need.mover.pod)
+                self.options.note_no_place(option)
             # A moved pod may have stayed on the node, and take its resources.
             if len(moves) < len(option.pods) or not need.fits(option.node):
                 return None
             world.keep(outer)
         return Step(option, moves)
+
+    def _first_chain(self, need: PodInNeed, options: Iterable[Option], world: Scenario) -> Clearance | None:
+        """Try a chain for the cheapest option of each set of controllers."""
+        cheapest: dict[frozenset[str], Option] = {}
+        for option in options:
+            cheapest.setdefault(frozenset(pod.owner_uid for pod in option.pods), option)
+        for option in islice(cheapest.values(), min(_CHAINS, _VAIN_CHAINS - self._survey.vain_chains)):
+            if clearance := self._chain(need, option, world):
+                return clearance
+            if not self._policy.movers.workloads.awaited:  # otherwise it is tried again after the reads
+                self._survey.vain_chains += 1
+        return None
 
     def _chain(self, need: PodInNeed, option: Option, outer: Scenario) -> Clearance | None:
         """Simulate the moves of an option, each after the moves that give its pod a place."""

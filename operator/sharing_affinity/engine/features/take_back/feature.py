@@ -3,13 +3,16 @@
 A plan is made when a new kind of pod is refused, and regularly while pods wait. The caller takes its moves
 (`take_moves`), begins them, and says when it is done (`end_round`). No plan is made in between.
 
+No pod is scheduled during a plan, so its work is limited. If it finds no move, the next step makes a plan for
+the remaining groups and devices.
+
 Moves come before preemption. A pod causes no preemption and no new node until a plan has been made for it,
 and none while pods move for it. It also waits a little for workloads that start or scale.
 """
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from math import inf
 from typing import Final, override
@@ -27,6 +30,7 @@ from sharing_affinity.engine.features.moves.side_by_side import Move
 from sharing_affinity.engine.features.moves.unfinished import UnfinishedMoves
 from sharing_affinity.engine.features.plans.repack_admission import RepackAdmission
 from sharing_affinity.engine.features.room_planner.leaving import has_left_overs
+from sharing_affinity.engine.features.room_planner.options import Obstacles
 from sharing_affinity.engine.features.room_planner.planner import Group, may_get_moves
 from sharing_affinity.engine.features.room_planner.survey import Survey, survey_steps
 from sharing_affinity.engine.features.take_back.emptying import Emptying
@@ -39,7 +43,7 @@ from sharing_affinity.engine.state.devices.device_index import NotReady
 from sharing_affinity.engine.types import Changes, LockPreemption, PodKey, Reason, Unplaced
 
 _GROUPS: Final = 64
-"""The most groups of equal pending pods in one plan. If there are more, they take turns."""
+"""The most groups of equal pending pods in one plan. If that finds no move, the next groups follow."""
 _SURVEY_STEP: Final = 100
 
 
@@ -54,6 +58,18 @@ class _Outlook(Enum):
 
 
 _HOPEFUL: Final = (_Outlook.NOT_PLANNED, _Outlook.MOVES, _Outlook.POSTPONED, _Outlook.UNSTEADY)
+
+
+@dataclass(slots=True)
+class _InVain:
+    """The groups for which the plans of one survey have found no move, and why."""
+
+    groups: set[Hashable] = field(default_factory=set)
+    obstacles: Obstacles = field(default_factory=Obstacles)
+
+    def add(self, plan: TakeBackPlan, groups: Iterable[Hashable]) -> None:
+        self.groups.update(groups)
+        self.obstacles.add(plan.obstacles)
 
 
 class TakeBack(Feature):
@@ -219,27 +235,44 @@ class TakeBack(Feature):
             drivers = {driver for driver, _ in state.pools} if repack else state.spreading
             steps = survey_steps(state, drivers, self.lent.can_start_first, evicts=repack)
             survey = yield from coarser(steps, _SURVEY_STEP)
+        limit, in_vain = began + durations.REPACK_READ_LIMIT, _InVain()
         while True:
             movers = Movers(state, self._now, began - durations.WORKLOAD_READ_FRESH)
-            revision, groups = state.workload_objects.revision, self._groups()
-            known = len(survey.kept)
+            revision, groups, known = state.workload_objects.revision, self._groups(), len(survey.kept)
+            turn = self._in_turn(groups, in_vain.groups)
             try:
-                plan = self._plan(movers, survey, groups)
+                plan = self._plan(movers, survey, groups, turn[:_GROUPS])
             except NotReady:
                 self._is_awaiting = True
                 yield
                 continue
-            limit = began + durations.REPACK_READ_LIMIT
-            is_done = plan.moves or plan.repackings or not plan.is_cut or len(survey.kept) == known
-            if not (is_done or movers.workloads.awaited):
-                yield  # the next plan skips the devices that this one has ruled out
+            if movers.workloads.awaited and self._now < limit:
+                while revision == state.workload_objects.revision and self._now < limit:
+                    self._is_awaiting = True
+                    yield
                 continue
-            if not movers.workloads.awaited or self._now >= limit:
-                self._apply(plan, survey, groups)
-                return
-            while revision == state.workload_objects.revision and self._now < limit:
-                self._is_awaiting = True
-                yield
+            unfinished = [group.like for group in turn if group.like not in plan.finished]
+            if not (plan.is_empty and unfinished and self._now < limit):
+                break
+            # A group is given up if it has used up the work of a plan, and has ruled out no device.
+            in_vain.add(plan, plan.finished or (unfinished[:1] if len(survey.kept) == known else ()))
+            yield
+        if not plan.is_empty:
+            plan.obstacles.postponed.update(unfinished)
+        plan.obstacles.add(in_vain.obstacles)
+        plan.emptyings += self._going_on(groups)
+        self._apply(plan, survey, groups)
+
+    def _in_turn(self, groups: Sequence[Group], skipped: Container[Hashable]) -> list[Group]:
+        """List the groups to plan for. If one plan cannot have all, another group is first each time."""
+        self.limits.expire(self._now)
+        exhausted = self.limits.exhausted_namespaces()
+        start = self._offset % len(groups) if len(groups) > _GROUPS else 0
+        return [
+            group
+            for group in (*groups[start:], *groups[:start])
+            if group.like not in skipped and group.pods[0].meta.namespace not in exhausted
+        ]
 
     def _groups(self) -> list[Group]:
         """List the groups of equal pods that no node has room for, in the order of the queue."""
@@ -253,30 +286,34 @@ class TakeBack(Feature):
                     groups.append(Group(state.likeness(pods[0].key), pods))
         return sorted(groups, key=lambda group: _queue_order(group.pods[0]))
 
-    def _plan(self, movers: Movers, survey: Survey, groups: Sequence[Group]) -> TakeBackPlan:
-        state, released = self._state, self._state.workload_objects.open_moves.released
+    def _going_on(self, groups: Sequence[Group]) -> list[Emptying]:
+        """List the emptyings that still serve these groups, and update their waiting pods."""
         waiting = {group.like: group.pods for group in groups}
         going_on = [one for one in self._emptyings if one.like in waiting and self._is_going_on(one)]
         for emptying in going_on:
             emptying.waiting = {pod.key for pod in waiting[emptying.like]}
+        return going_on
+
+    def _plan(
+        self, movers: Movers, survey: Survey, groups: Sequence[Group], turn: Sequence[Group]
+    ) -> TakeBackPlan:
+        """Make a plan for those of the pending ``groups`` whose ``turn`` it is."""
+        state, released = self._state, self._state.workload_objects.open_moves.released
         if not (survey.sources or released or self._emptyings or self._repack.plans.repacking):
-            return TakeBackPlan()
+            return TakeBackPlan(finished=[group.like for group in groups])
         if not state.knows_locks():
             raise NotReady(())
-        self.limits.expire(self._now)
-        exhausted = self.limits.exhausted_namespaces()
-        groups = [group for group in groups if group.pods[0].meta.namespace not in exhausted]
-        start = self._offset % len(groups) if len(groups) > _GROUPS else 0
-        groups = [*groups[start:], *groups[:start]][:_GROUPS]
-        helped = {group.like for group in groups if self._has_other_help(group.pods[0])}
+        helped = {group.like for group in turn if self._has_other_help(group.pods[0])}
         policy = OperatorPolicy(state, movers, self.limits, self._repack, evicts=state.options.repack)
         for emptying in self._emptyings:  # what workloads had before, and not what they have half-way
             policy.redundancy |= emptying.redundancy
-        planner = TakeBackPlanner(policy, survey, going_on)
+        going_on = self._going_on(groups)
         # A moved pod may go to a device that was emptied for it. It stays closed until the plan ends.
         with self._without([one for one in self._emptyings if one not in going_on]):
-            plan = planner.plan(group for group in groups if group.like not in helped)
-        plan.emptyings += going_on
+            plan = TakeBackPlanner(policy, survey, going_on).plan(
+                one for one in turn if one.like not in helped
+            )
+        plan.finished += helped
         plan.obstacles.postponed |= helped
         return plan
 

@@ -54,8 +54,12 @@ class TakeBackPlan:
     emptyings: list[Emptying] = field(default_factory=list)
     repackings: list[Repacking] = field(default_factory=list)
     obstacles: Obstacles = field(default_factory=Obstacles)
-    is_cut: bool = False
-    """Whether the plan has stopped at its limit of work. The survey has what it has learned."""
+    finished: list[Hashable] = field(default_factory=list)
+    """The groups before the one at which the plan has reached its limit of work."""
+
+    @property
+    def is_empty(self) -> bool:
+        return not (self.moves or self.emptyings or self.repackings)
 
 
 class TakeBackPlanner:
@@ -93,8 +97,8 @@ class TakeBackPlanner:
                 with suppress(Abort, NodeError):  # the pod's own refusal reports the error
                     self._serve(group)
                 if self._underway.work_left <= 0:
-                    self._plan.is_cut = True
                     break
+                self._plan.finished.append(group.like)
         return self._with_startable_moves()
 
     def _with_startable_moves(self) -> TakeBackPlan:
