@@ -89,6 +89,7 @@ def main(argv: Sequence[str]) -> int:
     parser.add_argument("--reasons", choices=REASONS, nargs="+", default=REASONS)
     parser.add_argument("--rounds", type=int, default=1)
     args = parser.parse_args(argv)
-    is_cheap(2, args.reasons[0], 1)  # the first run of a process also imports the modules
+    with contextlib.redirect_stdout(io.StringIO()):
+        is_cheap(2, args.reasons[0], 1)  # the first run of a process also imports the modules
     results = [is_cheap(nodes, reason, args.rounds) for nodes in args.nodes for reason in args.reasons]
     return 0 if all(results) else 1

@@ -69,7 +69,7 @@ Rules that concern several modules:
 * All claims of a pod are allocated together (`engine/placement/placer.py`).
 * All promised capacity is reserved in one place (`engine/reservations/`). Decisions, planners and
   explanations all read it there.
-* Predictions are made by the code that decides (`engine/state/what_if.py`). Tests carry out each prediction.
+* Predictions are made by the code that decides (`engine/scenario.py`). Tests carry out each prediction.
 * A short wait causes no eviction, move or new node. A planner first checks whether the pod fits once unused
   capacity is no longer reserved.
 * A plan closes its devices, and is stored, before it evicts (`engine/features/plans/`). Otherwise

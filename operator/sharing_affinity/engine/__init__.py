@@ -19,7 +19,8 @@ Where to add something, with paths below `operator/sharing_affinity`:
 * A rule for the order of nodes: a field of `Rank`, filled in `engine/placement/ranking/contest.py`.
 * A duration: `engine/durations.py`, and its relations to others in `tests/unit/engine/test_durations.py`.
 * A reason to skip a node: `nodes/node_fit.py`, or `engine/placement/filters/attempt.py` for a back-off.
-* A prediction: a `WhatIf`, and `tests/harness/closed_loop/predictions.py`.
+* A reason to move pods for another pod: a `Policy` for `engine/features/room_planner/`.
+* A prediction: a `Scenario`, and `tests/harness/closed_loop/predictions.py`.
 * A reason why a pod waits: `api/findings.py` and `engine/reports/waiting.py`.
 * A rule of a controller: `api/apps/controllers.py` and `engine/workloads/`.
 * A promise of capacity: a subclass of `Reservation`, in the folder of its feature.

@@ -17,7 +17,7 @@
 | any      | the claims of the preemptor are allocated            | served   |           |
 | served   | a claim loses its allocation                         | as before |          |
 | served   | no bind for `reopen_after`                           | failed   | STALLED   |
-| any      | the preemptor is bound or gone (:mod:`plans`)        | none     |           |
+| any      | the preemptor is bound or gone (:mod:`table`)        | none     |           |
 | failed   | at once without evictions, or else after a back-off  | none     |           |
 
 In the mode `jobs`, a closing is STALLED only after `JOB_RUN_TIME`, whether or not holders have left. It is

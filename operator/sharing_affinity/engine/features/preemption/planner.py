@@ -4,8 +4,8 @@
 * To wait: the devices that will be free soonest. They are *closed* to new pods until their pods have ended.
   Fewer long-running pods go first, then fewer pods of any kind, then the device whose newest pod is oldest.
 
-Each choice is simulated (:mod:`outcome`), so the preemptor fits once these pods are gone. The result becomes
-the preemptor's *plan* (:mod:`plans`).
+Each choice is simulated (:mod:`plans.outcome`), so the preemptor fits once these pods are gone. The result
+becomes the preemptor's *plan* (:mod:`plans`).
 
 A pod is long-running if it has `restartPolicy: Always` and no `activeDeadlineSeconds`. A workload with
 several revisions closes no device on which a Deployment or the like runs, whether it is that workload or
