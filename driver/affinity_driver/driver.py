@@ -103,7 +103,10 @@ class Driver:
         self._status = StatusWriter(
             api, self.name, options.node, self._checked, self.state.snapshot, self.metrics, self._events
         )
-        self.preparer = ClaimPreparer(api, resolver, self.state, self._extractors, self._status, self.metrics)
+        self.preparer = ClaimPreparer(
+            api, resolver, self.state, self._extractors, self._status, self.metrics, self._claims_changed
+        )
+        self._with_old_defaults: set[str] = set()
         self._sweeper = Sweeper(api, self.name, self.state.snapshot, self.preparer.undo_stale)
         times = options.resync, options.fence_settle
         self._publisher = Publisher(
@@ -240,11 +243,20 @@ class Driver:
             raise PrepareError(f"the published extractors cannot be read: {error}") from error
         return published or self._checked.extractors()
 
+    def _claims_changed(self) -> None:
+        if self._with_old_defaults:
+            self._publisher.loop.wake()
+
     def _faults(self) -> dict[str, str]:
         return {device.name: self._checked.fault(device.name) for device in self._checked.devices()}
 
     def _devices(self) -> tuple[Device, ...]:
-        """The devices to publish. Those with a fault get a taint, since health alone keeps no pod away."""
+        """The devices to publish. Those with a fault get a taint, since health alone keeps no pod away.
+
+        So do those with an old default. The operator knows no default of a claim that is older than its key.
+        """
+        self._with_old_defaults = self.state.with_old_defaults(self._publisher.last_extractors)
+        old_default = {"key": f"{self.name}/default-changed", "effect": "NoSchedule"}
         unhealthy = {"key": f"{self.name}/unhealthy", "effect": "NoSchedule"}
         devices = []
         for device in self._checked.devices():
@@ -252,6 +264,8 @@ class Driver:
                 self._checked.left_out("; ".join(wrong))
             elif self._checked.fault(device.name):
                 devices.append(replace(device, taints=(*device.taints, unhealthy)))
+            elif device.name in self._with_old_defaults:
+                devices.append(replace(device, taints=(*device.taints, old_default)))
             else:
                 devices.append(device)
         return tuple(devices)

@@ -66,6 +66,7 @@ class ClaimPreparer:
     extractors: Callable[[], Sequence[Extractor]]
     status: StatusWriter
     metrics: Metrics
+    on_change: Callable[[], None] = lambda: None
 
     def prepare(self, ref: ClaimRef, seconds: float) -> Sequence[PreparedDevice]:
         """Prepare a claim; the answer to a repeated call is the same. Raises PrepareError.
@@ -99,6 +100,7 @@ class ClaimPreparer:
     def _changed(self, ref: ClaimRef) -> None:
         self.metrics.prepared(self.devices.snapshot(), self.devices.recovered)
         self.status.changed(ref.namespace, ref.name, ref.uid)
+        self.on_change()
 
 
 @dataclass(eq=False)
@@ -169,7 +171,7 @@ class DeviceState:
         with file_lock(self._lock_file):
             self.disk.sweep_temporaries(self.directory)
             self.cdi.sweep_temporaries()
-            state = self._load()
+            state = self._storing_defaults(self._load())
         self._repair_cdi_files(contents=True)
         for device in self._profile.devices():
             lock = self._device_locks.take(device.name)
@@ -225,8 +227,30 @@ class DeviceState:
         self._file.save(state.with_claim(claim))
         return claim
 
+    def _storing_defaults(self, state: NodeState) -> NodeState:
+        """Store the defaults that older claims get in this version. A later version may have other ones."""
+        extractors, claims = self._profile.extractors(), {}
+        for uid, claim in state.claims.items():
+            shares = (
+                replace(one, default_keys=self._keys.completed(one, extractors).default_keys)
+                for one in claim.shares
+            )
+            claims[uid] = replace(claim, shares=tuple(shares))
+        if claims != state.claims:
+            self._file.save(state := replace(state, claims=claims))
+        return state
+
+    def with_old_defaults(self, published: Sequence[Extractor]) -> set[str]:
+        """Find the devices with a claim that relies on a default which has changed since."""
+        extractors, found = in_force(published, self._profile.extractors()), set()
+        for share in (*claim.shares for claim in self.snapshot().claims.values()):
+            today = self._keys.completed(replace(share, default_keys={}), extractors).all_keys
+            if any(today.get(name, value) != value for name, value in share.default_keys.items()):
+                found.add(share.device)
+        return found
+
     def _with_all_keys(self, state: NodeState, published: Sequence[Extractor]) -> NodeState:
-        """Give older claims today's keys. The result is never stored, so a rollback finds its own keys."""
+        """Give older claims today's keys. Only defaults are stored, so a rollback finds its own keys."""
         extractors = in_force(published, self._profile.extractors())
         claims = {
             uid: replace(claim, shares=tuple(self._keys.completed(one, extractors) for one in claim.shares))

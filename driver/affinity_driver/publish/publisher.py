@@ -103,6 +103,11 @@ class Publisher:
         self.metrics.published(todo.generation, len(wanted), len(todo.writes))
         return settling if settling > 0 else self.resync
 
+    @property
+    def last_extractors(self) -> tuple[Extractor, ...]:
+        """The extractors that the last pass has published. Empty before the first."""
+        return self._extractors or ()
+
     def extractors(self) -> tuple[Extractor, ...]:
         """The published extractors, which the operator uses for allocations. Raises ApiError.
 

@@ -4,7 +4,7 @@ The operator allocates by the same rules. The driver checks them again, since an
 written the allocation. For each share without admin access:
 
 Rule 1: its affinity keys equal those of every other share of the device. A key that has its default counts
-only if both shares know it. A claim that is prepared again is judged by the keys that it was admitted with.
+only if both shares know it. A claim that is prepared again is judged by its keys that have no default.
 Rule 2: no share of the device has the same share ID. A share without a share ID has the device to itself.
 Rule 3: all shares together fit the device's capacity.
 """
@@ -42,8 +42,8 @@ def check_compatible(
 
 
 def _check_keys(claim: PreparedClaim, share: Share, others: Sequence[Holder], *, is_new: bool) -> None:
-    of_others = (key for _, other in others for key in other.keys if is_new)
-    for key in sorted({*share.all_keys, *of_others}):
+    of_others = {*other.keys for _, other in others}
+    for key in sorted({*share.all_keys, *of_others} if is_new else share.keys):
         wanted = share.all_keys.get(key)
         differing = [holder for holder in others if _differ(key, share, holder[1])]
         if differing:

@@ -12,7 +12,6 @@ from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.shell_words import word
 from sharing_affinity.engine import Engine, PodKey
 from sharing_affinity.engine.features.drains import Drain
-from sharing_affinity.engine.features.node_groups.group_nodes import own_pools
 from sharing_affinity.engine.features.node_groups.scale_up import NewNode
 from sharing_affinity.engine.reports.models import model_names
 from sharing_affinity.engine.reports.waiting import Category, Refused
@@ -62,9 +61,7 @@ def node_kinds(engine: Engine, new_nodes: Iterable[NewNode]) -> list[JSON]:
             pods[new.driver, new.origin] += len(new.pods)
     kinds = []
     for (driver, origin), count in nodes.items():
-        pools = [
-            pool for pool in own_pools(engine.node_groups.state, by_uid[origin]) if pool.driver == driver
-        ]
+        pools = [pool for pool in engine.node_planner.own_pools(by_uid[origin]) if pool.driver == driver]
         like = {"like": by_uid[origin].name, "models": model_names(pools)}
         kinds.append({**like, "nodes": count, "pods": pods[driver, origin]})
     return kinds

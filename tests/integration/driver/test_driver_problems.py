@@ -222,3 +222,39 @@ def test_mistakes_of_a_profile_hide_no_fault_and_stop_no_other_device(control_pl
         assert "refuses what report()" in report
         assert "derive from ShareProfile" in node_event(control_plane, node, "ProfileMethodUnused")
     control_plane.request("DELETE", f"/api/v1/nodes/{node}")
+
+
+VERSION = """
+from affinity_driver.profiles.nic import GROUP, KIND, NicProfile
+from sharing_affinity.api import Extractor, expression_for
+
+
+class Version(NicProfile):
+    def extractors(self):
+        optional = [Extractor("vlan", expression_for("vlan"), GROUP, KIND, default=one) for one in {defaults}]
+        return [*super().extractors(), *optional]
+"""
+
+
+def test_a_device_has_a_taint_while_its_claim_relies_on_a_changed_default(control_plane, namespace, root):
+    """The claim is older than the key, so the operator has no record of its default."""
+    node, kubeconfig = set_up(control_plane)
+
+    def version(number, *defaults):
+        (profile := root / f"version{number}.py").write_text(VERSION.format(defaults=list(defaults)))
+        return running(driver_options(root, node, profile=str(profile), resync=600.0), kubeconfig)
+
+    def tainted():
+        taints = published_taints(control_plane, node)
+        return {device for device in taints if f"{DRIVER}/default-changed" in taints[device]}
+
+    claim = nic_claim(control_plane, namespace, node, "A", "eth1")
+    with version(1) as made:
+        assert made.kubelet.prepare(claim)[claim["metadata"]["uid"]].error == ""
+    with version(2, "1"):
+        pass
+    with version(3, "2") as made:
+        wait_for("the taint", lambda: tainted() == {"eth1"})
+        made.kubelet.unprepare(claim)
+        wait_for("no taint", lambda: not tainted())
+    control_plane.request("DELETE", f"/api/v1/nodes/{node}")

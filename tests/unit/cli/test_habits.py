@@ -205,7 +205,7 @@ def test_a_duplicate_object_is_reported(cli: Cli) -> None:
     ],
 )
 def test_a_missing_extra_is_named(package: str, program: str, extra: str) -> None:
-    command = {"aiohttp": "locks", "argcomplete": "completion bash", "grpc": "run"}[package]
+    command = {"aiohttp": "locks", "argcomplete": "completion bash", "grpc": "run --node-name a"}[package]
     code = f"import sys; sys.modules['{package}'] = None; sys.argv[1:] = '{command}'.split()"
     code += f"; from {program} import main; sys.exit(main())"
     found = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)

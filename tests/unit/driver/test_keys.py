@@ -115,6 +115,14 @@ def test_a_changed_default_does_not_program_a_device_in_use(tmp_path):
         node.prepare("new", "eth1", A)
 
 
+def test_a_changed_default_does_not_program_a_device_whose_claim_is_older_than_the_key(tmp_path):
+    Node(version(), tmp_path).prepare("old", "eth1", A)
+    Node(version(VLAN), tmp_path)
+    node = Node(version(Extractor("vlan", VLAN.expression, default="2")), tmp_path)
+    with pytest.raises(IncompatibleError, match="another vlan"):
+        node.prepare("new", "eth1", A)
+
+
 @pytest.mark.parametrize("boot", ["boot-1", "boot-2"])
 def test_claims_that_shared_a_nic_with_different_partitions_stay(tmp_path, boot):
     old = Rig.make(tmp_path, profile=version())

@@ -34,9 +34,9 @@ def features_called(world, holder="holder", pending="waiter"):
     ("options", "features"),
     [
         ({}, set()),
-        ({"mode": "evict"}, {"preemption"}),
+        ({"mode": "evict"}, {"preemption", "plans"}),
         ({"move_pods": True}, {"take_back"}),
-        ({"repack": True}, {"preemption", "repacking", "moves", "take_back"}),
+        ({"repack": True}, {"preemption", "plans", "room_planner", "moves", "take_back"}),
     ],
 )
 def test_only_the_features_that_flags_enable_are_called(options, features):

@@ -16,7 +16,7 @@ ACCESSES = [
 
 def test_no_feature_takes_the_cluster_state_from_an_object_of_the_core():
     owners = {text.split(".")[-2] for _, text, _ in ACCESSES if text.endswith((".state", "._state"))}
-    assert owners == {"self", "plans", "context", "policy", "groups", "existing_nodes"}
+    assert owners == {"self", "plans", "context", "policy", "groups", "known", "existing_nodes"}
 
 
 def test_no_feature_assigns_to_a_structure_of_the_core():

@@ -18,7 +18,8 @@ from functools import partial
 from itertools import product
 from typing import Final
 
-from sharing_affinity.api import Pod
+from sharing_affinity.affinity.pools import Pool
+from sharing_affinity.api import Node, Pod
 from sharing_affinity.api.core.nodes import PodToleration
 from sharing_affinity.api.parsing.meta import ObjectMeta
 from sharing_affinity.api.sharing.node_groups import Autoscaler, NodeGroup
@@ -27,7 +28,7 @@ from sharing_affinity.engine import durations
 from sharing_affinity.engine.evaluations import Steps, until_ready
 from sharing_affinity.engine.features.node_groups.constraints import as_selector
 from sharing_affinity.engine.features.node_groups.feature import NodeGroups
-from sharing_affinity.engine.features.node_groups.group_nodes import members
+from sharing_affinity.engine.features.node_groups.group_nodes import members, own_pools
 from sharing_affinity.engine.features.node_groups.node_holders import has_holder
 from sharing_affinity.engine.features.node_groups.planning.existing_nodes import ExistingNodes
 from sharing_affinity.engine.features.node_groups.planning.offers import Offers, find_offers, is_remote
@@ -73,6 +74,10 @@ class NodePlanner:
         self._samples: dict[Hashable, Samples] = {}
         self._refreshed_at = float("-inf")
         self._spare = SpareNode(groups.state)
+
+    def own_pools(self, node: Node) -> Iterable[Pool]:
+        """List the pools that a new node like this one would have."""
+        return own_pools(self._state, node)
 
     def plan(self, now: float, resting: frozenset[str] = frozenset(), namespace: str = "") -> Steps[ScaleUp]:
         """Plan the new nodes that refused pods need, in short steps. Events may come between two steps.
