@@ -82,7 +82,9 @@ class NewPodFirst:
         return has_ended
 
     def _finish(self, ask, released):
-        available = sum(map(self.is_available, self.pods_of(ask)))
+        # Kubernetes stores the time at which a pod became ready in whole seconds.
+        ready = [int(self.ready_at[pod]) for pod in self.pods_of(ask) if self.is_ready(pod)]
+        available = sum(since + ask.min_ready <= self.now for since in ready)
         require(available >= self.replicas[ask], "the old pod ends only when the new one works", ask)
         for old in released:
             self.delete(old.meta.name)

@@ -28,7 +28,7 @@ from sharing_affinity.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.leader.take_over import Lead
 from sharing_affinity.runtime.moves.executor import Executor
-from sharing_affinity.runtime.moves.owner import FailedError, OverdueError, Owner
+from sharing_affinity.runtime.moves.owner import FailedError, OverdueError, OverQuotaError, Owner
 from sharing_affinity.runtime.reporting.metrics import Metrics, PlannerLabel
 
 INTERVAL: Final = 0.5
@@ -153,8 +153,10 @@ class Moves(Executor):
         """Leave the workload alone for a while. It gets an Event if the move has begun."""
 
         def note(engine: Engine) -> None:
-            is_overdue = isinstance(error, OverdueError)
-            engine.take_back.limits.note_failed(owner.workload, self._controller.now(), is_overdue=is_overdue)
+            is_overdue, lacks_quota = isinstance(error, OverdueError), isinstance(error, OverQuotaError)
+            engine.take_back.limits.note_failed(
+                owner.workload, self._controller.now(), is_overdue=is_overdue, lacks_quota=lacks_quota
+            )
             if pod.move is not None:
                 message = f"pod {pod.meta.name} is not moved: {error}"
                 engine.handle.events.on_workload(

@@ -25,7 +25,15 @@ class OperatorPolicy(Policy):
 
     @override
     def may_leave(self, pod: Pod, waiting: Pod) -> bool:
-        return not self._limits.is_left_alone(pod, self.movers.now) and super().may_leave(pod, waiting)
+        # An eviction needs no further quota.
+        is_left_alone = self._limits.is_left_alone(pod, self.movers.now) and not self._limits.is_over_quota(
+            pod
+        )
+        return not is_left_alone and super().may_leave(pod, waiting)
+
+    @override
+    def starts_first(self, pod: Pod) -> bool:
+        return not self._limits.is_over_quota(pod) and super().starts_first(pod)
 
     @override
     def allows(self, option: Option, waiting: Pod) -> bool:

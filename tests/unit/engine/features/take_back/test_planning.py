@@ -253,6 +253,17 @@ def test_workload_is_left_alone_for_a_while_after_a_failed_move(is_overdue, paus
     assert world.moves()
 
 
+@pytest.mark.parametrize(("repack", "lacks_quota"), [(True, True), (True, False), (False, True)])
+def test_repacking_evicts_a_pod_whose_quota_allows_no_further_one(repack, lacks_quota):
+    world = Spread("A", "A", repack=repack)
+    world.add("late")
+    assert world.moves()
+    workload = Ref("Deployment", "default", "online-a")
+    world.engine.take_back.limits.note_failed(workload, world.now, is_overdue=False, lacks_quota=lacks_quota)
+    assert not world.moves(after=1)
+    assert [plan.repacks for plan in world.engine.preemption.described()] == [True] * (repack and lacks_quota)
+
+
 def test_tenant_who_keeps_deleting_its_pods_gets_only_a_few_moves_in_an_hour():
     world, begun = Spread("A", "B", "C"), 0
     for number in range(3 * IN_VAIN):
