@@ -62,4 +62,7 @@ def test_the_api_server_accepts_the_objects_of_all_examples(control_plane, names
 
     run = kubectl(control_plane, "create", "--dry-run=server", "-n", namespace, "-o", "name", "-f", file)
 
-    assert (run.stderr, len(run.stdout.split())) == ("", len(raws))
+    # Other tests may have installed an object. The API server notices that only after its validation.
+    errors = run.stderr.splitlines()
+    existing = [line for line in errors if line.startswith("Error from server (AlreadyExists)")]
+    assert (errors, len(run.stdout.split())) == (existing, len(raws) - len(existing))
