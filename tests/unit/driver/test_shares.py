@@ -130,8 +130,10 @@ def test_a_kill_at_any_step_leaves_nothing_behind(tmp_path, reboot, prepared_aga
 
 
 def test_a_repeated_call_and_a_restart_write_nothing(rig):
-    answer, steps = rig.prepare(BOTH), []
-    assert rig.restart(Disk(lambda step, path: steps.append(step))).prepare(BOTH) == answer
+    # A claim without the defaults is one of an older version, and a restart adds them.
+    claim = replace(BOTH, shares=tuple(replace(one, default_keys={"pkey": "0xffff"}) for one in BOTH.shares))
+    answer, steps = rig.prepare(claim), []
+    assert rig.restart(Disk(lambda step, path: steps.append(step))).prepare(claim) == answer
     assert steps == []
 
 
