@@ -5,7 +5,6 @@ With `--lock-preemption=off`, the feature runs only if a new leader finds stored
 
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import replace
-from functools import partial
 from math import inf
 from typing import override
 
@@ -49,7 +48,7 @@ class Preemption(Feature):
     def __init__(self, state: Handle, giving_way: GivingWay) -> None:
         self._state, self.plans = state, Plans(state)
         self.admission = Admission(self.plans)
-        self._searches = Searches(self.admission, partial(state.help_before, Resort.PREEMPTION))
+        self._searches = Searches(self.admission)
         self._supervisor = Supervisor(self.admission, giving_way.spare_victims, self._searches.offer)
 
     @override

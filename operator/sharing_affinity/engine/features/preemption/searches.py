@@ -5,13 +5,12 @@ before closing. No pod is evicted for a pod that gets a device in a moment anywa
 """
 
 import heapq
-from collections.abc import Callable
 from functools import partial
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import durations
-from sharing_affinity.engine.extension_points import Help
+from sharing_affinity.engine.extension_points import Help, Resort
 from sharing_affinity.engine.features.plans.admission import Admission, Proposal
 from sharing_affinity.engine.features.plans.holders import allowance_beside
 from sharing_affinity.engine.features.plans.outcome import is_served_soon
@@ -29,11 +28,8 @@ def limits_of(admission: Admission, now: float, nodes: int) -> SearchLimits:
 
 
 class Searches:
-    """``earlier_help`` says whether a pod may get devices without preemption."""
-
-    def __init__(self, admission: Admission, earlier_help: Callable[[PodKey], Help | None]) -> None:
+    def __init__(self, admission: Admission) -> None:
         self._state, self._admission, self._plans = admission.plans.state, admission, admission.plans
-        self._earlier_help = earlier_help
         self._queued: dict[PodKey, dict[str, PausedSearch]] = {}
         """The pods to plan for, with the searches that have begun."""
         self._order: list[tuple[int, str, PodKey]] = []
@@ -65,7 +61,7 @@ class Searches:
             for key in filter(state.pending.__contains__, keys):
                 self.offer(state.pods[key])
             return Changes()
-        if (earlier := self._earlier_help(self._order[0][2])) is Help.SEARCHING:
+        if (earlier := state.help_before(Resort.PREEMPTION, self._order[0][2])) is Help.SEARCHING:
             return None
         key = (place := heapq.heappop(self._order))[2]
         searches = self._queued.pop(key)  # after an error, the pod waits for its next refusal
