@@ -244,6 +244,8 @@ class DeviceState:
         """Find the devices with a claim that relies on a default which has changed since."""
         extractors, found = in_force(published, self._profile.extractors()), set()
         for share in (*claim.shares for claim in self.snapshot().claims.values()):
+            if not share.default_keys:
+                continue
             today = self._keys.completed(replace(share, default_keys={}), extractors).all_keys
             if any(today.get(name, value) != value for name, value in share.default_keys.items()):
                 found.add(share.device)

@@ -80,7 +80,7 @@ class _WithoutBudgets(OperatorPolicy):
 
 
 def _moves_for(admission: Admission, attempt: Attempt, policy: type[OperatorPolicy]) -> list[Move] | None:
-    """Return the moves that `--repack` would make for a pending pod. Empty: the pod gets room without any.
+    """Return the moves that `--repack` would make for a pending pod.
 
     Raises `NotReady`.
     """
@@ -189,6 +189,7 @@ def _spread_out(attempt: Attempt, state: Handle, planner: VictimPlanner) -> Find
     if not (devices := sum(min(lock.surplus, len(lock.emptiable)) for lock in locks)):
         return None
 
+    movers = Movers(state, attempt.now)
     with_empty_dirs = Movers(state, attempt.now, deletes_empty_dirs=True)
 
     def why_stays(pods: Collection[Pod]) -> str | None:
@@ -197,7 +198,7 @@ def _spread_out(attempt: Attempt, state: Handle, planner: VictimPlanner) -> Find
         guards = (
             f"PodDisruptionBudget {one.meta.namespace}/{one.meta.name} allows no eviction" for one in budgets
         )
-        objection = next(groups, None) or Movers(state, attempt.now).objection(pods)
+        objection = next(groups, None) or movers.objection(pods)
         if objection is not Stay.EMPTY_DIR:
             return objection or next(guards, None)
         # --delete-emptydir-data overcomes this objection, so also name what else keeps the pod.
