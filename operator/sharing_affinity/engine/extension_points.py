@@ -93,7 +93,7 @@ class Feature:
         return False
 
     def help_for(self, key: PodKey) -> Help | None:
-        """Say whether later resorts have to wait for this feature. Only `help_before` asks."""
+        """Say whether this feature is making room for a pod, so that later resorts have to wait."""
         return None
 
     def released_nodes(self) -> Iterable[str]:

@@ -108,7 +108,7 @@ class TakeBack(Feature):
         """Whether a plan may have moves soon."""
         return any(outlook in _HOPEFUL for outlook in self._outlooks.values())
 
-    # --- which pods can move ---
+    # --- changes of pods, claims and the leader ---
 
     @override
     def pod_changed(self, before: Pod | None, pod: Pod | None, now: float) -> None:

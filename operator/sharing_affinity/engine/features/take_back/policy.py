@@ -25,11 +25,10 @@ class OperatorPolicy(Policy):
 
     @override
     def may_leave(self, pod: Pod, waiting: Pod) -> bool:
-        # An eviction needs no further quota.
-        is_left_alone = self._limits.is_left_alone(pod, self.movers.now) and not self._limits.is_over_quota(
-            pod
-        )
-        return not is_left_alone and super().may_leave(pod, waiting)
+        # A pod whose move failed on a quota may still be evicted, because that needs no further quota.
+        if self._limits.is_left_alone(pod, self.movers.now) and not self._limits.is_over_quota(pod):
+            return False
+        return super().may_leave(pod, waiting)
 
     @override
     def starts_first(self, pod: Pod) -> bool:
