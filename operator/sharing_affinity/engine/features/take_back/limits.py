@@ -34,18 +34,22 @@ class Limits:
         self._state = state
         self._backoff: Backoff[Ref | None] = Backoff()
         self._over_quota: set[Ref | None] = set()
+        self._reasons: dict[Ref | None, str] = {}
         self._past: deque[_PastMove] = deque()
 
     def note_begun(self, pod: Pod, devices: tuple[DeviceId, ...], waiting: Pod, now: float) -> None:
         """Record that a pod has begun to leave these devices for a pending pod."""
         self._past.append(_PastMove(now, workload_of(pod), devices, waiting))
 
-    def note_failed(self, workload: Ref, now: float, *, is_overdue: bool, lacks_quota: bool = False) -> None:
-        """Record that a move has failed.
+    def note_failed(
+        self, workload: Ref, now: float, *, is_overdue: bool, lacks_quota: bool = False, reason: str = ""
+    ) -> None:
+        """Record that a move has failed, or was refused. ``reason`` is the clause of its Event `MoveFailed`.
 
         An overdue move has kept the pending pod from other help for long, so the pause is long. Any other
         failure, such as after a scale-down or a drain, has cost little, and the move is retried soon.
         """
+        self._reasons[workload] = reason
         if lacks_quota:
             self._over_quota.add(workload)
         else:
@@ -58,6 +62,7 @@ class Limits:
     def expire(self, now: float) -> None:
         self._backoff.forget(now - durations.REPACK_MOVES_WINDOW)
         self._over_quota = {one for one in self._over_quota if now < self._backoff[one].until}
+        self._reasons = {one: why for one, why in self._reasons.items() if now < self._backoff[one].until}
         while self._past and self._past[0].begun_at <= now - durations.REPACK_MOVES_WINDOW:
             self._past.popleft()
 
