@@ -10,7 +10,7 @@ from enum import Enum, IntEnum, auto
 from typing import ClassVar
 
 from sharing_affinity.affinity.locks import DeviceId
-from sharing_affinity.api import Claim, Pod
+from sharing_affinity.api import Claim, Node, Pod
 from sharing_affinity.engine.types import Changes, PodKey, Unplaced
 
 
@@ -41,6 +41,10 @@ class Lender:
     def can_move(self, pod: Pod) -> bool:
         """Check whether a pod could be moved away later, if another pod needs its device."""
         return False
+
+    def stays_on(self, pod: Pod) -> Callable[[Node], bool] | None:
+        """For a pod that `can_move`, return a check for the nodes that it could not leave again, or None."""
+        return None
 
     def devices(self) -> Collection[DeviceId]:
         """Return the devices in use whose pods could all be moved away."""

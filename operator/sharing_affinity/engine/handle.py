@@ -87,6 +87,7 @@ class Handle:
         self.nodes: Mapping[str, Node] = state.nodes
         self.claims: Mapping[tuple[str, str], Claim] = state.claims
         self.pools: Mapping[PoolId, Pool] = state.pools
+        self.classes: Mapping[str, DeviceClass] = state.classes
         self.pending: Queue = state.pending
         self.spreading: Collection[str] = state.spreading
         self.population, self.surroundings, self.faults = state.population, state.surroundings, Faults(state)
@@ -143,7 +144,6 @@ class AutoscalingHandle(Handle):
 
     def __init__(self, state: ClusterState, placer: Placer, evaluations: Evaluations) -> None:
         super().__init__(state, placer, evaluations)
-        self.classes: Mapping[str, DeviceClass] = state.classes
         self.groups, self.labelled, self.withdrawals = state.groups, state.labelled, state.withdrawals
         self.allocations, self.tied_to = state.allocations, state.tied_to
         self.extended_claims, self.limit_on = partial(for_resources, state), partial(limit_on, state)

@@ -114,6 +114,8 @@ class Options:
 
     This turns ``move_pods`` on.
     """
+    delete_emptydir_data: bool = False
+    """Also move the pods whose emptyDir is then deleted."""
     repack_moves: int = 20
     """The most pods of one namespace that are evicted for moves within an hour."""
 

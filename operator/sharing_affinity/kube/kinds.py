@@ -105,6 +105,7 @@ SERVICES: Final = Kind("Service", "v1", "services", namespaced=True)
 POD_WEBHOOK: Final = "sharing-affinity-pod-webhook"
 """The name of the pod webhook's Service, and of its other objects."""
 BUDGETS: Final = Kind("PodDisruptionBudget", "policy/v1", "poddisruptionbudgets", namespaced=True)
+QUOTAS: Final = Kind("ResourceQuota", "v1", "resourcequotas", namespaced=True)
 PRIORITIES: Final = Kind("PriorityClass", "scheduling.k8s.io/v1", "priorityclasses")
 WITHOUT_PRIORITIES: Final = "unbound pods may keep their devices from more important pods"
 POD_GROUPS: Final = Kind(
@@ -123,8 +124,8 @@ STORAGE: Final = (
     Kind("VolumeAttachment", "storage.k8s.io/v1", "volumeattachments"),
 )
 
-#: The kinds that only improve the choice of a node or the order of pods, or bring more nodes.
-ADVISORY: Final = (NAMESPACES, SERVICES, BUDGETS, PRIORITIES, POD_GROUPS, *STORAGE, NODE_GROUPS)
+#: The kinds that only improve the choice of a node, of moves or of the order of pods, or bring more nodes.
+ADVISORY: Final = (NAMESPACES, SERVICES, BUDGETS, QUOTAS, PRIORITIES, POD_GROUPS, *STORAGE, NODE_GROUPS)
 
 #: The kinds that the engine needs.
 ESSENTIAL: Final = (

@@ -13,7 +13,14 @@ def workload(kind, name, claim_template, pod=None, **spec):
     """A workload whose pods have the label ``app`` and one claim. ``pod`` has more fields of their spec."""
     pod_spec = {
         "terminationGracePeriodSeconds": 0,
-        "containers": [{"name": "main", "image": "none", "resources": {"requests": {"cpu": 0.1}}}],
+        "containers": [
+            {
+                "name": "main",
+                "image": "none",
+                "resources": {"requests": {"cpu": 0.1}},
+                "readinessProbe": {"tcpSocket": {"port": 8000}},
+            }
+        ],
         "resourceClaims": [{"name": "nic", "resourceClaimTemplateName": claim_template}],
         **({"restartPolicy": "Never"} if kind == "Job" else {}),
         **(pod or {}),

@@ -18,7 +18,9 @@ from sharing_affinity.api.apps.added_labels import TEMPLATE_HASH as TEMPLATE_HAS
 from sharing_affinity.api.apps.jobs import Retries, read_retries, replaces_pods, runs_at_once
 from sharing_affinity.api.apps.shares import parse_share
 from sharing_affinity.api.apps.stateful_sets import StatefulUpdate, read_stateful_update
+from sharing_affinity.api.core.addresses import annotation_with_address
 from sharing_affinity.api.core.pods import Pod, changed_pod, forbids_moves, kind_of, parse_pod
+from sharing_affinity.api.core.probes import longest_start
 from sharing_affinity.api.core.replicas import annotated_number, read_replica
 from sharing_affinity.api.kubernetes_version import KubernetesVersion
 from sharing_affinity.api.parsing.errors import BadObject
@@ -30,6 +32,10 @@ VERSIONS: Final = {
     "ReplicationController": "v1",
     "Job": "batch/v1",
 }
+_PROGRESS_DEADLINE: Final = 600
+"""The default of progressDeadlineSeconds."""
+LONGEST_START: Final = 4 * 3600
+"""The most seconds that a move waits for a new pod. Workloads turn their deadlines off by huge numbers."""
 
 
 class Ref(NamedTuple):
@@ -81,6 +87,18 @@ class Controller:
     """The nodes on which a DaemonSet counts a pod of the present template."""
     max_surge: int = 0
     """The pods that a Deployment may have beyond its replicas while it rolls."""
+    start_limit: int = _PROGRESS_DEADLINE
+    """The seconds in which a new pod has to be available, by the progress deadline and the probes."""
+    fixed_address: str = ""
+    """An annotation of the template that may give each pod the same address."""
+
+    @property
+    def moves_at_once(self) -> int:
+        """The pods of a Deployment that may be moving at the same time, each beside its replacement.
+
+        The Deployment's status does not count them. Within maxUnavailable, it still says Available.
+        """
+        return min(self.max_surge, max(1, self.replicas - (self.min_available or 0)))
 
     def has_made(self, pod: Pod) -> bool:
         """Check whether one of its pods is of the present template."""
@@ -222,7 +240,14 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
         runs_at_once=kind == "Job" and runs_at_once(root),
         updated=root.obj("status").integer("updatedNumberScheduled"),
         max_surge=surge,
+        start_limit=_start_limit(spec),
+        fixed_address=annotation_with_address(spec.obj("template").obj("metadata").obj("annotations").data),
     )
+
+
+def _start_limit(spec: Reader) -> int:
+    by_probes = longest_start(spec.obj("template").obj("spec")) + spec.integer("minReadySeconds")
+    return min(max(spec.integer("progressDeadlineSeconds", _PROGRESS_DEADLINE), by_probes), LONGEST_START)
 
 
 def template_content(template: Reader) -> tuple[object, ...]:

@@ -9,8 +9,9 @@ A value in which unknown fields matter must stay whole, as `spec.resourceClaims`
 from typing import Final
 
 from sharing_affinity.api import names
-from sharing_affinity.api.core.local_data import SAFE_VOLUMES
+from sharing_affinity.api.core.local_data import SAFE_VOLUMES, SHAREABLE_SOURCES
 from sharing_affinity.api.core.pods import MAY_MOVE
+from sharing_affinity.api.core.probes import PROBES
 from sharing_affinity.api.core.replicas import DELETION_COST, INDEX_FAILURES
 from sharing_affinity.api.core.storage import SOURCES
 from sharing_affinity.api.parsing.reader import Fields
@@ -24,6 +25,7 @@ def _whole(*fields: str) -> dict[str, Fields | None]:
 _SECURITY: Final = _whole("cgroupOptions", "seccompProfile")
 _CONTAINER: Final[Fields] = {
     **_whole("name", "image", "resources", "restartPolicy", "restartPolicyRules", "hostCgroupNamespace"),
+    **PROBES,
     "ports": _whole("hostPort", "hostIP", "protocol"),
     "securityContext": _SECURITY,
     "volumeMounts": _whole("bindMountOptions"),
@@ -43,7 +45,8 @@ POD_FIELDS: Final[Fields] = {
     },
     "spec": {
         **_whole("nodeName", "schedulerName", "schedulingGates", "schedulingGroup", "workloadRef"),
-        **_whole("priority", "preemptionPolicy", "resourceClaims", "resources", "overhead"),
+        **_whole("priority", "priorityClassName", "preemptionPolicy"),
+        **_whole("resourceClaims", "resources", "overhead", "readinessGates"),
         **_whole("nodeSelector", "affinity", "topologySpreadConstraints"),
         **_whole("restartPolicy", "activeDeadlineSeconds", "terminationGracePeriodSeconds"),
         **_whole("hostNetwork", "hostUsers", "podNetwork"),
@@ -51,6 +54,8 @@ POD_FIELDS: Final[Fields] = {
         "securityContext": _SECURITY,
         "tolerations": _whole("key", "operator", "value", "effect"),
         "volumes": {
+            **{source: {} for source in SHAREABLE_SOURCES},
+            "csi": _whole("driver"),
             **_whole("name", "persistentVolumeClaim", "emptyDir", "hostPath", *sorted(SOURCES)),
             "projected": {"sources": {"podCertificate": _whole("keyType")}},
         },
@@ -59,11 +64,15 @@ POD_FIELDS: Final[Fields] = {
         **_whole("phase", "nominatedNodeName", "startTime", "resourceClaimStatuses"),
         **_whole("resources", "allocatedResources", "extraNodeAllocatableResources"),
         "extendedResourceClaimStatus": _whole("resourceClaimName"),
-        "containerStatuses": {**_SIZE, "state": {"waiting": _whole("reason")}},
+        "containerStatuses": {**_SIZE, "restartCount": None, "state": {"waiting": _whole("reason")}},
         "initContainerStatuses": {
             **_SIZE,
-            "ready": None,
-            "state": {"running": None, "terminated": _whole("exitCode", "finishedAt")},
+            **_whole("ready", "restartCount"),
+            "state": {
+                "running": None,
+                "waiting": _whole("reason"),
+                "terminated": _whole("exitCode", "finishedAt"),
+            },
         },
         "conditions": _whole("type", "status", "reason", "message", "lastTransitionTime"),
     },

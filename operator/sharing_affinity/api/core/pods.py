@@ -30,7 +30,13 @@ from sharing_affinity.api.core.local_data import SAFE_TO_EVICT
 from sharing_affinity.api.core.node_features import read_needed, with_volumes
 from sharing_affinity.api.core.nodes import PodToleration, read_tolerations
 from sharing_affinity.api.core.refusals import Refusal, read_refusal
-from sharing_affinity.api.core.replicas import NO_REPLICA, Container, Replica, read_containers, read_replica
+from sharing_affinity.api.core.replicas import (
+    NO_REPLICA,
+    STATUS_LISTS,
+    Replica,
+    read_replica,
+    read_replica_spec,
+)
 from sharing_affinity.api.core.resources import RESIZE_PENDING, Amounts, PodResources, read_resources
 from sharing_affinity.api.core.storage import NO_STORAGE, SOURCES, PodStorage, read_pod_storage
 from sharing_affinity.api.kubernetes_version import V1_38, KubernetesVersion
@@ -190,6 +196,7 @@ def parse_pod(raw: object) -> Pod:
     # Before the bind, kube-scheduler may still replace its claim, and nobody else may allocate it.
     if _EXTENDED in status.data and node and (held := status.obj(_EXTENDED).text("resourceClaimName")):
         claims += (PodClaim(_EXTENDED, held, True),)
+    is_replica = common.owner_uid or moves.LABEL in labels
     return _new_pod(
         meta=read_meta(root),
         labels=labels,
@@ -229,8 +236,8 @@ def parse_pod(raw: object) -> Pod:
         ready=ready,
         evicted=evicted,
         owner_uid=common.owner_uid,
-        stays=bool(annotations and common.owner_uid) and forbids_moves(scale_down.of_owner(annotations)),
-        replica=NO_REPLICA if common.containers is None else read_replica(root, common.containers),
+        stays=bool(annotations and is_replica) and forbids_moves(scale_down.of_owner(annotations)),
+        replica=read_replica(root, common.replica) if common.replica else NO_REPLICA,
         starting_since=_starting_since(status) if node and phase == "Pending" else None,
         finished_at=_finished_at(status) if phase in ("Succeeded", "Failed") else None,
         running_since=parse_time(status.text("startTime")) if claims and common.ends else None,
@@ -260,7 +267,7 @@ class _Common(NamedTuple):
     group: str
     ends: bool
     grace: int
-    containers: tuple[Container, ...] | None
+    replica: Replica | None
     """Only for a pod with claims and a controller."""
 
 
@@ -312,7 +319,7 @@ def _common(part: Reader) -> _Common:
         group=_pod_group(spec),
         ends=spec.text("restartPolicy") in ("Never", "OnFailure") or spec.has("activeDeadlineSeconds"),
         grace=spec.integer("terminationGracePeriodSeconds", 30),
-        containers=read_containers(spec) if controller and has_claims else None,
+        replica=read_replica_spec(spec) if controller and has_claims else None,
     )
 
 
@@ -515,7 +522,7 @@ def _conditions(
 
 
 def _crash_loops(status: Reader) -> bool:
-    waiting = (one.obj("state").obj("waiting") for one in status.each("containerStatuses"))
+    waiting = (one.obj("state").obj("waiting") for field in STATUS_LISTS for one in status.each(field))
     return any(one.text("reason") == "CrashLoopBackOff" for one in waiting)
 
 

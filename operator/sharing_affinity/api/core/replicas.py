@@ -3,8 +3,9 @@
 import re
 from typing import Final, NamedTuple
 
-from sharing_affinity.api.core.local_data import LocalData, read_local_data
-from sharing_affinity.api.core.resources import Amounts, stated_requests
+from sharing_affinity.api.core.local_data import NO_LOCAL_DATA, LocalData, read_local_data
+from sharing_affinity.api.core.probes import PROBES, is_probed
+from sharing_affinity.api.core.resources import Amounts, read_limits, stated_requests
 from sharing_affinity.api.names import DELETE_BY_DEVICE_ANNOTATION
 from sharing_affinity.api.parsing.reader import Fields, Reader, once, shared
 from sharing_affinity.api.stored import evictions, scale_down
@@ -26,30 +27,40 @@ class Replica(NamedTuple):
     cost: int | None = None
     index_failures: int = 0
     """How many pods of the same index of a Job have failed before."""
-    local_data: LocalData = LocalData.NONE
+    local_data: LocalData = NO_LOCAL_DATA
     eviction: evictions.PlannedEviction | None = None
+    is_probed: bool = False
+    """Whether a probe or a readiness gate keeps the pod unready until it works."""
+    restarts: int = 0
+    """The restarts of all its containers."""
+    host_network: bool = False
+    priority_class: str = ""
+    limits: Amounts = frozendict()
 
 
 NO_REPLICA: Final = Replica()
 DELETION_COST: Final = "controller.kubernetes.io/pod-deletion-cost"
 INDEX_FAILURES: Final = "batch.kubernetes.io/job-index-failure-count"
+STATUS_LISTS: Final = ("initContainerStatuses", "containerStatuses")
 _LISTS: Final = ("initContainers", "containers")
-_CONTAINER: Final[Fields] = dict.fromkeys(("name", "image", "resources"))
+_CONTAINER: Final[Fields] = {**dict.fromkeys(("name", "image", "resources", "restartPolicy")), **PROBES}
 
 
-def read_replica(pod: Reader, containers: tuple[Container, ...] | None = None) -> Replica:
-    """Read a pod. ``containers`` is the result of `read_containers`, if the caller has it."""
-    metadata = pod.obj("metadata")
+def read_replica(pod: Reader, of_spec: Replica | None = None) -> Replica:
+    """Read a pod. ``of_spec`` is the result of `read_replica_spec`, if the caller has it."""
+    metadata, spec, status = pod.obj("metadata"), pod.obj("spec"), pod.obj("status")
     annotations = metadata.obj("annotations").data
-    return Replica(
-        read_containers(pod.obj("spec")) if containers is None else containers,
-        metadata.integer("generation") == 1 + metadata.has("deletionTimestamp"),  # a deletion counts too
-        _ready_since(pod.obj("status")),
-        annotations.get(DELETE_BY_DEVICE_ANNOTATION) == "true",
-        annotated_number(annotations[DELETION_COST]) if DELETION_COST in annotations else None,
-        annotated_number(annotations[INDEX_FAILURES]) if INDEX_FAILURES in annotations else 0,
-        read_local_data(pod.obj("spec"), scale_down.of_owner(annotations)),
-        evictions.read(annotations[evictions.ANNOTATION]) if evictions.ANNOTATION in annotations else None,
+    eviction = annotations.get(evictions.ANNOTATION)
+    return (of_spec or read_replica_spec(spec))._replace(
+        # A deletion counts too.
+        unchanged=metadata.integer("generation") == 1 + metadata.has("deletionTimestamp"),
+        ready_since=_ready_since(status),
+        by_device=annotations.get(DELETE_BY_DEVICE_ANNOTATION) == "true",
+        cost=annotated_number(annotations[DELETION_COST]) if DELETION_COST in annotations else None,
+        index_failures=annotated_number(annotations[INDEX_FAILURES]) if INDEX_FAILURES in annotations else 0,
+        local_data=read_local_data(spec, scale_down.of_owner(annotations)),
+        eviction=None if eviction is None else evictions.read(eviction),
+        restarts=sum(one.integer("restartCount") for field in STATUS_LISTS for one in status.each(field)),
     )
 
 
@@ -65,9 +76,23 @@ def annotated_number(value: object) -> int:
     return int(text) if re.fullmatch(r"-?[0-9]{1,10}", text := str(value)) else 0
 
 
-def _containers(spec: Reader) -> tuple[Container, ...]:
+def _replica_spec(spec: Reader) -> Replica:
+    """Read the fields that all replicas have in common."""
     listed = (container for field in _LISTS for container in spec.each(field))
-    return tuple(Container(c.text("name"), str(c.data.get("image")), stated_requests(c)) for c in listed)
+    return Replica(
+        tuple(Container(c.text("name"), str(c.data.get("image")), stated_requests(c)) for c in listed),
+        is_probed=is_probed(spec),
+        host_network=spec.flag("hostNetwork"),
+        priority_class=spec.text("priorityClassName"),
+        limits=read_limits(spec),
+    )
 
 
-read_containers: Final = once(_containers, "spec", only=dict.fromkeys(_LISTS, _CONTAINER))
+read_replica_spec: Final = once(
+    _replica_spec,
+    "spec",
+    only={
+        **dict.fromkeys(_LISTS, _CONTAINER),
+        **dict.fromkeys(("readinessGates", "hostNetwork", "priorityClassName")),
+    },
+)

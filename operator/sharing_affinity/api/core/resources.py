@@ -122,6 +122,11 @@ def stated_requests(container: Reader) -> Amounts:
     return _limits(resources) | read_amounts(resources.obj("requests"))
 
 
+def read_limits(spec: Reader) -> Amounts:
+    """Add up the limits of a pod's containers."""
+    return _containers(spec, lambda container: _limits(container.obj("resources")), _NOTHING)
+
+
 def _limits(resources: Reader) -> dict[str, int]:
     return {n: amount for n, amount in read_amounts(resources.obj("limits")).items() if n not in _ONLY_LIMITS}
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from sharing_affinity.api.core.local_data import can_hold_data
+from sharing_affinity.api.core.local_data import ties_to_node
 from sharing_affinity.api.parsing.meta import ObjectMeta, read_meta
 from sharing_affinity.api.parsing.reader import Reader
 from sharing_affinity.api.parsing.selectors import (
@@ -192,7 +192,7 @@ def parse_volume(raw: object) -> Volume:
         claim_uid=claim.text("uid"),
         handle=Handle(sys.intern(csi.text("driver")), csi.text("volumeHandle")) if csi else _migrated(spec),
         in_tree=csi is None,
-        is_host_path=spec.has("hostPath") and can_hold_data(spec.obj("hostPath")),
+        is_host_path=spec.has("hostPath") and ties_to_node(spec.obj("hostPath")),
     )
 
 

@@ -38,6 +38,8 @@ class DisruptionBudget:
     """Whether its spec allows no eviction, however many pods are healthy."""
     expected_pods: int = 0
     desired_healthy: int = 0
+    is_met: bool = False
+    """Whether it has the healthy pods that it wants. A further healthy pod then allows an eviction."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,15 +68,17 @@ def parse_disruption_budget(raw: object) -> DisruptionBudget:
     selector = read_label_selector(root.obj("spec").obj("selector"))
     spec = root.obj("spec").data
     always = root.obj("spec").text("unhealthyPodEvictionPolicy") == "AlwaysAllow"
+    is_met = status.integer("currentHealthy") >= status.integer("desiredHealthy") > 0
     return DisruptionBudget(
         read_meta(root),
         selector,
         status.integer("disruptionsAllowed"),
         frozenset(status.obj("disruptedPods").data),
         given and not selector.requirements,
-        not always and not status.integer("currentHealthy") >= status.integer("desiredHealthy") > 0,
+        not (always or is_met),
         status.integer("currentHealthy") < status.integer("expectedPods"),
         spec.get("maxUnavailable") in (0, "0%") or spec.get("minAvailable") == "100%",
         status.integer("expectedPods"),
         status.integer("desiredHealthy"),
+        is_met,
     )

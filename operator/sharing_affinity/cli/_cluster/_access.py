@@ -31,6 +31,7 @@ _MEANS: Final = {
     "Namespace": "the namespaceSelector of pod affinity is not considered",
     "Service": "pods of one Service may be spread differently",
     "PodDisruptionBudget": "another node may be chosen for preemption, and no victims are chosen",
+    "ResourceQuota": "it is not known whether a quota allows the further pod of a move",
     "PodGroup": "the rules of pod groups are not considered",
     "Event": "it is not known whether a quota or a policy refuses the claims of templates",
 }

@@ -14,6 +14,7 @@ _PLAIN = (
     "eviction_deadline",
     "move_pods",
     "repack",
+    "delete_emptydir_data",
     "repack_moves",
 )
 
@@ -45,6 +46,11 @@ def add_mode(parser: argparse._ActionsContainer) -> None:
         **OPTIONAL_VALUE,
         help="turn moves on, also for the replicas of a driver with Pack, and those that have to end before "
         "their replacement starts (default: false)",
+    )
+    parser.add_argument(
+        "--delete-emptydir-data",
+        **OPTIONAL_VALUE,
+        help="with moves, also move pods whose emptyDir is then deleted (default: false)",
     )
     parser.add_argument(
         "--repack-moves",

@@ -20,7 +20,6 @@ from sharing_affinity.kube.errors import ApiError
 from sharing_affinity.kube.kinds import Kind
 
 _NODE_POOLS: Final = Kind("NodePool", "karpenter.sh/v1", "nodepools", optional=True)
-QUOTAS: Final = Kind("ResourceQuota", "v1", "resourcequotas", namespaced=True)
 _KUEUE: Final = (
     Kind("ResourceFlavor", "kueue.x-k8s.io/v1beta2", "resourceflavors"),
     Kind("Topology", "kueue.x-k8s.io/v1beta2", "topologies", optional=True),
@@ -67,7 +66,7 @@ class CheckedObjects:
         the operator's namespace is found.
         """
         deployments = workloads.KINDS["Deployment"]
-        for kind in (kinds.NODE_GROUPS, kinds.NODES, _NODE_POOLS, deployments, kinds.CLASSES, QUOTAS):
+        for kind in (kinds.NODE_GROUPS, kinds.NODES, _NODE_POOLS, deployments, kinds.CLASSES, kinds.QUOTAS):
             await self.all(kind)
         await self.named(kinds.CONFIG_MAPS, autoscalers.STATUS.name, autoscalers.STATUS.namespace)
         return [*self.gaps(scaling.CHECK), *await self._kueue(lease), *self.gaps(kueue.CHECK)]

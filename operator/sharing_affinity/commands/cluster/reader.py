@@ -116,7 +116,9 @@ class ClusterReader:
 
 
 def _advisory_for(pods: list[JSON]) -> list[Kind]:
-    needed = [kinds.NAMESPACES, kinds.SERVICES, kinds.BUDGETS, kinds.NODE_GROUPS] if pods else []
+    needed = (
+        [kinds.NAMESPACES, kinds.SERVICES, kinds.BUDGETS, kinds.QUOTAS, kinds.NODE_GROUPS] if pods else []
+    )
     if any("schedulingGroup" in spec for spec in pods):
         needed.append(kinds.POD_GROUPS)
     if any(_NO_STORAGE.isdisjoint(volume) for spec in pods for volume in spec.get("volumes") or ()):

@@ -14,7 +14,6 @@ from sharing_affinity.api.names import EXTENDED_RESOURCES_LABEL as LABEL
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.sharing import extended_resources as conversion
 from sharing_affinity.checks.findings import OK, WARNING, WRONG, CheckResult
-from sharing_affinity.commands.cluster.checked_objects import QUOTAS
 from sharing_affinity.commands.cluster.reader import ClusterReader
 from sharing_affinity.commands.components import placeholders
 from sharing_affinity.commands.components.conversion import CHECK as CHECK
@@ -29,7 +28,7 @@ from sharing_affinity.nodes.fit import selects
 from sharing_affinity.simulator.workloads.workload import valid
 
 _LIMIT_RANGES: Final = kinds.Kind("LimitRange", "v1", "limitranges", namespaced=True)
-_READ: Final = (kinds.NAMESPACES, kinds.NODES, kinds.PODS, kinds.TEMPLATES, QUOTAS, _LIMIT_RANGES)
+_READ: Final = (kinds.NAMESPACES, kinds.NODES, kinds.PODS, kinds.TEMPLATES, kinds.QUOTAS, _LIMIT_RANGES)
 _GUARD: Final = "sharing-affinity-operator-templates"
 _INSTALLED: Final = {
     kinds.MUTATING_POLICIES: conversion.POLICY,
@@ -184,7 +183,7 @@ def findings(
         found += _rivals(device_class, converting.values())
         for resource in conversion.resources_of(device_class):
             users = [pod for pod in pods if resource in pod.requests]
-            found += _quotas(resource, affected(QUOTAS))
+            found += _quotas(resource, affected(kinds.QUOTAS))
             found += _limit_ranges(resource, affected(_LIMIT_RANGES))
             plugins = {node.name: node for node in nodes if node.allocatable.get(resource)}
             found += _device_plugins(resource, plugins, users, [p for p in idle if resource in p.requests])

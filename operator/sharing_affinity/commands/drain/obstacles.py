@@ -12,7 +12,6 @@ Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from sharing_affinity.api.core.local_data import LocalData
 from sharing_affinity.commands.drain.holders import Holder, User
 from sharing_affinity.engine.deallocations import is_own
 
@@ -29,7 +28,7 @@ def of_pod(user: User, holder: Holder, consent: Consent, *, newcomer: bool) -> I
     """Yield the reasons not to evict a pod. ``newcomer``: the pod got the device after the drain began."""
     if not user.controller and not consent.force:
         yield f"{user} has no controller, so nothing would replace it; add --force to evict it"
-    if LocalData.EMPTY_DIR in user.local_data and not consent.delete_emptydir_data:
+    if user.local_data.empty_dirs and not consent.delete_emptydir_data:
         yield f"{user} would lose the data in its emptyDir; add --delete-emptydir-data to evict it"
     if user.controller and (way := _way_back(user, holder)):
         remedy = f"stop the pods of {user.controller}"

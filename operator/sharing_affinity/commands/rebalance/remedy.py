@@ -8,7 +8,6 @@ from functools import cached_property
 from math import inf
 from typing import Final, NamedTuple
 
-from sharing_affinity.api.core.local_data import LocalData
 from sharing_affinity.commands.cluster import partial_view
 from sharing_affinity.engine import PodKey
 from sharing_affinity.engine.features.moves.side_by_side import Relief
@@ -69,7 +68,7 @@ class Remedies:
     @cached_property
     def _with_empty_dirs(self) -> Remedy:
         pods = self._simulation.engine.handle.pods.values()
-        if any(pod.claims and LocalData.EMPTY_DIR in pod.replica.local_data for pod in pods):
+        if any(pod.claims and pod.replica.local_data.empty_dirs for pod in pods):
             return self._remedy(deletes_empty_dirs=True)
         return self._plain
 

@@ -1,9 +1,11 @@
-"""Tracks the objects that relate pods to each other: namespaces, Services, budgets and PriorityClasses."""
+"""Tracks the objects that relate pods to each other: namespaces, Services, budgets, quotas and priorities."""
 
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Collection, Mapping
 from typing import override
 
 from sharing_affinity.api import Pod
+from sharing_affinity.api.core.quotas import Quota, parse_quota
 from sharing_affinity.api.core.surroundings import (
     DisruptionBudget,
     Namespace,
@@ -27,10 +29,11 @@ from sharing_affinity.nodes.selection import NAME_LABEL, Namespaces, Selection, 
 class Selecting[T: (Service, DisruptionBudget)]:
     """An index of the Services or PodDisruptionBudgets by the pods that they select.
 
-    They only rank nodes, so their changes requeue no pod.
+    They only rank nodes, so their changes requeue no pod. A change adds its namespace to ``touched``.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, touched: set[str]) -> None:
+        self._touched = touched
         self._objects: dict[tuple[str, str], tuple[Selection, T]] = {}
         self._index: SelectionIndex[tuple[str, str]] = SelectionIndex()
 
@@ -52,14 +55,15 @@ class Selecting[T: (Service, DisruptionBudget)]:
         return changes
 
     def remove(self, key: tuple[str, str], _now: float) -> Changes:
+        self._touched.add(key[0])
         if key in self._objects:
             self._index.remove(self._objects.pop(key)[0], key)
         return Changes()
 
 
 class Budgets(Selecting[DisruptionBudget]):
-    def __init__(self) -> None:
-        super().__init__()
+    def __init__(self, touched: set[str]) -> None:
+        super().__init__(touched)
         self._whole: dict[str, dict[str, DisruptionBudget]] = {}
         """The budgets that select all pods, by namespace and name."""
 
@@ -81,16 +85,43 @@ class Budgets(Selecting[DisruptionBudget]):
         return super().remove(key, now)
 
 
+class Quotas:
+    """The ResourceQuotas of each namespace. They only limit moves, so their changes requeue no pod."""
+
+    def __init__(self, touched: set[str]) -> None:
+        self._touched = touched
+        self._by_namespace: dict[str, dict[str, Quota]] = {}
+        self.counted: dict[tuple[str, str], tuple[int, Counter[str]]] = {}
+        """For a quota without a status: the number of all pods when its use was counted, and that use."""
+
+    def of(self, namespace: str) -> Collection[Quota]:
+        return self._by_namespace.get(namespace, {}).values()
+
+    def apply(self, view: Quota, now: float) -> Changes:
+        changes = self.remove(view.meta.key, now)
+        self._by_namespace.setdefault(view.meta.namespace, {})[view.meta.name] = view
+        return changes
+
+    def remove(self, key: tuple[str, str], _now: float) -> Changes:
+        self._touched.add(key[0])
+        self.counted.pop(key, None)
+        if self._by_namespace.get(key[0], {}).pop(key[1], None) and not self._by_namespace[key[0]]:
+            del self._by_namespace[key[0]]
+        return Changes()
+
+
 class SurroundingsTracker:
-    """Applies the events of namespaces, Services, PodDisruptionBudgets and PriorityClasses.
+    """Applies the events of namespaces, Services, PodDisruptionBudgets, ResourceQuotas and PriorityClasses.
 
     Also keeps the pod counts in `census` in step with pods and nodes.
     """
 
     def __init__(self, nodes: NodeTracker, usage: Usage) -> None:
         self._namespaces: dict[str, Mapping[str, str]] = {}
-        self.services: Selecting[Service] = Selecting()
-        self.budgets = Budgets()
+        self.touched: set[str] = set()
+        """The namespaces in which a Service, a budget or a quota has changed. The reader empties the set."""
+        self.services: Selecting[Service] = Selecting(self.touched)
+        self.budgets, self.quotas = Budgets(self.touched), Quotas(self.touched)
         self.priority_classes: set[str] = set()
         """The names of the PriorityClasses, without the built-in ones.
 
@@ -106,6 +137,7 @@ class SurroundingsTracker:
             "Namespace": Route(parse_namespace, self._apply_namespace, self._remove_namespace),
             "Service": Route(parse_service, self.services.apply, self.services.remove),
             "PodDisruptionBudget": Route(parse_disruption_budget, self.budgets.apply, self.budgets.remove),
+            "ResourceQuota": Route(parse_quota, self.quotas.apply, self.quotas.remove),
             "PriorityClass": Route(parse_priority_class, self._apply_priority, self._remove_priority),
         }
 
@@ -128,6 +160,7 @@ class SurroundingsTracker:
 
     def _remove_namespace(self, key: tuple[str, str], _now: float) -> Changes:
         self._namespaces.pop(key[1], None)
+        self.touched.discard(key[1])
         return self._relabelled(key[1])
 
     def _relabelled(self, name: str) -> Changes:

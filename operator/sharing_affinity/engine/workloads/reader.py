@@ -56,6 +56,8 @@ class Stay(StrEnum):
     UNCONVERTED = "its extended resource would not be converted into an equal claim"
     NEW_VOLUME = "its replacement would need a new ephemeral volume"
     QUOTA = "another pod of its namespace waits for a ResourceClaim, and could take its quota"
+    SERVICE = "a Service would not select its replacement"
+    UNREADY = "it is not ready"
     LACKING = "its workload lacks an available replica"
     CHANGING = "its workload is rolling out or scaling"
     ENDING = "an earlier pod of its workload has not ended yet"
@@ -171,16 +173,21 @@ class Workloads:
         further = sum(ordinal not in view.stateful.ordinals for ordinal in ordinals)
         return replicas._replace(wanted=replicas.wanted + further)
 
-    def unrest(self, pod: Pod, now: float, moved: Container[str] = ()) -> Stay | None:
+    def unrest(
+        self, pod: Pod, now: float, moved: Container[str] = (), *, starts_first: bool = False
+    ) -> Stay | None:
         """Return why a pod's workload is not fully available and stable, or None if it is.
 
-        The pods with the UIDs in ``moved`` may be terminating.
+        The pods with the UIDs in ``moved`` may be terminating. If the pod's replacement ``starts_first``, the
+        workload loses nothing, so other replicas need not be ready.
         """
         lineage, controller = lineage_of(pod), self._maker(pod)
         if lineage is None or controller is None or (top := self._controller(self._top(lineage))) is None:
             return Stay.UNKNOWN
         replicas = self.replicas(lineage, 0)
-        if not replicas.is_whole(now):
+        if starts_first and not replicas._replace(pods=[pod], wanted=1).is_whole(now):
+            return Stay.UNREADY
+        if not (replicas.is_bound() if starts_first else replicas.is_whole(now)):
             return Stay.LACKING
         pods = [one for one in replicas.pods if not (one.meta.deleting and one.meta.uid in moved)]
         revisions = {(one.owner_uid, one.labels.get(REVISION_HASH)) for one in pods}

@@ -79,6 +79,7 @@ def encode(
         "spreadDevices": options.spread_devices,
         "movePods": options.move_pods,
         "repack": options.repack,
+        "deleteEmptyDirData": options.delete_emptydir_data,
         "repackMoves": options.repack_moves,
         "repackedDevices": repacked[0],
         "movedPods": repacked[1],
@@ -119,6 +120,7 @@ def decode(raw: Mapping[str, Any]) -> Leader:
             spread_devices=report.integer("spreadDevices"),
             move_pods=report.flag("movePods"),
             repack=report.flag("repack"),
+            delete_emptydir_data=report.flag("deleteEmptyDirData"),
             scoring_strategy=_scoring_strategy(report),
         )
         options = replace(options, repack_moves=report.integer("repackMoves", options.repack_moves))

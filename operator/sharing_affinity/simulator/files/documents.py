@@ -24,6 +24,7 @@ NAMESPACED: Final = frozenset(
         "PersistentVolumeClaim",
         "Service",
         "PodDisruptionBudget",
+        "ResourceQuota",
         "PodGroup",
         "CSIStorageCapacity",
         "Deployment",

@@ -19,7 +19,7 @@ from sharing_affinity.simulator.files.documents import Document, Warn, warn
 from sharing_affinity.simulator.files.notes import Notes
 
 _READ: Final = {
-    "v1": "Node Namespace Pod Service PersistentVolume PersistentVolumeClaim",
+    "v1": "Node Namespace Pod Service ResourceQuota PersistentVolume PersistentVolumeClaim",
     "apps/v1": "Deployment ReplicaSet StatefulSet DaemonSet",
     "autoscaling/v2": "HorizontalPodAutoscaler",
     "batch/v1": "Job",
@@ -51,7 +51,6 @@ _NOT_PLAYED: Final = {
     "CronJob": "left out; to place its pods, add a Job with the spec of its jobTemplate",
     "ReplicationController": "left out; to place its pods, write it as a ReplicaSet",
     "LimitRange": "left out, so pods do not get its default requests",
-    "ResourceQuota": "left out, so it refuses no pod or claim",
     "MutatingAdmissionPolicy": "left out, so it changes no object",
     "MutatingAdmissionPolicyBinding": "left out, so it changes no object",
 }
@@ -68,6 +67,8 @@ def select(documents: Iterable[Document], notes: Notes, *, placing: bool = False
                 notes.add(
                     document, "apiVersion", f"{_BETA} is read as v1; by default, clusters serve only v1"
                 )
+            if kind == "ResourceQuota" and placing and not document.is_dumped:
+                notes.add(document, "", "only limits moves; it refuses no pod or claim")
             yield document
         elif kind in _NOT_PLAYED:
             if placing and not (kind == "CronJob" and document.is_dumped):  # a dump has its Jobs

@@ -8,22 +8,25 @@ still be a loss once the old pod is gone. Here, the old pod does not count. A re
 3. keeps its spread constraints, required or not, or at least makes no skew larger;
 4. stays near the pods whose affinity only it meets;
 5. gets a node that meets each kind of preference as well as the old node;
-6. gets the same alternative of each `firstAvailable`.
+6. gets the same alternative of each `firstAvailable`;
+7. gets no device with less memory (:mod:`memory`).
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from enum import StrEnum
+from itertools import islice
+from operator import attrgetter
 from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Claim, Node, Pod
-from sharing_affinity.api.core.affinity import Spread
-from sharing_affinity.api.core.local_data import LocalData
+from sharing_affinity.api.core.affinity import NO_PREFERENCES, Spread
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.ranking.scores import Scorer
 from sharing_affinity.engine.relocation import Mover
+from sharing_affinity.engine.types import PodKey
 from sharing_affinity.nodes import scores
 from sharing_affinity.nodes.census import Headcount
 from sharing_affinity.nodes.domains import ZONE, Topology
@@ -43,6 +46,7 @@ class Loss(StrEnum):
     SPREAD = "the move would break a topology spread constraint"
     COMPANY = "another pod has an affinity to it"
     PREFERENCE = "its replacement would get a node that it prefers less"
+    MEMORY = "its replacement would get a device with less memory, and its claim states no amount"
     ALTERNATIVE = "its replacement would get another alternative of firstAvailable"
 
 
@@ -80,7 +84,42 @@ def has_host_data(state: Handle, pod: Pod) -> bool:
         volume = storage.volumes.get(claim.volume) if claim is not None else None
         if volume is not None and volume.is_host_path and volume.node_affinity is None:
             return True
-    return LocalData.HOST_PATH in pod.replica.local_data
+    return bool(pod.replica.local_data.host_paths)
+
+
+def may_go_anywhere(state: Handle, pod: Pod) -> bool:
+    """Check that nothing but its workload's two nodes and zones can make a pod stay away from a node.
+
+    Otherwise only a simulation shows whether the pod can join other pods.
+    """
+    has_rules = pod.pod_affinity or pod.pod_anti_affinity or pod.spread or pod.preferences != NO_PREFERENCES
+    return not (has_rules or pod.host_ports or pod.replica.host_network or has_host_data(state, pod))
+
+
+def second_domain(state: Handle, pod: Pod) -> Callable[[Node], bool] | None:
+    """Return a check for the nodes on which a pending replica would give its workload a second node or zone.
+
+    The replica could not leave such a node for the other replicas. None: there is no such node.
+    """
+    replicas = _replicas(state, pod)
+    nodes, zones = tuple(islice(replicas.by_node, 2)), tuple(islice(replicas.by_domain(_ZONES), 2))
+    has_other_zone = len(zones) == 1 and len(state.population.census.groups.by(_ZONES)) > 1
+    if len(nodes) != 1 and not has_other_zone:
+        return None
+    return lambda node: bool(_only(nodes, node.name) or _only(zones, node.labels.get(ZONE)))
+
+
+def keeping_redundancy(state: Handle, replicas: Iterable[Pod]) -> set[PodKey]:
+    """Choose the two replicas that keep a workload in two zones, or else on two nodes, when all others move."""
+    placements = state.population.usage.placements()
+    keys = sorted(
+        pod.key for pod in replicas if placements.get(pod.key) in state.nodes and not pod.meta.deleting
+    )
+    nodes = {key: state.nodes[placements[key]] for key in keys}
+    for domain_of in (_ZONES.group_of, attrgetter("name")):
+        if second := next((key for key in keys if domain_of(nodes[key]) != domain_of(nodes[keys[0]])), None):
+            return {keys[0], second}
+    return set()
 
 
 class _Skew(NamedTuple):
@@ -112,6 +151,8 @@ class Baseline:
         self._state, self._pod, self.home = state, attempt.pod, home
         self.keeps_node = has_host_data(state, attempt.pod)
         replicas = _replicas(state, attempt.pod)
+        self.with_replicas = {home.name, *replicas.by_node} if attempt.pod.replica.host_network else set()
+        """For a pod on the host's network, the nodes on which another replica has its ports."""
         self._only_node = _only(replicas.by_node, home.name) if redundancy.nodes else None
         self._only_zone = (
             _only(replicas.by_domain(_ZONES), home.labels.get(ZONE)) if redundancy.zones else None

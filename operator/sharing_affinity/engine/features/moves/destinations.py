@@ -19,6 +19,7 @@ from sharing_affinity.api.core.pods import changed_pod
 from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.engine.features.moves import baseline as rules
 from sharing_affinity.engine.features.moves.baseline import Baseline, Loss, Redundancy
+from sharing_affinity.engine.features.moves.memory import MemoryFloor
 from sharing_affinity.engine.features.moves.overlap import released
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.candidates.node_order import Choice
@@ -78,6 +79,7 @@ class Destinations:
     ) -> None:
         self._state, self._mover, self._redundancy, self._now = state, mover, redundancy, now
         self._home = state.population.usage.placements().get(mover.pod.key, home)
+        self.pod, self._memory = mover.pod, MemoryFloor(state, mover.claims)
         self.has_ruled_out_nodes = False
         """Whether a result depends on the pod's node. Otherwise other replicas would get the same result."""
 
@@ -101,6 +103,18 @@ class Destinations:
         return self._no_worse(
             lambda attempt, _: on_node(node, attempt), closed.__contains__, overlaps=overlaps
         )
+
+    def elsewhere(self, closed: Container[DeviceId]) -> Arrival | None:
+        """Find the best place for the replacement of a drained pod, which starts while the old pod runs.
+
+        An eviction would cost the workload more than a worse node. So that is taken if there is no other.
+        """
+
+        def is_excluded(device: DeviceId) -> bool:
+            return device in closed or self._state.faults.starts_no_pod(device, self._now)
+
+        arrival = self._no_worse(self._best, is_excluded, overlaps=True)
+        return arrival or self._no_worse(self._best, is_excluded, overlaps=True, accepts_worse_nodes=True)
 
     def nodes(self) -> Callable[[Node], bool] | None:
         """Return a quick check of whether a node is no worse. None: the replacement cannot be placed."""
@@ -179,6 +193,7 @@ class Destinations:
         *,
         overlaps: bool,
         own: Override | None = None,
+        accepts_worse_nodes: bool = False,
     ) -> Arrival | None:
         """Simulate placing the replacement pod where its workload loses nothing. Returns the place, or None.
 
@@ -190,16 +205,20 @@ class Destinations:
             return None
 
         def is_worse(node: Node) -> bool:
-            loss = baseline.loss(node)
-            self.has_ruled_out_nodes |= loss is not None
-            return loss is not None
+            loses = baseline.loss(node) is not None and (baseline.keeps_node or not accepts_worse_nodes)
+            is_out = loses or (overlaps and node.name in baseline.with_replicas)
+            self.has_ruled_out_nodes |= is_out
+            return is_out
+
+        def is_unsuitable(device: DeviceId) -> object:
+            is_smaller = self._memory.excludes(device)
+            self.has_ruled_out_nodes |= is_smaller
+            return is_smaller or is_excluded(device)
 
         def place(attempt: Attempt) -> Winner | None:
-            attempt = attempt.excluding(is_excluded)
-            if baseline.keeps_node:
-                self.has_ruled_out_nodes = True
-                return choose(attempt.without_nodes(lambda node: node.name != self._home), self._home)
-            return choose(attempt.without_nodes(is_worse), "")
+            self.has_ruled_out_nodes |= baseline.keeps_node
+            only = self._home if baseline.keeps_node else ""
+            return choose(attempt.excluding(is_unsuitable).without_nodes(is_worse), only)
 
         # The baseline keeps the preferences. In the ranking, they would outweigh the better device.
         pod = changed_pod(self._mover.pod, preferences=NO_PREFERENCES)
@@ -232,7 +251,10 @@ class Destinations:
         own = {one for claim in self._mover.claims for one in self._state.ledger.devices_of(claim.meta.uid)}
 
         def place(attempt: Attempt) -> Winner | None:
-            return self._best(attempt.excluding(own.union(closed).__contains__))
+            attempt = attempt.excluding(own.union(closed).__contains__)
+            if overlaps and self.pod.replica.host_network:
+                attempt = attempt.without_nodes(lambda node: node.name == self._home)
+            return self._best(attempt)
 
         return self._arrive_once(self._mover, place, overlaps=overlaps)
 
@@ -241,7 +263,8 @@ class Destinations:
         if not rules.keeps_alternatives(self._mover, arrival.holds):
             return Loss.ALTERNATIVE
         baseline = self._baseline()
-        return baseline.loss(self._state.nodes[arrival.node]) if baseline else None
+        loss = baseline.loss(self._state.nodes[arrival.node]) if baseline else None
+        return loss or (Loss.MEMORY if any(map(self._memory.excludes, arrival.devices)) else None)
 
     def _baseline(self) -> Baseline | None:
         """Return the `Baseline` that compares other nodes with the pod's current node.

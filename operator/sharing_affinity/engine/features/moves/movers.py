@@ -3,19 +3,19 @@
 A pod may move if
 
 1. its owner has not opted out, and a controller would replace it by an equal pod with claims of its own;
-2. its end deletes no data;
+2. its end deletes no data, and takes no endpoint from a Service;
 3. its replacement could take its place again, should the move fail;
-4. its workload is whole and steady, and has no open move.
+4. its workload is steady, and has no open move. If the pod ends first, its workload also has to be whole.
 """
 
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 from functools import cached_property
 from math import inf
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
-from sharing_affinity.api.core.local_data import LocalData
+from sharing_affinity.api.core.surroundings import Service
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.relocation import Mover
 from sharing_affinity.engine.reservations.view import View
@@ -31,8 +31,17 @@ def is_doomed(state: Handle, pod: Pod) -> bool:
     return pod.meta.deleting or any(pod.meta.uid in plan.victims for plan in plans)
 
 
+def importance(pod: Pod) -> tuple[int, int, int]:
+    """Return the key by which the least important of several pods moves first."""
+    return pod.priority, pod.replica.cost or 0, pod.grace
+
+
+def most_important_first(pods: Iterable[Pod]) -> list[Pod]:
+    return sorted(sorted(pods, key=lambda pod: pod.key), key=importance, reverse=True)
+
+
 def evictable_pods(state: Handle, device: DeviceId) -> list[Pod]:
-    """List the live pods on a device in queue order, if evicting them would free the device.
+    """List the live pods on a device, the most important first, if evicting them would free the device.
 
     The list is empty if a pod cannot be evicted, has no controller, or its claim would stay allocated.
     """
@@ -47,26 +56,17 @@ def evictable_pods(state: Handle, device: DeviceId) -> list[Pod]:
             if not pod.controller or len(state.surroundings.budgets.guarding(pod)) > 1:
                 return []
             pods[pod.key] = pod
-    return sorted(pods.values(), key=lambda pod: (-pod.priority, pod.key))
+    return most_important_first(pods.values())
 
 
-def lasting_objection(pod: Pod) -> Stay | None:
-    """Return why the operator will never move a pod, as far as the pod itself shows that. Else None."""
-    if pod.ends_by_itself:
-        return Stay.ENDS
-    if pod.group:
-        return Stay.GROUP
-    if pod.storage.ephemeral:
-        return Stay.NEW_VOLUME
-    return _refusal_of_owner(pod, deletes_empty_dirs=False)
-
-
-def _refusal_of_owner(pod: Pod, *, deletes_empty_dirs: bool) -> Stay | None:
-    if pod.stays:
-        return Stay.OPTED_OUT
-    if LocalData.EMPTY_DIR in pod.replica.local_data and not deletes_empty_dirs:
-        return Stay.EMPTY_DIR
-    return None
+def services_losing(state: Handle, pod: Pod) -> list[Service]:
+    """List the Services that select a pod by a label that its controller would not give the next pod."""
+    services = state.surroundings.services.of(pod)
+    controller = state.workload_objects.maker_of(pod) if services else None
+    if controller is None:
+        return []
+    labels = controller.next_pod(pod).labels
+    return [service for service in services if not service.selector.matches(labels)]
 
 
 def _unknown_volumes(storage: Inventory, pod: Pod) -> list[str]:
@@ -80,18 +80,33 @@ class Movers:
 
     Only workloads that were read after ``since`` count. `workloads` records the workloads still to be read.
 
-    With ``deletes_empty_dirs``, the caller consents to the loss of each emptyDir.
+    With ``deletes_empty_dirs``, the caller consents to the loss of each emptyDir. By default, the operator's
+    flag decides. With ``must_leave``, it does not matter whether a pod could return.
     """
 
     def __init__(
-        self, state: Handle, now: float, since: float = -inf, *, deletes_empty_dirs: bool = False
+        self,
+        state: Handle,
+        now: float,
+        since: float = -inf,
+        *,
+        deletes_empty_dirs: bool | None = None,
+        must_leave: bool = False,
     ) -> None:
-        self._state, self.now, self._deletes_empty_dirs = state, now, deletes_empty_dirs
+        self._state, self.now, self._must_leave = state, now, must_leave
+        by_flag = state.options.delete_emptydir_data
+        self._deletes_empty_dirs = by_flag if deletes_empty_dirs is None else deletes_empty_dirs
         self.workloads = state.workloads(since)
         self._unrest: dict[tuple[str, tuple[str, ...]], Stay | None] = {}
 
+    def deleting_empty_dirs(self) -> Movers:
+        return Movers(self._state, self.now, deletes_empty_dirs=True, must_leave=self._must_leave)
+
     def objection(self, pods: Collection[Pod], moved: tuple[str, ...] = ()) -> Stay | None:
-        """Return why one of these pods must not move, or None. ``moved``: UIDs of pods that already move."""
+        """Return why one of these pods must not end before its replacement starts, or None.
+
+        ``moved``: UIDs of pods that already move.
+        """
         if stay := next(filter(None, map(self.evident_objection, pods)), None):
             return stay
         # All replacements come first, so that one round of reads is enough.
@@ -99,30 +114,55 @@ class Movers:
         for pod, replacement in zip(pods, replacements, strict=True):
             if isinstance(replacement, Stay):
                 return replacement
-            if stay := self._of_replacement(pod, replacement):
+            if stay := self._of_replacement(pod, replacement) or self._of_return(pod, replacement):
                 return stay
         for pod in pods:
             if (key := (pod.owner_uid, moved)) not in self._unrest:
-                self._unrest[key] = self._of_workload(pod, moved)
+                self._unrest[key] = self.workloads.unrest(pod, self.now, moved) or self._of_namespace(pod)
             if stay := self._unrest[key]:
                 return stay
         return None
+
+    def objection_to(self, pod: Pod, starts_first: Callable[[Pod], bool]) -> Stay | None:
+        """Return why a pod must not move in the way that ``starts_first`` chooses, or None.
+
+        That depends on the pod's Deployment, so the caller cannot know it before this has asked for it.
+        """
+        objection = self.objection([pod])
+        if objection is Stay.LACKING and starts_first(pod):
+            return self.workloads.unrest(pod, self.now, starts_first=True) or self._of_namespace(pod)
+        return objection
+
+    def lasting_objection(self, pod: Pod) -> Stay | None:
+        """Return the part of `objection` that depends neither on the pod's node nor on the time.
+
+        So this also judges a pending pod.
+        """
+        if stay := self._of_pod(pod):
+            return stay
+        replacement = self.workloads.replacement(pod)
+        return replacement if isinstance(replacement, Stay) else self._of_replacement(pod, replacement)
 
     def evident_objection(self, pod: Pod) -> Stay | None:
         """Return why a pod must not move, using only the checks that need no read of its workload."""
         if pod.move is not None or self._state.workload_objects.open_moves.released_beside(pod):
             return Stay.OPEN_MOVE
+        return self._of_pod(pod) or (None if pod.node_name else Stay.NO_REPLICA)
+
+    def _of_pod(self, pod: Pod) -> Stay | None:
         if pod.ends_by_itself:
             return Stay.ENDS
         if pod.group:
             return Stay.GROUP
-        if not (pod.owner_uid and pod.node_name):
-            return Stay.NO_REPLICA
-        return self.refusal_of_owner(pod)
+        return self.refusal_of_owner(pod) if pod.owner_uid else Stay.NO_REPLICA
 
     def refusal_of_owner(self, pod: Pod) -> Stay | None:
         """Return why a pod must not be deleted: it has opted out, or would lose an emptyDir. Else None."""
-        return _refusal_of_owner(pod, deletes_empty_dirs=self._deletes_empty_dirs)
+        if pod.stays:
+            return Stay.OPTED_OUT
+        if pod.replica.local_data.empty_dirs and not self._deletes_empty_dirs:
+            return Stay.EMPTY_DIR
+        return None
 
     def mover(self, pod: Pod) -> Mover:
         """Return the pod that the controller would create in place of ``pod``, with its claims, as a `Mover`.
@@ -134,18 +174,28 @@ class Movers:
 
     def _of_replacement(self, pod: Pod, replacement: Pod) -> Stay | None:
         state = self._state
-        home, own = state.nodes.get(pod.node_name), state.mover_of(pod).claims
         named = (claim for claim in state.claims_of(replacement) if not state.may_own(pod, claim))
-        for device in (device for claim in named for device in state.ledger.devices_of(claim.meta.uid)):
-            if (pool := state.pools.get(device[:2])) is not None and pool.affinity:
-                return Stay.SHARED_CLAIM
-        if home is None or static_reason(replacement, home) or any(claim.only_joins for claim in own):
-            return Stay.NO_RETURN
-        if state.lock_limits and self._is_above_limit(replacement, own):
+        if any(map(self._may_be_locked, named)):
+            return Stay.SHARED_CLAIM
+        if not self._must_leave and any(claim.only_joins for claim in state.mover_of(pod).claims):
             return Stay.NO_RETURN
         if _unknown_volumes(state.population.storage, pod):
             return Stay.UNKNOWN_VOLUME
-        return None
+        return Stay.SERVICE if services_losing(state, pod) else None
+
+    def _may_be_locked(self, claim: Claim) -> bool:
+        """Check whether a claim has a device with sharing affinity, or may still get one."""
+        pools = [self._state.pools.get(one[:2]) for one in self._state.ledger.devices_of(claim.meta.uid)]
+        return any(pool and pool.affinity for pool in pools) if pools else claim.allocation is None
+
+    def _of_return(self, pod: Pod, replacement: Pod) -> Stay | None:
+        state, home = self._state, self._state.nodes.get(pod.node_name)
+        if home is None:
+            return Stay.NO_RETURN
+        if self._must_leave:
+            return None
+        is_above_limit = state.lock_limits and self._is_above_limit(replacement, state.mover_of(pod).claims)
+        return Stay.NO_RETURN if is_above_limit or static_reason(replacement, home) else None
 
     def _is_above_limit(self, pod: Pod, claims: Iterable[Claim]) -> bool:
         """Check whether the lock limit would keep the namespace from locking these claims' devices again."""
@@ -154,9 +204,7 @@ class Movers:
         drivers = {device[0] for claim in claims for device in state.ledger.devices_of(claim.meta.uid)}
         return any(view.unreserved_headroom(driver) < 0 for driver in drivers)
 
-    def _of_workload(self, pod: Pod, moved: Collection[str]) -> Stay | None:
-        if unrest := self.workloads.unrest(pod, self.now, moved):
-            return unrest
+    def _of_namespace(self, pod: Pod) -> Stay | None:
         namespace = pod.meta.namespace
         if any(self.workloads.templates(namespace, name) for name in self._unmade.get(namespace, ())):
             return Stay.QUOTA

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
 from sharing_affinity.api.stored.moves import Destination
+from sharing_affinity.engine.features.moves import quotas
 from sharing_affinity.engine.features.moves.overlap import deployment_of
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.scenario import Scenario
@@ -52,9 +53,9 @@ class Relief:
 def startable(state: Handle, moves: Iterable[Move], start: Callable[[Move, Scenario], bool]) -> list[Move]:
     """Select the planned moves that can all start now, before any old pod has ended.
 
-    Such a move starts its new pod first, is within maxSurge, and goes to no device that an earlier move
-    leaves. If a move has to wait, so do the later moves of its ReplicaSet. ``start`` simulates the start of a
-    move's new pod, and returns whether it fits.
+    Such a move starts its new pod first, is within `Controller.moves_at_once` and the quotas, and goes to no
+    device that an earlier move leaves. If a move has to wait, so do the later moves of its ReplicaSet.
+    ``start`` simulates the start of a move's new pod, and returns whether it fits.
     """
     selected: list[Move] = []
     begun: Counter[str] = Counter()
@@ -63,10 +64,11 @@ def startable(state: Handle, moves: Iterable[Move], start: Callable[[Move, Scena
     with state.scenario() as world:
         for move in moves:
             owner, deployment = move.pod.owner_uid, deployment_of(state, move.pod)
-            may_surge = move.overlaps and deployment is not None and begun[owner] < deployment.max_surge
+            may_surge = move.overlaps and deployment is not None and begun[owner] < deployment.moves_at_once
             is_first = set(move.source) <= set(state.devices_of(move.pod))
             is_free = is_first and owner not in postponed and sources.isdisjoint(move.destination.devices)
-            if may_surge and is_free and start(move, world):
+            has_quota = quotas.allow_now(state, move.pod, (one.pod for one in selected))
+            if may_surge and is_free and has_quota and start(move, world):
                 selected.append(move)
                 begun[owner] += 1
             else:

@@ -4,13 +4,11 @@ It applies the rules of :mod:`moves` and the scope of the run.
 """
 
 from collections.abc import Iterable
-from typing import Final
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Ref, workload_of
-from sharing_affinity.engine.features.moves import overlap
+from sharing_affinity.engine.features.moves import overlap, reasons
 from sharing_affinity.engine.features.moves.baseline import redundancy_of
-from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.moves.destinations import Destinations
 from sharing_affinity.engine.features.moves.movers import Movers, is_doomed
 from sharing_affinity.engine.features.rebalancing.scope import Scope
@@ -18,13 +16,6 @@ from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.relocation import Mover
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.open_moves import deployment_of_released
-from sharing_affinity.engine.workloads.reader import Stay
-
-_REMEDIES: Final = {
-    Stay.EMPTY_DIR: "that needs --delete-emptydir-data, or an annotation that covers each of its emptyDirs",
-    Stay.OPEN_MOVE: "a run without --dry-run finishes it",
-    Stay.NO_RETURN: "look for a cordon or taint on its node, NeverSetLock, or an exceeded lock limit",
-}
 
 
 class Candidates:
@@ -35,7 +26,9 @@ class Candidates:
 
     def __init__(self, state: Handle, now: float, scope: Scope) -> None:
         self._state, self.now, self.scope = state, now, scope
-        self._movers = Movers(state, now, deletes_empty_dirs=scope.deletes_empty_dirs)
+        self._movers = Movers(
+            state, now, deletes_empty_dirs=scope.deletes_empty_dirs, must_leave=scope.must_leave
+        )
         self.planned: set[PodKey] = set()
         """The pods that have a move in the plan."""
         self._objections: dict[PodKey, str] = {}
@@ -55,13 +48,20 @@ class Candidates:
             return f"it is not in namespace {scope.namespace}"
         if workload in scope.failed:
             return scope.failed[workload]
-        if stay := self._movers.objection([pod]):
-            return f"{stay}; {_REMEDIES[stay]}" if stay in _REMEDIES else str(stay)
+        if stay := self._movers.objection_to(pod, self._can_overlap):
+            return reasons.of_objection(state, pod, stay)
         if is_doomed(state, pod):
             return "the operator is about to evict it"
-        if budget := Allowance(state).obstacle([pod]):
-            return f"PodDisruptionBudget {budget.meta.name} allows no eviction"
-        return ""
+        return reasons.of_budgets(state, pod, starts_first=self._can_overlap(pod))
+
+    def _can_overlap(self, pod: Pod) -> bool:
+        return not self.downtime(pod)
+
+    def objection_to_eviction(self, pod: Pod) -> str:
+        """Return why a pod without an `objection` must not end first, although it could start first."""
+        if stay := self._movers.objection([pod]):
+            return reasons.of_objection(self._state, pod, stay)
+        return reasons.of_budgets(self._state, pod, starts_first=False)
 
     def downtime(self, pod: Pod) -> str:
         """Say why a pod has to end before its replacement starts. Empty: the two can overlap."""

@@ -27,6 +27,7 @@ from sharing_affinity.allocator import Abort, NodeError
 from sharing_affinity.api import Pod
 from sharing_affinity.engine.features.moves.baseline import has_host_data
 from sharing_affinity.engine.features.moves.destinations import Arrival, Destinations
+from sharing_affinity.engine.features.moves.movers import importance
 from sharing_affinity.engine.features.moves.side_by_side import Move, startable
 from sharing_affinity.engine.features.rebalancing.benefit import Benefit
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
@@ -240,7 +241,7 @@ class RebalancePlanner:
         destinations, found = self._candidates.destinations(pod), None
         if not self._candidates.downtime(pod):
             found = self._try(pod, destinations, earlier, separates=True, overlaps=True)
-        if found is None and self._scope.allow_downtime:
+        if found is None and self._scope.allow_downtime and not self._candidates.objection_to_eviction(pod):
             found = self._try(pod, destinations, earlier, separates=True, overlaps=False)
         return found
 
@@ -296,7 +297,8 @@ class RebalancePlanner:
         in_vain: set[Hashable] = set()
         while queue and not self._is_full():
             _, _, device = heapq.heappop(queue)
-            if self._move_one(sorted(self._devices.pods_on(device), key=lambda pod: -pod.priority), in_vain):
+            pods = sorted(self._devices.pods_on(device), key=lambda pod: (-pod.priority, importance(pod)))
+            if self._move_one(pods, in_vain):
                 enqueue(device)
         return len(self._moves) > planned
 
@@ -366,7 +368,7 @@ class RebalancePlanner:
             return []
         if candidates.objection(pod) or candidates.any_is_moving([pod]):
             return []
-        if move.overlaps and candidates.downtime(pod):
+        if candidates.downtime(pod) if move.overlaps else candidates.objection_to_eviction(pod):
             return []
         arrival = candidates.destinations(pod).at(move.destination, overlaps=move.overlaps)
         if arrival is None or not self._benefit.is_better(arrival, separates=True):

@@ -19,6 +19,8 @@ class Scope:
     namespace: str = ""
     allow_downtime: bool = False
     deletes_empty_dirs: bool = False
+    must_leave: bool = False
+    """Whether the pods are drained, so that they are evicted if they do not move."""
     idle_workloads: Sequence[tuple[str, Pod]] = ()
     """The kind and the next pod of each workload that has none now, such as a CronJob."""
     failed: dict[Ref, str] = field(default_factory=dict)

@@ -6,6 +6,7 @@ from typing import Final
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import workload_of
+from sharing_affinity.engine.features.moves.reasons import NO_OVERLAP, of_loss
 from sharing_affinity.engine.features.rebalancing.benefit import Benefit
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
 from sharing_affinity.engine.features.rebalancing.devices import Devices
@@ -15,7 +16,6 @@ from sharing_affinity.engine.types import PodKey
 
 _NEEDS_DOWNTIME: Final = "so it would be down; that needs --allow-downtime"
 _NOT_WORTH_DOWNTIME: Final = "and a less used device is not worth downtime"
-_NO_OVERLAP: Final = "its replacement does not fit beside it"
 _NO_ROOM: Final = "no device with its values has room for it, and no clean device is available"
 _AT_LIMIT: Final = "its namespace has reached its lock limit, so its replacement would get no clean device"
 _NOT_ALONE: Final = "its device would stay mixed, because another pod with its values has to stay"
@@ -75,11 +75,13 @@ class Stays:
             if arrival is not None and self._benefit.is_better(arrival, separates=True):
                 if rival := self._benefit.rival(arrival):
                     return rival
-                return _NOT_ALL if overlaps or may_be_down else f"{_NO_OVERLAP}, {_NEEDS_DOWNTIME}"
+                if not overlaps and (objection := candidates.objection_to_eviction(pod)):
+                    return f"{NO_OVERLAP}, and {objection}"
+                return _NOT_ALL if overlaps or may_be_down else f"{NO_OVERLAP}, {_NEEDS_DOWNTIME}"
         for overlaps in (False, True):
             arrival = destinations.without_baseline(overlaps=overlaps)
             if arrival is not None and self._benefit.is_better(arrival, separates=True):
-                return destinations.loss(arrival) or _NO_ROOM
+                return of_loss(pod, destinations.loss(arrival)) or _NO_ROOM
         if self._is_at_limit(pod):
             return _AT_LIMIT
         return f"{_NO_ROOM}, on the nodes that reach its volumes" if pod.volumes else _NO_ROOM
@@ -90,8 +92,8 @@ class Stays:
         arrival = destinations.without_baseline()
         if arrival is None or not self._benefit.is_better(arrival, separates=False):
             return ""
-        downtime = f"{self._candidates.downtime(pod) or _NO_OVERLAP}, {_NOT_WORTH_DOWNTIME}"
-        return destinations.loss(arrival) or self._benefit.rival(arrival) or downtime
+        downtime = f"{self._candidates.downtime(pod) or NO_OVERLAP}, {_NOT_WORTH_DOWNTIME}"
+        return of_loss(pod, destinations.loss(arrival)) or self._benefit.rival(arrival) or downtime
 
     def _is_at_limit(self, pod: Pod) -> bool:
         drivers = {device[0] for device in self._devices.held_by(pod)}

@@ -25,7 +25,7 @@ from typing import Final, NamedTuple
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import KeyMap, Node, Pod
 from sharing_affinity.api.apps.controllers import Ref, workload_of
-from sharing_affinity.engine.features.moves.movers import evictable_pods
+from sharing_affinity.engine.features.moves.movers import evictable_pods, most_important_first
 from sharing_affinity.engine.features.room_planner.policy import Option, Policy
 from sharing_affinity.engine.features.room_planner.survey import Cost, Room, Source, Survey, cost_of
 from sharing_affinity.engine.placement.filters.attempt import Attempt
@@ -196,7 +196,7 @@ class OptionSearch:
             yield _having(sets, {device for device, own in rounds.items() if own == number})
 
     def _sets(self, attempt: Attempt, sources: Iterable[Source], locks: _Locks) -> Iterator[_Set]:
-        """Yield nodes, each with as many of its sources as the pod may need, the fewest pods first."""
+        """Yield nodes, each with as many of its sources as the pod may need, the cheapest first."""
         state, matching = self._state, dict[str, set[DeviceId]]()
 
         def usable_on(node: Node) -> set[DeviceId]:
@@ -221,7 +221,9 @@ class OptionSearch:
             clean = sum(not state.ledger.occupancy(device).holds for device in matching[name])
             fewest = max(1, min(wanted - clean, len(found)))
             for count in sorted({fewest, min(wanted, len(found))}):
-                sets.append((sum(source.cost.pods for source in found[:count]), name, found[:count]))
+                costs = [source.cost for source in found[:count]]
+                size = max(cost.highest_priority for cost in costs), sum(cost.pods for cost in costs)
+                sets.append((size, name, found[:count]))
         for _, name, found in sorted(sets):
             yield state.nodes[name], found
 
@@ -250,11 +252,12 @@ class OptionSearch:
             pods = self._pods_to_leave(waiting, sources, locks)
             if may_stay:
                 pods = self._steady_if_enough(need, node, pods)
-            if postponed is not None and len(pods) > postponed:
+            size = max((pod.priority for pod in pods), default=-inf), len(pods)
+            if postponed is not None and size > postponed:
                 return
             if any(workload_of(pod) in self._underway.moving for pod in pods):
                 obstacles.postponed.add(need.like)
-                postponed = len(pods)
+                postponed = size
                 continue
             if not pods:
                 continue
@@ -298,8 +301,8 @@ class OptionSearch:
         return list({pod.key: pod for pods in found for pod in pods}.values())
 
     def _pods_with_a_share_to_give(self, source: Source, waiting: Pod) -> list[Pod]:
-        """List the pods of other workloads that may leave a device, the highest priority first."""
-        pods = sorted(self._state.pods_on(source.id), key=lambda pod: (-pod.priority, pod.key))
+        """List the pods of other workloads that may leave a device, the most important first."""
+        pods = most_important_first(self._state.pods_on(source.id))
         others = [pod for pod in pods if not pod.finished and workload_of(pod) != workload_of(waiting)]
         found = self._those_that_may_move(others, waiting)
         if found != others:

@@ -10,9 +10,8 @@ from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.engine.features.moves import overlap
+from sharing_affinity.engine.features.moves import budgets, overlap
 from sharing_affinity.engine.features.moves.baseline import Redundancy, has_host_data, redundancy_of
-from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.moves.destinations import Arrival, Destinations
 from sharing_affinity.engine.features.moves.movers import Movers, is_doomed
 from sharing_affinity.engine.features.moves.side_by_side import Move
@@ -22,7 +21,7 @@ from sharing_affinity.engine.scenario import Scenario
 from sharing_affinity.engine.types import PodKey
 from sharing_affinity.engine.workloads.reader import Stay
 
-_PASSING: Final = (Stay.QUOTA, Stay.LACKING, Stay.CHANGING, Stay.ENDING, Stay.OPEN_MOVE)
+_PASSING: Final = (Stay.QUOTA, Stay.UNREADY, Stay.LACKING, Stay.CHANGING, Stay.ENDING, Stay.OPEN_MOVE)
 """The reasons against a move that usually end by themselves."""
 
 
@@ -60,6 +59,7 @@ class Policy:
         self.redundancy: dict[str, Redundancy] = {}
         """By the UID of a controller, the redundancy of its pods before the first of them moved."""
         self._objections: dict[PodKey, Stay | None] = {}
+        self._overlaps: dict[PodKey, bool] = {}
         self._moved: set[PodKey] = set()
 
     # --- who may leave ---
@@ -70,11 +70,11 @@ class Policy:
 
     def may_leave(self, pod: Pod, waiting: Pod) -> bool:
         """Check whether a pod may move for ``waiting``, now or once its `objection` has passed."""
-        if pod.key in self._moved or is_doomed(self.state, pod) or self.is_guarded(pod):
+        if pod.key in self._moved or is_doomed(self.state, pod):
             return False
         # This has the Deployment read, which says whether the move has downtime.
         objection = self.objection(pod)
-        if objection and objection not in _PASSING:
+        if (objection and objection not in _PASSING) or self.is_guarded(pod):
             return False
         if objection is Stay.OPEN_MOVE or self.starts_first(pod):
             return True
@@ -82,11 +82,11 @@ class Policy:
         return self.evicts and pod.priority <= waiting.priority
 
     def is_guarded(self, pod: Pod) -> bool:
-        return Allowance(self.state).obstacle([pod]) is not None
+        return budgets.against_move(self.state, pod, starts_first=self.starts_first(pod)) is not None
 
     def objection(self, pod: Pod) -> Stay | None:
         if pod.key not in self._objections:
-            self._objections[pod.key] = self.movers.objection([pod])
+            self._objections[pod.key] = self.movers.objection_to(pod, self.starts_first)
         return self._objections[pod.key]
 
     def allows(self, option: Option, waiting: Pod) -> bool:
@@ -97,7 +97,9 @@ class Policy:
 
     def starts_first(self, pod: Pod) -> bool:
         """Check whether the replacement of a pod starts before the pod ends. Otherwise the pod is evicted."""
-        return not overlap.downtime(self.state, pod)
+        if pod.key not in self._overlaps and overlap.deployment_of(self.state, pod):  # it may be read later
+            self._overlaps[pod.key] = not overlap.downtime(self.state, pod)
+        return self._overlaps.get(pod.key, False)
 
     # --- where to ---
 

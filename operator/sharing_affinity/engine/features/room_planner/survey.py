@@ -19,9 +19,11 @@ class Cost(NamedTuple):
     """What it costs to move some pods. Less is better. A pod is evicted if it cannot start first."""
 
     evictions: int
-    pods: int
     highest_priority: int
+    pods: int
     priorities: int
+    deletion_cost: int
+    longest_grace: int
 
 
 class Room(IntEnum):
@@ -64,7 +66,8 @@ class Survey:
 
 def cost_of(pods: list[Pod], starting_first: int) -> Cost:
     priorities = [pod.priority for pod in pods]
-    return Cost(len(pods) - starting_first, len(pods), max(priorities), sum(priorities))
+    deletion_cost, grace = sum(pod.replica.cost or 0 for pod in pods), max(pod.grace for pod in pods)
+    return Cost(len(pods) - starting_first, max(priorities), len(pods), sum(priorities), deletion_cost, grace)
 
 
 def survey_steps(

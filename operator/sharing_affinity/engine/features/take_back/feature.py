@@ -14,6 +14,7 @@ from collections.abc import Callable, Container, Hashable, Iterable, Iterator, S
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
+from functools import partial
 from math import inf
 from typing import Final, override
 
@@ -233,7 +234,7 @@ class TakeBack(Feature):
         if self._groups() and "PodDisruptionBudget" not in state.population.storage.unseen:
             repack = state.options.repack
             drivers = {driver for driver, _ in state.pools} if repack else state.spreading
-            steps = survey_steps(state, drivers, self.lent.can_start_first, evicts=repack)
+            steps = survey_steps(state, drivers, partial(self.lent.can_start_first, now=began), evicts=repack)
             survey = yield from coarser(steps, _SURVEY_STEP)
         limit, in_vain = began + durations.REPACK_READ_LIMIT, _InVain()
         while True:

@@ -185,5 +185,5 @@ class TakeBackPlanner:
             self._moves.append(move)
             self._surge[move.pod.owner_uid] += 1
             deployment = overlap.deployment_of(self._state, move.pod)
-            if deployment is None or self._surge[move.pod.owner_uid] >= deployment.max_surge:
+            if deployment is None or self._surge[move.pod.owner_uid] >= deployment.moves_at_once:
                 self._underway.moving.add(workload_of(move.pod))

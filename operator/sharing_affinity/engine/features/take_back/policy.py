@@ -5,6 +5,7 @@ from typing import override
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
+from sharing_affinity.engine.features.moves import overlap
 from sharing_affinity.engine.features.moves.movers import Movers
 from sharing_affinity.engine.features.plans.repack_admission import RepackAdmission, may_be_evicted
 from sharing_affinity.engine.features.room_planner.policy import Option, Policy
@@ -28,7 +29,8 @@ class OperatorPolicy(Policy):
         # A pod whose move failed on a quota may still be evicted, because that needs no further quota.
         if self._limits.is_left_alone(pod, self.movers.now) and not self._limits.is_over_quota(pod):
             return False
-        return super().may_leave(pod, waiting)
+        # `--repack` accepts downtime, and a new pod that starts first without a probe is no worse.
+        return super().may_leave(pod, waiting) and (self.evicts or overlap.proves_readiness(self.state, pod))
 
     @override
     def starts_first(self, pod: Pod) -> bool:

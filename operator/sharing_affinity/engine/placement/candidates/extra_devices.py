@@ -15,7 +15,7 @@ only when the devices of its value are full, and then packing needs one more too
 The limit only ranks devices, so it never makes a pod wait.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
 from sharing_affinity.affinity.locks import DeviceId
@@ -53,11 +53,20 @@ def spare_devices(usage: Usage, limit: Share | None) -> int:
 class SpreadLimit:
     """The devices of one driver to which a request of a pod must not spread.
 
-    ``taken`` is the number of devices that the pod needs of that driver.
+    ``taken`` is the number of devices that the pod needs of that driver. With ``only_on``, the limit holds
+    only on the nodes that pass this check.
     """
 
-    def __init__(self, state: ClusterState, fit: NodeFit, way: Alternative, pool: Pool, taken: int) -> None:
-        self._state, self.driver = state, pool.driver
+    def __init__(
+        self,
+        state: ClusterState,
+        fit: NodeFit,
+        way: Alternative,
+        pool: Pool,
+        taken: int,
+        only_on: Callable[[Node], bool] | None = None,
+    ) -> None:
+        self._state, self.driver, self._only_on = state, pool.driver, only_on
         self.limit = max_extra_devices(state, pool.driver) if pool.has_locks else None
         usable = _usable_devices(state, fit, way, pool.driver)
         whole = state.model_usage.of_driver(pool.driver)
@@ -68,10 +77,12 @@ class SpreadLimit:
             usages = usable.total, usage, whole.by_model[model]
             if any(spare_devices(one, self.limit) < taken for one in usages):
                 self.models.add(model)
-        self.has_all_models = len(self.models) == len(with_clean)
+        self.has_all_models = only_on is None and len(self.models) == len(with_clean)
 
     def devices_on(self, node: Node) -> Iterator[DeviceId]:
         """Yield the devices of these models that a node reaches, and that are clean or count as clean."""
+        if self._only_on and not self._only_on(node):
+            return
         for here in self._state.pool_cache.node_pools(node):
             if here.pool.driver == self.driver:
                 for device in self._state.model_usage.devices_of(here.pool):
@@ -96,10 +107,13 @@ def limits_of(
             limited[pool.driver] = pool
         elif tally is not None and tally.filled:
             limited.setdefault(pool.driver, pool)
-    if not limited or state.lender.can_move(fit.pod):
+    if not limited:
+        return []
+    only_on = None
+    if state.lender.can_move(fit.pod) and (only_on := state.lender.stays_on(fit.pod)) is None:
         return []
     state.model_usage.set_lent(set(state.lender.devices()))
-    limits = (SpreadLimit(state, fit, way, pool, taken[driver]) for driver, pool in limited.items())
+    limits = (SpreadLimit(state, fit, way, pool, taken[driver], only_on) for driver, pool in limited.items())
     return [limit for limit in limits if limit.models]
 
 

@@ -81,7 +81,7 @@ def test_overwritten_safe_to_evict_annotation_still_counts_for_moves_and_is_rest
     world = running(first={SAFE: "true"}, second={SAFE: "true"})
     assert annotated(world)["first"] == {SAFE: "false"}
     pod = parse_pod(world.objects["Pod", "default", "first"])
-    assert (pod.stays, bool(pod.replica.local_data)) == (False, False)
+    assert (pod.stays, any(pod.replica.local_data)) == (False, False)
     world.show(o.node() | {"spec": {"unschedulable": True}})
     assert annotated(world) == {"first": {SAFE: "true"}, "second": {SAFE: "true"}}
 
