@@ -18,7 +18,7 @@ rules:
     resources: [pods, persistentvolumeclaims]
     verbs: [list]
   - apiGroups: [""]
-    resources: [namespaces, services]
+    resources: [namespaces, services, resourcequotas]
     verbs: [list]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
@@ -102,7 +102,7 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses, csinodes, csidrivers, csistoragecapacities, volumeattachments]
     verbs: [list]
-  # Which of them would stop counting an extended resource that is converted.
+  # Which pods may move, and which of these would stop counting an extended resource that is converted.
   - apiGroups: [""]
     resources: [resourcequotas, limitranges]
     verbs: [list]
@@ -167,6 +167,7 @@ rules:
 ---
 # For `drain` and `uncordon`. It is no part of sharing-affinity-admin, because it can end any pod: whoever may create a
 # DeviceTaintRule may also create one with the effect NoExecute, which ignores PodDisruptionBudgets.
+# And a patch of a pod can change its image.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -177,24 +178,58 @@ rules:
   - apiGroups: [resource.k8s.io]
     resources: [devicetaintrules]
     verbs: [get, list, create, delete]
-  - apiGroups: [resource.k8s.io]
-    resources: [resourceslices, resourceclaims]
-    verbs: [get, list]
+  # The rest is for moves, as in sharing-affinity-rebalance.
+  # It deletes no pod. But with OwnerReferencesPermissionEnforcement, a change of owners needs that right.
   - apiGroups: [""]
     resources: [pods]
+    verbs: [get, list, patch, delete]
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
+  # Where the operator would put a replacement. Events say whether a quota refuses its claim.
+  - apiGroups: [sharingaffinity.dev]
+    resources: [sharingaffinityslices, sharingaffinitypools, sharingaffinitydrivers, sharingaffinitynodegroups]
+    verbs: [list]
+  - apiGroups: [resource.k8s.io]
+    resources: [resourceslices, resourceclaims, resourceclaimtemplates, deviceclasses, devicetaintrules]
     verbs: [get, list]
-  # Whether a replacement would name the same claim.
+  - apiGroups: [""]
+    resources: [nodes, namespaces, services, persistentvolumes, persistentvolumeclaims, events]
+    verbs: [list]
+  - apiGroups: [storage.k8s.io]
+    resources: [storageclasses, csinodes, csidrivers, csistoragecapacities, volumeattachments]
+    verbs: [list]
+  - apiGroups: [scheduling.k8s.io]
+    resources: [podgroups]
+    verbs: [list]
+  # Which pods may move.
+  - apiGroups: [""]
+    resources: [resourcequotas]
+    verbs: [list]
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list]
   - apiGroups: [apps]
-    resources: [replicasets, statefulsets, daemonsets]
+    resources: [deployments, replicasets, statefulsets, daemonsets]
     verbs: [get]
   - apiGroups: [""]
     resources: [replicationcontrollers]
     verbs: [get]
-  # Whether an eviction can fail a Job.
   - apiGroups: [batch]
     resources: [jobs]
     verbs: [get]
-  # Whether an operator leads, which the replacements need.
+  # Which workloads have no pod now, and keep room for their next one.
+  - apiGroups: [apps]
+    resources: [deployments, statefulsets]
+    verbs: [list]
+  - apiGroups: [batch]
+    resources: [jobs, cronjobs]
+    verbs: [list]
+  # To tell owners why their pod moves.
+  - apiGroups: [events.k8s.io]
+    resources: [events]
+    verbs: [create]
+  # Whether an operator leads, and its settings.
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [clusterrolebindings]
     resourceNames: [sharing-affinity-operator]
@@ -203,9 +238,6 @@ rules:
     resources: [leases]
     resourceNames: [sharing-affinity-operator]
     verbs: [get]
-  - apiGroups: [""]
-    resources: [pods/eviction]
-    verbs: [create]
 ---
 # For `rebalance`. It is no part of another role, because a patch of a pod can change its image.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -239,6 +271,9 @@ rules:
     resources: [podgroups]
     verbs: [list]
   # Which pods may move.
+  - apiGroups: [""]
+    resources: [resourcequotas]
+    verbs: [list]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [list]

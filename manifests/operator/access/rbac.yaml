@@ -44,6 +44,10 @@ rules:
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [list, watch]
+  # Whether a replacement could start beside the pod that it replaces.
+  - apiGroups: [""]
+    resources: [resourcequotas]
+    verbs: [list, watch]
   - apiGroups: [scheduling.k8s.io]
     resources: [podgroups]
     verbs: [list, watch]
