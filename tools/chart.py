@@ -148,7 +148,6 @@ def _template(document: Json) -> str:
         case "ClusterRole" if name == "operator":
             rules = [patch["value"] for patch in yaml.safe_load((ROOT / EVICTION).read_text())]
             evicts = 'eq (include "sharing-affinity.lockPreemption" .) "evict"'
-            evicts = f"or (and .Values.operator.repack ({_MOVES_PODS})) ({evicts})"
             document["rules"] = document.pop("rules")  # last, because further items follow
             document[expressions.items_if(evicts, rules)] = None
         case "ClusterRole" if name == "moves":

@@ -26,10 +26,12 @@ operator:
   extractorErrors: abort
   # For a pod that waits for a lock. jobs: close a device whose pods all end by themselves to pods of lower priority. close: close any device to less important pods. evict: also evict its holders; this lets the operator evict pods. off: nothing.
   lockPreemption: jobs
-  # true: for a waiting pod, move replicas of a driver with Spread together; the new pod starts first. This lets the operator patch and delete pods. null: off, unless repack is true. false: off, and repack too; so does policies.enabled=false.
+  # true: for a waiting pod, move replicas of a driver with Spread together; the new pod starts first. This lets the operator patch and evict pods. null: off, unless repack is true. false: off, and repack too; so does policies.enabled=false.
   movePods: null
-  # Turn moves on, also for the replicas of a driver with Pack, and those that have to end before their replacement starts. This also lets the operator evict pods.
+  # Turn moves on, also for the replicas of a driver with Pack, and those that have to end before their replacement starts.
   repack: false
+  # With moves or repacking, also move pods that have an emptyDir on disk. Its data is deleted, as in a rollout.
+  deleteEmptyDirData: false
   # Flags of `sharing-affinity run`, such as --self-tainting-drivers=nic.example.com
   extraArgs: []
   # The priority class of the pods.

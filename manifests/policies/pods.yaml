@@ -1,10 +1,11 @@
 # RBAC can grant a write only for all pods and all their fields. So this policy limits the operator's account:
 #
-# * To move a pod, the operator changes its labels, annotations and owners, and later deletes it.
+# * To move a pod, the operator changes its labels, annotations and owners. It never deletes one, even if it has the right:
+#   with OwnerReferencesPermissionEnforcement, a change of owners needs that.
 # * Through pods/status, the operator writes its own conditions, labels and annotations. That subresource could also
 #   change the fields by which this policy knows a pod that may move, and those by which Services and controllers do.
 #
-# The operator asks for no right to evict, because a policy does not see the pod of an eviction.
+# A policy does not see the pod of an eviction, so it cannot limit the right to evict.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -75,10 +76,10 @@ spec:
         variables.hasClaims && (variables.controllers.exists(kind, kind in ['ReplicaSet', 'Deployment']) ||
         'sharingaffinity.dev/moving' in oldObject.metadata.?labels.orValue({}))
       reason: Forbidden
-      message: the operator may change and delete only the pods of Deployments that have ResourceClaims
-    - expression: request.operation != 'DELETE' || variables.controllers == ['Deployment']
+      message: the operator may change only the pods of Deployments that have ResourceClaims
+    - expression: request.operation != 'DELETE'
       reason: Forbidden
-      message: the operator may delete only a pod that it has released from its ReplicaSet
+      message: the operator may delete no pod
     - expression: >-
         request.operation == 'DELETE' || variables.isStatus || object.spec == oldObject.spec && variables.metadataIsAllowed
       reason: Forbidden

@@ -23,6 +23,9 @@
 {{- else if .Values.operator.movePods }}
 - --move-pods=true
 {{- end }}
+{{- if .Values.operator.deleteEmptyDirData }}
+- --delete-emptydir-data=true
+{{- end }}
 {{- if (.Values.autoscaling).enabled }}
 {{- if contains "--placeholder-" (join " " .Values.operator.extraArgs) }}
 {{- fail "the policy for placeholder pods does not follow operator.extraArgs: remove --placeholder-*, and set autoscaling.image" }}

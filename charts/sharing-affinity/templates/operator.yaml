@@ -342,23 +342,83 @@ rules:
   - create
   - delete
 - apiGroups:
-  - resource.k8s.io
-  resources:
-  - resourceslices
-  - resourceclaims
-  verbs:
-  - get
-  - list
-- apiGroups:
   - ''
   resources:
   - pods
   verbs:
   - get
   - list
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - pods/eviction
+  verbs:
+  - create
+- apiGroups:
+  - sharingaffinity.dev
+  resources:
+  - sharingaffinityslices
+  - sharingaffinitypools
+  - sharingaffinitydrivers
+  - sharingaffinitynodegroups
+  verbs:
+  - list
+- apiGroups:
+  - resource.k8s.io
+  resources:
+  - resourceslices
+  - resourceclaims
+  - resourceclaimtemplates
+  - deviceclasses
+  - devicetaintrules
+  verbs:
+  - get
+  - list
+- apiGroups:
+  - ''
+  resources:
+  - nodes
+  - namespaces
+  - services
+  - persistentvolumes
+  - persistentvolumeclaims
+  - events
+  verbs:
+  - list
+- apiGroups:
+  - storage.k8s.io
+  resources:
+  - storageclasses
+  - csinodes
+  - csidrivers
+  - csistoragecapacities
+  - volumeattachments
+  verbs:
+  - list
+- apiGroups:
+  - scheduling.k8s.io
+  resources:
+  - podgroups
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
+  - resourcequotas
+  verbs:
+  - list
+- apiGroups:
+  - policy
+  resources:
+  - poddisruptionbudgets
+  verbs:
+  - list
 - apiGroups:
   - apps
   resources:
+  - deployments
   - replicasets
   - statefulsets
   - daemonsets
@@ -377,6 +437,26 @@ rules:
   verbs:
   - get
 - apiGroups:
+  - apps
+  resources:
+  - deployments
+  - statefulsets
+  verbs:
+  - list
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  - cronjobs
+  verbs:
+  - list
+- apiGroups:
+  - events.k8s.io
+  resources:
+  - events
+  verbs:
+  - create
+- apiGroups:
   - rbac.authorization.k8s.io
   resourceNames:
   - sharing-affinity-operator
@@ -392,12 +472,6 @@ rules:
   - leases
   verbs:
   - get
-- apiGroups:
-  - ''
-  resources:
-  - pods/eviction
-  verbs:
-  - create
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -448,7 +522,12 @@ rules:
   verbs:
   - get
   - patch
-  - delete
+- apiGroups:
+  - ''
+  resources:
+  - pods/eviction
+  verbs:
+  - create
 {{- else }}
 rules: null
 {{- end }}
@@ -525,6 +604,13 @@ rules:
   - policy
   resources:
   - poddisruptionbudgets
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - ''
+  resources:
+  - resourcequotas
   verbs:
   - list
   - watch
@@ -663,7 +749,7 @@ rules:
   verbs:
   - create
   - patch
-{{- if or (and .Values.operator.repack (include "sharing-affinity.movesPods" .)) (eq (include "sharing-affinity.lockPreemption" .) "evict") }}
+{{- if eq (include "sharing-affinity.lockPreemption" .) "evict" }}
 - apiGroups:
   - ''
   resources:
@@ -745,6 +831,12 @@ rules:
   - scheduling.k8s.io
   resources:
   - podgroups
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
+  - resourcequotas
   verbs:
   - list
 - apiGroups:
@@ -858,6 +950,7 @@ rules:
   resources:
   - namespaces
   - services
+  - resourcequotas
   verbs:
   - list
 - apiGroups:

@@ -643,10 +643,10 @@ spec:
       scope: Namespaced
   validations:
   - expression: variables.isStatus || variables.hasClaims && (variables.controllers.exists(kind, kind in ['ReplicaSet', 'Deployment']) || 'sharingaffinity.dev/moving' in oldObject.metadata.?labels.orValue({}))
-    message: the operator may change and delete only the pods of Deployments that have ResourceClaims
+    message: the operator may change only the pods of Deployments that have ResourceClaims
     reason: Forbidden
-  - expression: request.operation != 'DELETE' || variables.controllers == ['Deployment']
-    message: the operator may delete only a pod that it has released from its ReplicaSet
+  - expression: request.operation != 'DELETE'
+    message: the operator may delete no pod
     reason: Forbidden
   - expression: request.operation == 'DELETE' || variables.isStatus || object.spec == oldObject.spec && variables.metadataIsAllowed
     message: the operator may change only the labels, annotations and owners that a move needs

@@ -1,4 +1,4 @@
-# Starts the operator with --move-pods=true, and lets it patch and delete pods. SECURITY.md says what that right means.
+# Starts the operator with --move-pods=true, and lets it patch and evict pods. SECURITY.md says what these rights mean.
 # Use it only together with manifests/policies.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component

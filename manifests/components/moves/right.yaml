@@ -1,7 +1,10 @@
-# The policy sharing-affinity-operator-pods limits this to what a move needs.
+# The policy sharing-affinity-operator-pods limits patches to what a move needs. No policy sees the pod of an eviction.
 - op: replace
   path: /rules
   value:
     - apiGroups: [""]
       resources: [pods]
-      verbs: [get, patch, delete]
+      verbs: [get, patch]
+    - apiGroups: [""]
+      resources: [pods/eviction]
+      verbs: [create]

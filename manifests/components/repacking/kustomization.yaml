@@ -5,10 +5,11 @@ kind: Component
 patches:
   - target: {kind: ClusterRole, name: sharing-affinity-moves}
     patch: |-
-      - {op: replace, path: /rules, value: [{apiGroups: [""], resources: [pods], verbs: [get, patch, delete]}]}
-  - target: {kind: ClusterRole, name: sharing-affinity-operator}
-    patch: |-
-      - {op: add, path: /rules/-, value: {apiGroups: [""], resources: [pods/eviction], verbs: [create]}}
+      - op: replace
+        path: /rules
+        value:
+          - {apiGroups: [""], resources: [pods], verbs: [get, patch]}
+          - {apiGroups: [""], resources: [pods/eviction], verbs: [create]}
   - target: {kind: Deployment, name: sharing-affinity-operator}
     patch: |-
       - {op: add, path: /spec/template/spec/containers/0/args/-, value: --repack=true}

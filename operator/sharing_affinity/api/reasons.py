@@ -72,6 +72,8 @@ class NoticeReason(StrEnum):
     """On a pod: it was evicted for a pod of higher priority, or to be moved."""
     MOVING_POD = "MovingPod"
     """On a workload: one of its pods is replaced by a pod on another device."""
+    REPLACES_POD = "ReplacesPod"
+    """On the new pod of a move: which pod it replaces, and why."""
     MOVE_FAILED = "MoveFailed"
     """On a workload: the move of one of its pods was given up."""
     MOVE_UNFINISHED = "MoveUnfinished"
@@ -187,6 +189,7 @@ EVENT_REASONS: Final = (
     NoticeReason.MIXED_KEYS,
     NoticeReason.EVICTED,
     NoticeReason.MOVING_POD,
+    NoticeReason.REPLACES_POD,
     NoticeReason.MOVE_FAILED,
     NoticeReason.MOVE_UNFINISHED,
     NoticeReason.GAVE_WAY,

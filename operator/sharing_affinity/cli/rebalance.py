@@ -61,9 +61,9 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     add(
         "--timeout",
         type=_arguments.positive_duration,
-        default=600.0,
         metavar="TIME",
-        help="give up a move if its new pod is not available after this long (default: 10m)",
+        help="give up a move if its new pod is not available after this long "
+        "(default: what the workload's progressDeadlineSeconds and probes allow)",
     )
     _arguments.add_output(parser)
     _arguments.add_manifests(parser, "with --dry-run, read this dump instead of a cluster")

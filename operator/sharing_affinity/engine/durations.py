@@ -150,7 +150,11 @@ RUNNING_WORKLOAD_MEMORY: Final = 900.0
 
 # Moves whose new pod starts first
 MOVE_GATE_WAIT: Final = 10.0
-"""A scheduling gate that holds the new pod this long counts as a full quota."""
+"""A scheduling gate or a missing claim that holds a new pod this long counts as a full quota."""
+MOVE_TRIAL: Final = 60.0
+"""A new pod whose readiness proves nothing has to be ready this long, without a restart."""
+MOVE_EVICTION_WAIT: Final = 60.0
+"""A move is undone when the eviction of its old pod has been put off this long, as by a budget."""
 MOVE_TIMEOUT: Final = 600.0
 """A move that stores no deadline is overdue after this long."""
 TAKE_BACK_PAUSE: Final = 1.0

@@ -63,8 +63,8 @@ class EventRecorder:
     def __init__(self, state: ClusterState) -> None:
         self._state = state
 
-    def on_pod(self, pod: Pod, reason: NoticeReason, message: str) -> None:
-        self._state.notices.append(Notice(reason, "Pod", *pod.key, message, pod.meta.uid))
+    def on_pod(self, pod: Pod, reason: NoticeReason, message: str, *, is_warning: bool = True) -> None:
+        self._state.notices.append(Notice(reason, "Pod", *pod.key, message, pod.meta.uid, is_warning))
 
     def on_workload(self, workload: Ref, reason: NoticeReason, message: str, *, is_warning: bool) -> None:
         if (view := self._state.workload_objects.views.get(workload)) is not None:

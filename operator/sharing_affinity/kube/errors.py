@@ -21,7 +21,7 @@ class ApiError(Exception):
     """The server answered with an error.
 
     ``status`` is the HTTP code. ``reason``, ``message`` and ``causes`` are those of the Status object.
-    ``retry_after`` is in seconds, or None.
+    ``cause_types`` has the reason of each cause. ``retry_after`` is in seconds, or None.
     """
 
     def __init__(
@@ -31,10 +31,11 @@ class ApiError(Exception):
         message: str,
         causes: tuple[str, ...] = (),
         retry_after: float | None = None,
+        cause_types: tuple[str, ...] = (),
     ) -> None:
         super().__init__(f"{status} {reason}: {message}" if reason else f"{status}: {message}")
         self.status, self.reason, self.message = status, reason, message
-        self.causes, self.retry_after = causes, retry_after
+        self.causes, self.cause_types, self.retry_after = causes, cause_types, retry_after
 
     @property
     def pause(self) -> float:
@@ -76,6 +77,7 @@ def error_of(
         return NoAnswerError(f"{method} {path}: {status} {message}")
     details = body.get("details") or {}
     causes = tuple(str(cause.get("message", "")) for cause in details.get("causes") or ())
+    types = tuple(str(cause.get("reason", "")) for cause in details.get("causes") or ())
     seconds: float | None = None
     for candidate in (retry_after, details.get("retryAfterSeconds")):
         try:
@@ -83,7 +85,7 @@ def error_of(
             break
         except TypeError, ValueError:
             continue
-    return ApiError(status, str(body.get("reason") or ""), message, causes, seconds)
+    return ApiError(status, str(body.get("reason") or ""), message, causes, seconds, types)
 
 
 async def unless_forbidden[T](request: Awaitable[T]) -> T | None:

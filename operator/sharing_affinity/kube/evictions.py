@@ -2,6 +2,7 @@
 
 from typing import Any, Final
 
+from sharing_affinity.kube.errors import THROTTLED, ApiError
 from sharing_affinity.kube.kinds import PODS
 
 DRY_RUN: Final = {"dryRun": "All"}
@@ -17,3 +18,8 @@ def eviction(namespace: str, name: str, uid: str) -> tuple[str, dict[str, Any]]:
         "deleteOptions": {"preconditions": {"uid": uid}},
     }
     return PODS.item(namespace, name, "eviction"), body
+
+
+def is_by_budget(error: ApiError) -> bool:
+    """Check whether a PodDisruptionBudget has refused an eviction. Admission has then allowed it."""
+    return error.status == THROTTLED and "DisruptionBudget" in error.cause_types

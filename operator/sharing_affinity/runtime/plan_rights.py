@@ -37,8 +37,8 @@ EVICTION: Final = Right(
     "for repacking, operator.repack=true or manifests/overlays/repack",
 )
 MOVES: Final = Right(
-    "get, patch and delete pods",
-    tuple((verb, "", "v1", "pods", "") for verb in ("get", "patch", "delete")),
+    "get, patch and evict pods",
+    (*((verb, "", "v1", "pods", "") for verb in ("get", "patch")), *EVICTION.permissions),
     "move pods",
     "Spread cannot take devices back for waiting pods",
     "set the Helm value operator.movePods=true, or add the component manifests/components/moves; "

@@ -4,6 +4,7 @@ from harness.closed_loop.predictions import require
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.stored import moves as stored
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.moves.steps import MoveStep, next_step
 from sharing_affinity.engine.workloads.reader import Replicas
 
@@ -70,25 +71,31 @@ class NewPodFirst:
             workload = Ref("Deployment", ask.namespace, ask.app)
             pods = self.engine.workload_objects.owned_by(ask.revision_name)
             replicas = Replicas(workload, pods, self.replicas.get(ask, len(pods) + 1), ask.min_ready)
-            step = next_step([old.move for old in due.released], replicas, due.deadline, self.now).step
+            step, _, _, is_lasting = next_step(due.released, replicas, due.deadline, self.now)
+            is_refused = Allowance(self.engine.handle).obstacle(due.released) is not None
+            if step is MoveStep.EVICT and is_refused and self.now > due.deadline:
+                step, is_lasting = MoveStep.UNDO, True
             if step is MoveStep.UNDO:
                 self._undo(ask, due.released)
-                is_overdue = self.now > due.deadline
-                self.engine.take_back.limits.note_failed(workload, self.now, is_overdue=is_overdue)
+                self.engine.take_back.limits.note_failed(workload, self.now, is_overdue=is_lasting)
                 has_ended = True
-            elif step is MoveStep.EVICT and not due.budget:
+            elif step is MoveStep.EVICT and not is_refused:
                 self._finish(ask, due.released)
                 has_ended = True
         return has_ended
 
     def _finish(self, ask, released):
         # Kubernetes stores the time at which a pod became ready in whole seconds.
-        ready = [int(self.ready_at[pod]) for pod in self.pods_of(ask) if self.is_ready(pod)]
+        new = [pod for pod in self.pods_of(ask) if self._is_new(pod, released)]
+        ready = [int(self.ready_at[pod]) for pod in new if self.is_ready(pod)]
         available = sum(since + ask.min_ready <= self.now for since in ready)
-        require(available >= self.replicas[ask], "the old pod ends only when the new one works", ask)
+        require(available >= len(released), "the old pod ends only when the new one works", ask)
         for old in released:
             self.delete(old.meta.name)
             self.log.append(("move", old.meta.name))
+
+    def _is_new(self, pod, released):
+        return any(old.move.is_new(self._raw(pod)["metadata"]["uid"]) for old in released)
 
     def _undo(self, ask, released):
         """The ReplicaSet then deletes its surplus: waiting pods, then unready ones, then the youngest."""

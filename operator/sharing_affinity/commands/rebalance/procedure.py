@@ -16,7 +16,6 @@
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from math import inf
@@ -43,7 +42,7 @@ from sharing_affinity.kube.client import AccessError, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import DRIVERS
 from sharing_affinity.process.command_errors import FINDINGS, CommandError
-from sharing_affinity.runtime.moves.executor import Executor, among, move_of, undo, until_placed
+from sharing_affinity.runtime.moves.executor import Executor, among, undo, until_placed, whole
 from sharing_affinity.runtime.moves.owner import (
     SCHEDULING,
     ChangedError,
@@ -83,7 +82,8 @@ class Run(Executor):
     """One run of ``rebalance`` on a cluster: plans moves of pods to better devices, and carries them out.
 
     ``tell`` is called with a line of progress for each step. ``timeout`` is the time in which a new pod has
-    to be available. ``load`` reads the cluster. ``outage`` returns why no operator allocates, or None.
+    to be available, or None for its workload's own limit. ``load`` reads the cluster. ``outage`` returns why
+    no operator allocates, or None.
     """
 
     def __init__(
@@ -92,7 +92,7 @@ class Run(Executor):
         load: Callable[[], Awaitable[Simulation]],
         outage: Callable[[], Awaitable[Finding | None]],
         scope: Scope,
-        timeout: float,
+        timeout: float | None,
         tell: Callable[[str], None],
     ) -> None:
         self._client, self._load, self._outage = client, load, outage
@@ -281,8 +281,7 @@ class Run(Executor):
         A process first begins all moves of its plan. So a step does not wait while further pods are released.
         """
         olds = [move.pod for move in batch.moves]
-        # Tenants can store a move too, with any deadline.
-        deadline = owner.now + max(self._timeout, 0 if batch.is_own else durations.MOVE_TIMEOUT)
+        deadline = owner.now + await self._longest_wait(owner, batch)
         begun: set[str] = set()
         progress, since = None, owner.now
         async for _ in polls(inf):
@@ -290,7 +289,7 @@ class Run(Executor):
             if not among(status.released, olds):
                 await self._note_replaced(owner, batch, status.replicas)
                 return
-            due = steps.next_step(list(map(move_of, olds)), status.replicas, deadline, owner.now)
+            due = steps.next_step(among(status.released, olds), status.replicas, deadline, owner.now)
             if due.step in _TAKE_OVER:
                 begun.update(pod.meta.uid for pod in await released_pods(self._client))
             if progress != (due.step, len(begun)):
@@ -301,6 +300,13 @@ class Run(Executor):
         batch.is_own = True
         await self._finish(owner, batch, deadline)
 
+    async def _longest_wait(self, owner: Owner, batch: _Open) -> float:
+        """Limit the wait for the moves of another process. Tenants can store a move too, with any deadline."""
+        if batch.is_own and self._timeout is not None:
+            return self._timeout
+        workload = await owner.read_workload()
+        return max(self._timeout or 0, workload.start_limit if workload else 0) + durations.MOVE_TRIAL
+
     async def _finish(self, owner: Owner, batch: _Open, deadline: float) -> None:
         """Take the steps of open moves, until they are finished or undone."""
         olds = [move.pod for move in batch.moves]
@@ -308,18 +314,15 @@ class Run(Executor):
             for old in olds:
                 if old.meta.uid not in self._own:
                     await until_placed(owner, old)
-            async for _ in polls(inf):
-                status = await owner.status()
-                if step := await self.take_step(owner, olds, status, deadline):
-                    break
+            replicas = await self.finish(owner, olds, deadline)
         except FailedError as error:
             batch.moves = []
             await self.give_up(owner, olds, error)
         except ApiError as error:
             await self.give_up(owner, olds, refusal(error))
         else:
-            if step is MoveStep.EVICT:
-                await self._note_replaced(owner, batch, status.replicas)
+            if replicas is not None:
+                await self._note_replaced(owner, batch, replicas)
 
     async def _wait(self, seconds: float | None, until: str) -> None:
         """Wait up to ``seconds`` for the tasks of the open moves, and forget the moves whose task has ended.
@@ -332,10 +335,6 @@ class Run(Executor):
             if batch.task is not None and batch.task.done():
                 batch.task.result()
                 del self._open[owner]
-
-    @override
-    async def release(self, owner: Owner, move: Move, seconds: float) -> Pod:
-        return await _whole(super().release(owner, move, seconds))
 
     @override
     async def undo(self, owner: Owner, olds: Sequence[Pod]) -> None:
@@ -406,7 +405,7 @@ class Run(Executor):
             raise _no_operator(outage)
         owner, old = Owner.of(self._client, move.pod), move.pod
         try:
-            before = await _whole(old_pod_first.evict(owner, move))
+            before = await whole(old_pod_first.evict(owner, move))
         except FailedError as error:
             await self.note_failed(owner, old, error)
             return
@@ -423,6 +422,8 @@ class Run(Executor):
                 owner, NoticeReason.MOVE_FAILED, f"pod {old.meta.name} was evicted, and {error}"
             )
             return
+        if new is not None:
+            await self.note_placed(owner, move, new)
         if new is not None and (await owner.devices_of(new)).issuperset(move.destination.devices):
             self._note_done(move, new)
         elif new is not None:
@@ -460,35 +461,31 @@ class Run(Executor):
         self._tell(f"pod {_named(new)} has replaced {move.pod.meta.name}, on {where} ({count})")
 
     async def _announce(self, owner: Owner, move: Move) -> None:
-        why = "has pods with other values of a key" if move.separates else "is crowded"
-        if move.makes_room:
-            why = "is needed for a pod of a mixed device"
-        elif move.serves:
-            why = "is needed for a waiting pod"
-        note = (
-            f"rebalance replaces pod {move.pod.meta.name} by a pod on {names_of(move.destination.devices)}, "
-            f"because {names_of(move.source)} {why}"
-        )
+        where = names_of(move.destination.devices)
+        note = f"rebalance replaces pod {move.pod.meta.name} by a pod on {where}, because {_why(move)}"
         await self._record(owner, NoticeReason.MOVING_POD, note)
 
-    async def _record(self, owner: Owner, reason: NoticeReason, note: str) -> None:
+    @override
+    async def note_placed(self, owner: Owner, move: Move, new: Pod) -> None:
+        note = f"rebalance replaces pod {move.pod.meta.name} by this pod, because {_why(move)}"
+        await self._record(owner, NoticeReason.REPLACES_POD, note, new)
+
+    async def _record(self, owner: Owner, reason: NoticeReason, note: str, pod: Pod | None = None) -> None:
         try:
-            await owner.record_event(reason, note)
+            await owner.record_event(reason, note, pod)
         except ApiError as error:
             if self._writes_events:
                 self._tell(f"warning: {owner.workload} gets no Event: {error}")
             self._writes_events = False
 
 
-async def _whole[T](writes: Awaitable[T]) -> T:
-    """Await API writes to the end even if the run is cancelled, so that no write arrives after its undo."""
-    task = asyncio.ensure_future(writes)
-    try:
-        return await asyncio.shield(task)
-    except asyncio.CancelledError:
-        with suppress(FailedError):
-            await task
-        raise
+def _why(move: Move) -> str:
+    why = "has pods with other values of a key" if move.separates else "is crowded"
+    if move.makes_room:
+        why = "is needed for a pod of a mixed device"
+    elif move.serves:
+        why = "is needed for a waiting pod"
+    return f"{names_of(move.source)} {why}"
 
 
 def names_of(devices: Iterable[DeviceId]) -> str:

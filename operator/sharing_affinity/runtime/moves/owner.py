@@ -21,11 +21,12 @@ from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.raw_objects import valid
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored import moves
+from sharing_affinity.engine.features.moves.steps import lacks_claim
 from sharing_affinity.engine.workloads.open_moves import deployment_of_released
 from sharing_affinity.engine.workloads.reader import Replicas
 from sharing_affinity.kube import events, snapshot, workloads
 from sharing_affinity.kube.client import MERGE_PATCH, Client
-from sharing_affinity.kube.errors import ApiError, unless_forbidden
+from sharing_affinity.kube.errors import ApiError, NoAnswerError, unless_forbidden
 from sharing_affinity.kube.evictions import DRY_RUN, eviction
 from sharing_affinity.kube.kinds import CLAIMS, CORE_EVENTS, PODS
 from sharing_affinity.process.clock import micro_time
@@ -49,11 +50,13 @@ class OverQuotaError(FailedError):
     """A ResourceQuota has no room for the new pod while the old pod still exists."""
 
 
-class OverdueError(FailedError):
-    """The deadline of the move has passed."""
+class LastingError(FailedError):
+    """Another attempt would probably fail too: the new pod has crashed or is overdue, or the old one is held."""
 
 
-def refusal(error: ApiError) -> FailedError:
+def refusal(error: ApiError | NoAnswerError) -> FailedError:
+    if isinstance(error, NoAnswerError):
+        return FailedError(f"a request failed: {error}")
     if error.status in STALE:
         return ChangedError("it changed before the move")
     return FailedError(f"the API server refused: {'; '.join(error.causes) or error.message}")
@@ -70,9 +73,13 @@ async def polls(seconds: float) -> AsyncIterator[None]:
         yield
 
 
-async def released_pods(client: Client, namespace: str = "") -> list[Pod]:
-    """List the pods that were released from a ReplicaSet, and not evicted or restored."""
-    return [pod for pod in await _list_pods(client, namespace, moves.LABEL) if pod.move is not None]
+async def released_pods(client: Client, namespace: str = "", *, finished: bool = False) -> list[Pod]:
+    """List the pods that were released from a ReplicaSet, and not evicted or restored.
+
+    Those that have ``finished``, as after an eviction by the kubelet, have no open move any more.
+    """
+    pods = await _list_pods(client, namespace, moves.LABEL)
+    return [pod for pod in pods if pod.move is not None and pod.finished == finished]
 
 
 async def _list_pods(client: Client, namespace: str, selector: str) -> list[Pod]:
@@ -165,7 +172,7 @@ class Owner:
     async def claims_lack_quota(self, new: Collection[Pod]) -> bool:
         """Check whether a quota refuses the claim of a new pod. Only an Event says so."""
         for pod in new:
-            if not all(entry.claim or entry.not_needed for entry in pod.claims):
+            if lacks_claim(pod):
                 kind, about = replace(CORE_EVENTS, within=pod.key[0]), f"involvedObject.uid={pod.meta.uid}"
                 found = await unless_forbidden(snapshot.read(self.client, [kind], about))
                 if any(OVER_QUOTA in event.get("message", "") for event in found or ()):
@@ -175,7 +182,8 @@ class Owner:
     async def until_gone(self, pod: Pod) -> None:
         """Wait until a terminating pod is gone and has left its devices, which later moves may need."""
         async for _ in polls(pod.grace + SCHEDULING):
-            if not await self.read_pod(pod) and not await self.devices_of(pod):
+            raw = await self.read_pod(pod)
+            if (raw is None or parse_pod(raw).finished) and not await self.devices_of(pod):
                 return
 
     async def _get(self, ref: Ref) -> JSON | None:
@@ -190,13 +198,15 @@ class Owner:
         )
         return stored
 
-    async def evict(self, pod: Pod, resource_version: str) -> None:
-        """Evict a pod.
+    async def evict(self, pod: Pod, resource_version: str, grace: int | None = None) -> None:
+        """Evict a pod. ``grace`` replaces its own grace period.
 
         Fails if the pod no longer has ``resource_version``, as after a write by another run.
         """
         path, body = eviction(*pod.key, pod.meta.uid)
         body["deleteOptions"]["preconditions"]["resourceVersion"] = resource_version
+        if grace is not None:
+            body["deleteOptions"]["gracePeriodSeconds"] = grace
         await self.client.request("POST", path, body=body)
 
     async def try_eviction(self, pod: Pod) -> None:
@@ -204,19 +214,26 @@ class Owner:
         path, body = eviction(*pod.key, pod.meta.uid)
         await self.client.request("POST", path, body=body, params=DRY_RUN)
 
-    async def record_event(self, reason: NoticeReason, note: str) -> None:
-        """Write an Event about a move on the workload, or on the controller if the workload is not found."""
-        workload = await self.read_workload()
-        about = events.About(*self.controller, self.uid)
-        if workload is not None:
+    async def record_event(
+        self, reason: NoticeReason, note: str, pod: Pod | None = None, command: str = "rebalance"
+    ) -> None:
+        """Write an Event of a ``command`` about a move: on ``pod``, or else on the workload.
+
+        If the workload is not found, the controller gets the Event.
+        """
+        if pod is not None:
+            about = events.About("Pod", *pod.key, pod.meta.uid)
+        elif (workload := await self.read_workload()) is not None:
             about = events.About(*self.workload, workload.meta.uid)
+        else:
+            about = events.About(*self.controller, self.uid)
         fields = {
             "eventTime": micro_time(datetime.datetime.now(datetime.UTC)),
-            "reportingController": f"{names.GROUP}/rebalance",
+            "reportingController": f"{names.GROUP}/{command}",
             "reportingInstance": "sharing-affinity",
             "action": "Move",
             "reason": reason,
-            "type": "Normal" if reason is NoticeReason.MOVING_POD else "Warning",
+            "type": "Warning" if reason is NoticeReason.MOVE_FAILED else "Normal",
             "note": events.fit(note, events.NOTE_LIMIT),
         }
         path, body = events.creation(about, about.namespace, uuid.uuid4().hex, fields)

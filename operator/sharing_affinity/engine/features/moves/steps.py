@@ -2,9 +2,11 @@
 
 1. The old pod is *released* from its ReplicaSet, which creates the new pod (`api/stored/moves.py`).
 2. The operator gives the new pod the destination of the move. Only then may the next move of the Deployment
-   begin, up to its `maxSurge`.
-3. When the ReplicaSet has all its replicas available, its released pods are evicted.
-4. If a new pod gets another node or none, or the deadline passes, the released pods return to the ReplicaSet.
+   begin, up to `Controller.moves_at_once`.
+3. When the new pod *works*, the old pod is evicted. A pod works when it is available. If neither a probe nor
+   `minReadySeconds` gives that a meaning, it also has to pass a *trial*: a minute without a restart.
+4. The old pod returns to its ReplicaSet if the new pod gets another node or none, crashes, or misses the
+   deadline. It also returns if it opts out, or if a further replica would have to wait for the move.
 
 The moves of one ReplicaSet end together, because each was judged as if the earlier ones succeed. Each step
 follows from the objects. So any process can take it, and two processes agree on it.
@@ -12,6 +14,7 @@ follows from the objects. So any process can take it, and two processes agree on
 
 from collections.abc import Collection
 from enum import Enum, auto
+from math import inf
 from typing import NamedTuple
 
 from sharing_affinity.api import Pod
@@ -38,18 +41,47 @@ class NextStep(NamedTuple):
     reason: str = ""
     lacks_quota: bool = False
     """Whether the new pod could start if fewer pods ran."""
+    is_lasting: bool = False
+    """Whether another attempt would probably fail too."""
 
 
-def may_begin(pod: Pod, replicas: Replicas, released: Collection[Pod], at_once: int, now: float) -> bool:
-    """Check that a pod may start to move: its workload is steady, with fewer than ``at_once`` open moves.
+def may_begin(pod: Pod, replicas: Replicas, released: Collection[Pod], at_once: int) -> bool:
+    """Check that a pod may be released: it is ready, and has fewer than ``at_once`` ``released`` siblings."""
+    return (
+        len(released) < at_once
+        and _is_steady(pod, replicas)
+        and any(one.ready for one in replicas.live if one.meta.uid == pod.meta.uid)
+    )
 
-    The ``released`` pods stand in for new pods that are not available yet.
-    """
-    if len(released) >= at_once or all(one.meta.uid != pod.meta.uid for one in replicas.live):
-        return False
-    if len(replicas.pods) != replicas.wanted or not replicas.is_bound():
-        return False
-    return replicas._replace(wanted=replicas.wanted - sum(old.ready for old in released)).is_whole(now)
+
+def may_evict_first(pod: Pod, replicas: Replicas, released: Collection[Pod], now: float) -> bool:
+    """Check that a pod may end before its replacement starts: all replicas are available, and none moves."""
+    return not released and _is_steady(pod, replicas) and replicas.is_whole(now)
+
+
+def _is_steady(pod: Pod, replicas: Replicas) -> bool:
+    """Check that a controller has this pod, and just the pods that it wants, each with a node."""
+    is_replica = any(one.meta.uid == pod.meta.uid for one in replicas.live)
+    return is_replica and len(replicas.pods) == replicas.wanted and replicas.is_bound()
+
+
+def trial_of(pod: Pod, replicas: Replicas) -> float:
+    """Return the seconds for which a pod like this has to be available before it counts as working."""
+    return 0.0 if pod.replica.is_probed or replicas.min_ready else durations.MOVE_TRIAL
+
+
+def works(pod: Pod, replicas: Replicas, now: float) -> bool:
+    wait = replicas.min_ready + trial_of(pod, replicas)
+    return pod.ready and (not wait or (parse_time(pod.replica.ready_since) or inf) + wait < now)
+
+
+def crash_of(pod: Pod, replicas: Replicas) -> str:
+    """Say how a new pod has crashed, as a clause on the old one. A probed pod may restart as it starts."""
+    if pod.crash_loops:
+        return f"its replacement {pod.meta.name} is in CrashLoopBackOff"
+    if pod.replica.restarts and trial_of(pod, replicas):
+        return f"its replacement {pod.meta.name} has restarted, and has no readiness probe"
+    return ""
 
 
 def new_pods(move: OpenMove, replicas: Replicas) -> list[Pod]:
@@ -71,7 +103,7 @@ def replacement_of_each(olds: Collection[Pod], replicas: Replicas) -> dict[str, 
 
     The replacement of a later move is new for the earlier moves too, so the last move chooses first.
     """
-    by_age = replicas._replace(pods=sorted(replicas.pods, key=lambda pod: pod.meta.created))
+    by_age = replicas._replace(pods=sorted(replicas.pods, key=lambda pod: (pod.meta.created, pod.key)))
     moves = {old.meta.uid: old.move for old in olds if old.move}
     matched: dict[str, Pod] = {}
     for uid in sorted(moves, key=lambda uid: len(new_pods(moves[uid], replicas))):
@@ -81,41 +113,67 @@ def replacement_of_each(olds: Collection[Pod], replicas: Replicas) -> dict[str, 
     return matched
 
 
-def next_step(moves: Collection[OpenMove], replicas: Replicas, deadline: float, now: float) -> NextStep:
-    """Return the next step for the open moves of one ReplicaSet: wait, evict the old pods, or undo.
+def next_step(olds: Collection[Pod], replicas: Replicas, deadline: float, now: float) -> NextStep:
+    """Return the next step for the released pods of one ReplicaSet: wait, evict them, or undo their moves.
 
     A move may store a deadline that is earlier than ``deadline``.
     """
-    unplaced = [move for move in moves if not replacements(move, replicas)]
-    for move in unplaced:
-        if failure := _failure(move, replicas, now):
+    if opted_out := next((old for old in olds if old.stays), None):
+        return NextStep(MoveStep.UNDO, f"an annotation of pod {opted_out.meta.name} now forbids the move")
+    moves, matched = list(map(move_of, olds)), replacement_of_each(olds, replicas)
+    placed = {
+        old.meta.uid: new
+        for old in olds
+        if (new := matched.get(old.meta.uid)) and new in replacements(move_of(old), replicas)
+    }
+    for new in placed.values():
+        if crash := crash_of(new, replicas):
+            return NextStep(MoveStep.UNDO, crash, is_lasting=True)
+    for old in olds:
+        if failure := _failure(move_of(old), replicas, now, is_placed=old.meta.uid in placed):
             return failure
-    if not unplaced and replicas.is_whole(now):
+    are_placed = len(placed) == len(olds)
+    if are_placed and all(works(new, replicas, now) for new in placed.values()):
         return NextStep(MoveStep.EVICT)
     if now <= earliest_deadline(moves, deadline):
-        return NextStep(MoveStep.AWAIT_NODE if unplaced else MoveStep.AWAIT_AVAILABLE)
-    if unplaced:
-        return NextStep(MoveStep.UNDO, "its replacement got no node in time")
-    return NextStep(MoveStep.UNDO, "its workload was not available in time")
+        return NextStep(MoveStep.AWAIT_AVAILABLE if are_placed else MoveStep.AWAIT_NODE)
+    problem = "was not available" if are_placed else "got no node"
+    return NextStep(MoveStep.UNDO, f"its replacement {problem} in time", is_lasting=True)
 
 
 def earliest_deadline(moves: Collection[OpenMove], latest: float) -> float:
     return min([latest, *(move.deadline for move in moves if move.deadline)])
 
 
-def _failure(move: OpenMove, replicas: Replicas, now: float) -> NextStep | None:
-    """Return the step that undoes a move if no replacement will reach its destination, or else None."""
+def move_of(released: Pod) -> OpenMove:
+    assert released.move is not None
+    return released.move
+
+
+def lacks_claim(pod: Pod) -> bool:
+    return not all(entry.claim or entry.not_needed for entry in pod.claims)
+
+
+def _failure(move: OpenMove, replicas: Replicas, now: float, *, is_placed: bool) -> NextStep | None:
+    """Return the step that undoes a move if a new pod cannot get its place, or else None.
+
+    After a scale-up, the old pod takes the place of a pod that waits.
+    """
     new = new_pods(move, replicas)
-    if len(replicas.live) >= replicas.wanted:
+    if not is_placed and len(replicas.live) >= replicas.wanted:
         if not new:
             return NextStep(MoveStep.UNDO, "its workload changed during the move")
         if all(pod.node_name for pod in new):
             return NextStep(MoveStep.UNDO, "its replacement got another node than planned")
-    for pod in new:
-        if pod.gates and now > (parse_time(pod.meta.created) or 0.0) + durations.MOVE_GATE_WAIT:
-            return NextStep(
-                MoveStep.UNDO, f"scheduling gate {pod.gates[0]} holds a further pod", lacks_quota=True
-            )
-        if pod.told and not pod.node_name:  # before an autoscaler adds a node for it
-            return NextStep(MoveStep.UNDO, "the operator found no device for its replacement")
+    for pod in (one for one in new if not one.node_name):
+        is_late = now > (parse_time(pod.meta.created) or now) + durations.MOVE_GATE_WAIT
+        if is_late and pod.gates:
+            reason = f"scheduling gate {pod.gates[0]} holds a further pod"
+            return NextStep(MoveStep.UNDO, reason, lacks_quota=True)
+        if is_late and lacks_claim(pod):
+            reason = "a further pod gets no ResourceClaim, as when a ResourceQuota is used up"
+            return NextStep(MoveStep.UNDO, reason, lacks_quota=True)
+        if pod.told:  # before an autoscaler adds a node for it
+            subject = "a further replica" if is_placed else "its replacement"
+            return NextStep(MoveStep.UNDO, f"the operator found no device for {subject}")
     return None

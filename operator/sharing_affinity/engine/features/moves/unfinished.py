@@ -17,8 +17,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import durations
-from sharing_affinity.engine.features.moves.budgets import Allowance
-from sharing_affinity.engine.features.moves.steps import MoveStep, earliest_deadline, next_step
+from sharing_affinity.engine.features.moves.steps import MoveStep, earliest_deadline, move_of, next_step
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.reader import Replicas
 
@@ -27,20 +26,17 @@ FINISH_MOVES: Final = "sharing-affinity rebalance --max-moves=0"
 
 
 class DueStep(NamedTuple):
-    """The released pods of one ReplicaSet, whose moves can be finished or have to be undone.
-
-    ``budget`` names a PodDisruptionBudget that does not allow them to end.
-    """
+    """The released pods of one ReplicaSet, whose moves can be finished or may have to be undone."""
 
     released: list[Pod]
     deadline: float
-    budget: str
 
 
 @dataclass(slots=True)
 class _Watch:
     """When the moves of a ReplicaSet were first seen, since when a step is due, and when to report that."""
 
+    namespace: str
     seen_at: float
     due_since: float = inf
     report_at: float = inf
@@ -53,6 +49,7 @@ class UnfinishedMoves:
         """The times of each ReplicaSet's open moves, by the UIDs of its released pods."""
         self._own: dict[str, float] = {}
         """The UIDs of the pods that this process has released, each with the time."""
+        self._ended: set[str] = set()
 
     @property
     def has_open_moves(self) -> bool:
@@ -60,7 +57,9 @@ class UnfinishedMoves:
 
     def note_own(self, pod: Pod, now: float) -> None:
         """Record that this process has released a pod, so that the steps of its move need no delay."""
-        self._own = {uid: at for uid, at in self._own.items() if now < at + durations.MOVE_TIMEOUT}
+        seen = set[str]().union(*self._watches)
+        recently = now - durations.UNFINISHED_MOVE_DELAY  # the watch may not show these yet
+        self._own = {uid: at for uid, at in self._own.items() if uid in seen or at > recently}
         self._own[pod.meta.uid] = now
 
     def review(self, now: float) -> list[DueStep]:
@@ -71,24 +70,30 @@ class UnfinishedMoves:
         before, self._watches, due = self._watches, {}, list[DueStep]()
         for deployment, replica_set, uid, released in self._groups():
             key = frozenset(pod.meta.uid for pod in released)
-            watch = self._watches[key] = before.get(key) or _Watch(now)
-            moves = [pod.move for pod in released if pod.move]
+            watch = self._watches[key] = before.get(key) or _Watch(deployment.namespace, now)
+            moves = list(map(move_of, released))
             latest = inf if all(move.deadline for move in moves) else watch.seen_at + durations.MOVE_TIMEOUT
             replicas = self._replicas(deployment, replica_set, uid, now)
-            if next_step(moves, replicas, latest, now).step not in (MoveStep.EVICT, MoveStep.UNDO):
+            has_step = next_step(released, replicas, latest, now).step in (MoveStep.EVICT, MoveStep.UNDO)
+            # Only the ReplicaSet's status says whether a quota is why it lacks a pod.
+            if not has_step and len(replicas.live) >= replicas.wanted:
                 watch.due_since = watch.report_at = inf
                 continue
             if watch.due_since == inf:
                 watch.due_since, watch.report_at = now, now + durations.UNFINISHED_MOVE_DELAY
             if key <= self._own.keys() or now >= watch.due_since + durations.FOREIGN_MOVE_DELAY:
-                budget = Allowance(self._state).obstacle(released)
-                due.append(
-                    DueStep(released, earliest_deadline(moves, latest), budget.meta.name if budget else "")
-                )
-            if now >= watch.report_at:
+                due.append(DueStep(released, earliest_deadline(moves, latest)))
+            if has_step and now >= watch.report_at:
                 watch.report_at = now + durations.UNFINISHED_MOVE_REPEAT
                 self._report(deployment, released)
+        still = set[str]().union(*self._watches)
+        self._ended.update(watch.namespace for key, watch in before.items() if not key <= still)
         return due
+
+    def take_ended(self) -> set[str]:
+        """Return the namespaces in which a move has ended since the last call. Its old pod may have failed."""
+        ended, self._ended = self._ended, set()
+        return ended
 
     def _groups(self) -> Iterator[tuple[Ref, Ref, str, list[Pod]]]:
         """Yield each ReplicaSet with released pods, as (Deployment, ReplicaSet, its UID, released pods)."""

@@ -6,7 +6,7 @@ from math import inf
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
-from sharing_affinity.api.apps.controllers import is_released
+from sharing_affinity.api.apps.controllers import LONGEST_START, is_released
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.handle import Handle
@@ -24,7 +24,7 @@ def take_away_leaving(
     for pods in state.workload_objects.open_moves.released.values():
         for pod in pods.values():
             # A tenant can store a move too, and give it any deadline.
-            if pod.move is not None and pod.move.deadline <= now + 2 * durations.MOVE_TIMEOUT:
+            if pod.move is not None and pod.move.deadline <= now + LONGEST_START + durations.MOVE_TIMEOUT:
                 leaving[pod.key] = pod
                 for device in state.devices_of(pod):
                     released[device].append(pod)
