@@ -11,6 +11,7 @@ from e2e.cluster import wait_for
 from e2e.errors import ApiError
 from e2e.fixtures import DEFINITIONS
 from harness.control_plane.operator import ACCOUNT, SYSTEM
+from sharing_affinity.kube.evictions import eviction
 
 PARAMETER = "/apis/resource.k8s.io/v1/deviceclasses/sharing-affinity-fence"
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
@@ -99,6 +100,47 @@ def changing_pods(cluster, namespace, field, value, probe=PLAIN_POD):
     finally:
         for one in objects:
             cluster.request("DELETE", cluster.api.resource_path(one))
+
+
+@contextmanager
+def refusing_to_evict(stage, pod, *, all_pods=False):
+    """An admission policy protects the pod, or all of its namespace. Its message tells a dry run apart."""
+    base, name = ADMISSION, stage.namespace
+    is_spared = "false" if all_pods else f"request.name != '{pod}'"
+    rule = {
+        "apiGroups": [""],
+        "apiVersions": ["v1"],
+        "operations": ["CREATE"],
+        "resources": ["pods/eviction"],
+    }
+    check = {
+        "expression": f"request.namespace != '{stage.namespace}' || {is_spared}",
+        "messageExpression": "request.dryRun ? 'protected from a dry run' : 'protected from an eviction'",
+    }
+    specs = {
+        "validatingadmissionpolicies": {
+            "matchConstraints": {"resourceRules": [rule]},
+            "validations": [check],
+        },
+        "validatingadmissionpolicybindings": {"policyName": name, "validationActions": ["Deny"]},
+    }
+    path, body = eviction(stage.namespace, pod, stage.get_pod(pod)["metadata"]["uid"])
+
+    def refuses():
+        try:
+            stage.cluster.request("POST", f"{path}?dryRun=All", body)
+        except ApiError as error:
+            return "protected" in str(error)
+        return False
+
+    for plural, spec in specs.items():
+        stage.cluster.request("POST", f"{base}/{plural}", {"metadata": {"name": name}, "spec": spec})
+    try:
+        wait_for("the policy", refuses)
+        yield
+    finally:
+        for plural in specs:
+            stage.cluster.request("DELETE", f"{base}/{plural}/{name}")
 
 
 def write_past_the_fence(cluster, path, claim):

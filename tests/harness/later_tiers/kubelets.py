@@ -9,9 +9,19 @@ from e2e.api import STRATEGIC_PATCH
 from e2e.errors import ApiError
 from harness.control_plane.history import History
 from harness.real_controllers.progress import is_available
+from harness.real_controllers.record import app_of, ends, has_finished
 
 _MOVING = "sharingaffinity.dev/moving"
 _READY = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
+CRASH_LOOP = {
+    "phase": "Running",
+    "conditions": [{"type": "Ready", "status": "False"}],
+    "containerStatuses": [
+        {"name": "main", "restartCount": 3, "state": {"waiting": {"reason": "CrashLoopBackOff"}}}
+    ],
+}
+FAILED = {"phase": "Failed", "reason": "Evicted", "conditions": [{"type": "Ready", "status": "False"}]}
+"""The status of a pod that its kubelet has evicted."""
 
 
 @contextmanager
@@ -31,7 +41,8 @@ def kubelets(site, start_seconds):
 class Kubelets:
     """A pod gets ready ``start_seconds`` after its bind, unless its app is `broken`. It ends within a second.
 
-    `losses` names the apps that had fewer available pods than before, up to their `replicas`.
+    `losses` names the apps that had fewer available pods than before, up to their `replicas`. A pod that
+    has failed is no loss.
     """
 
     def __init__(self, site, history, start_seconds):
@@ -42,6 +53,14 @@ class Kubelets:
 
     def released(self):
         return [pod for pod in list(self.pods.values()) if _MOVING in pod["metadata"]["labels"]]
+
+    def live(self, app=""):
+        pods = [pod for pod in list(self.pods.values()) if not ends(pod)]
+        return [pod for pod in pods if app in ("", app_of(pod))]
+
+    def report(self, pod, status):
+        path = self._site.path("pod", pod["metadata"]["name"], "status")
+        self._site.cluster.request("PATCH", path, {"status": status}, content_type=STRATEGIC_PATCH)
 
     def run(self, stop):
         while not stop.wait(0.1):
@@ -57,6 +76,7 @@ class Kubelets:
         name, app = pod["metadata"]["name"], pod["metadata"]["labels"]["app"]
         before = self.pods.pop(name, None)
         self.available[app] -= bool(before and is_available(before))
+        self._reached[app] -= bool(before and is_available(before)) and has_finished(pod)
         if kind == "DELETED":
             self._due.pop(name, None)
         else:
@@ -75,13 +95,14 @@ class Kubelets:
             self._due[name] = time.monotonic() + 1
         elif "nodeName" in pod["spec"] and pod["status"]["phase"] == "Pending":
             self._due.setdefault(name, time.monotonic() + self._start_seconds)
+        else:
+            self._due.pop(name, None)
 
     def _act(self, pod):
         name, cluster = pod["metadata"]["name"], self._site.cluster
         if "deletionTimestamp" in pod["metadata"]:
             del self._due[name]
             cluster.request("DELETE", self._site.path("pod", name), {"gracePeriodSeconds": 0})
-        elif pod["metadata"]["labels"]["app"] not in self.broken:
+        elif app_of(pod) not in self.broken:
             del self._due[name]
-            path = self._site.path("pod", name, "status")
-            cluster.request("PATCH", path, {"status": _READY}, content_type=STRATEGIC_PATCH)
+            self.report(pod, _READY)

@@ -5,7 +5,7 @@ from math import inf
 from typing import NamedTuple
 
 from harness.real_controllers import excuses, progress
-from harness.real_controllers.moves import first_moves, is_evicted, moves_of, repacking
+from harness.real_controllers.moves import first_moves, is_evicted, is_released, moves_of, repacking
 from harness.real_controllers.record import (
     app_of,
     condition,
@@ -248,7 +248,7 @@ def _has_ending_node(record, waiter, version):
     if pending != [uid_of(waiter)] or "affinity" in waiter["spec"]:
         return False
     ending = {node_of(pod) for pod in pods if ends(pod) and runs(pod)}
-    kept = {node_of(pod) for pod in pods if not ends(pod) or is_evicted(pod)}
+    kept = {node_of(pod) for pod in pods if not ends(pod) or (is_evicted(pod) and not is_released(pod))}
     for workload in (one for kind in ("Deployment", "StatefulSet") for one in record.before(kind, version)):
         own = [pod for pod in pods if app_of(pod) == name_of(workload) != app_of(waiter)]
         if sum(not ends(pod) for pod in own) < workload["spec"]["replicas"]:

@@ -16,6 +16,7 @@ from contextlib import suppress
 import structlog
 
 from harness.real_controllers.pace import scaled
+from sharing_affinity.api.apps import controllers
 from sharing_affinity.cli import main
 from sharing_affinity.engine import durations
 from sharing_affinity.runtime import replica
@@ -27,7 +28,7 @@ _UNSCALED = {
     "GUARD_WITHOUT_NOMINATION", "INITIAL_FOLLOW_UP_BACKOFF",
 }  # fmt: skip
 """These wait for kube-scheduler. `FollowUps` begins a wait again if its length changes."""
-_SHORTENED = {"MOVE_TIMEOUT": 60.0}
+_LONGEST_START = 60
 """A history sees the end of a move whose new pod never becomes ready. No flag sets this duration."""
 _MOST_BEHIND = {"changes": 4, "pods": 8, "plans": 32, "verdicts": 16, "conditions": 16, "events": 32}
 """The beats within which each queue has to be empty once."""
@@ -40,7 +41,6 @@ class PacedController(Controller):
         super().__init__(engine, **parts)
         self._recorder, self._conditions = parts["recorder"], parts["conditions"]
         self._table = {one: getattr(durations, one) for one in {*dir(durations)} - _UNSCALED if one.isupper()}
-        self._table |= _SHORTENED
         self._flags = {name: getattr(engine.state.options, name) for name in _SCALED_OPTIONS}
         self._beats, self._empty_at = [], dict.fromkeys(_MOST_BEHIND, 0)
         self._keeps_up = asyncio.Event()
@@ -72,6 +72,7 @@ class PacedController(Controller):
         now = time.monotonic()
         for name, seconds in self._table.items():
             setattr(durations, name, scaled(seconds, self._beats, now))
+        controllers.LONGEST_START = scaled(_LONGEST_START, self._beats, now)
         for name, seconds in self._flags.items():
             object.__setattr__(self._engine.state.options, name, scaled(seconds, self._beats, now))
 

@@ -77,11 +77,11 @@ def replaced_first(record):
 
 
 def moves_of(record):
-    """Return the evictions that no drain has sent, each with the last plan that named its victim."""
+    """Return the operator's evictions with downtime, each with the last plan that named its victim."""
     plans, found = plans_of(record), []
     for life in record.lives("Pod").values():
         version, pod, _ = next((one for one in life if ends(one.body)), life[0])
-        if is_evicted(pod) and uid_of(pod) not in record.drained:
+        if is_evicted(pod) and not is_released(pod) and uid_of(pod) not in record.drained:
             naming = (one for one in reversed(plans) if one.began < version and uid_of(pod) in one.victims)
             found.append(Move(version, pod, next(naming, None)))
     return sorted(found, key=lambda one: one.version)

@@ -17,6 +17,7 @@ from harness.engine.placements import ZONE, spreads
 from harness.real_controllers.progress import fewest_replicas, is_available
 
 pytestmark = pytest.mark.integration
+TWO_AT_ONCE = {"strategy": {"rollingUpdate": {"maxSurge": 2, "maxUnavailable": 2}}}
 REPLACED = re.compile(r"pod \S+/(\S+) has replaced .* \((.*)\)")
 
 
@@ -50,6 +51,9 @@ def test_rebalance_starts_the_new_pod_first_and_edits_no_workload(shop):
     assert (len(foreseen["moves"]), len(shop.stage.evicted)) == (1, 1)
     assert shop.kubectl(*generations) == before
     assert shop.events("deployment", "reports") == [("Normal", "MovingPod")]
+    ((old,), (new,)) = shop.stage.evicted, shop.pods()
+    told = shop.kubectl("get", "events", f"--field-selector=involvedObject.uid={new},reason=ReplacesPod")
+    assert f"replaces pod {old} by this pod, because" in told
     assert not shop.rebalance()["moves"]
 
 
@@ -143,7 +147,7 @@ def test_rebalance_counts_a_resumed_move_in_its_result(shop):
 
 
 def test_resumed_run_names_each_replacement_once_and_only_a_true_total(shop):
-    shop.fill(replicas=3, spec={"strategy": {"rollingUpdate": {"maxSurge": 2}}})
+    shop.fill(replicas=3, spec=TWO_AT_ONCE)
     shop.stage.starting = False
     killed = shop.start()
     shop.until_bound(5)
@@ -201,7 +205,7 @@ def test_pod_moves_only_with_allow_downtime_when_the_quota_is_full(shop, resourc
 
 
 def test_a_quota_with_room_for_one_pod_lets_pods_move_one_after_the_other(shop):
-    shop.fill(replicas=2, spec={"strategy": {"rollingUpdate": {"maxSurge": 2}}})
+    shop.fill(replicas=2, spec=TWO_AT_ONCE)
     shop.kubectl("create", "quota", "full", "--hard=pods=5")
     eventually("the quota", lambda: "4" in shop.kubectl("get", "quota/full", "-o=jsonpath={.status.used}"))
     answer = shop.rebalance("--allow-downtime")
@@ -217,9 +221,10 @@ def test_move_is_undone_without_failure_when_the_new_pod_keeps_a_scheduling_gate
     assert (shop.is_as_before(), answer["failed"]) == (True, [])
 
 
-@pytest.mark.parametrize(("surge", "at_once"), [(1, 1), (2, 2), ("100%", 3)])
-def test_up_to_max_surge_pods_move_at_once(shop, surge, at_once):
-    shop.fill(replicas=3, spec={"strategy": {"rollingUpdate": {"maxSurge": surge}}})
+@pytest.mark.parametrize(("surge", "unavailable", "at_once"), [("100%", 0, 1), (2, 3, 2), ("100%", 3, 3)])
+def test_up_to_max_surge_and_max_unavailable_pods_move_at_once(shop, surge, unavailable, at_once):
+    rolling = {"maxSurge": surge, "maxUnavailable": unavailable}
+    shop.fill(replicas=3, spec={"strategy": {"rollingUpdate": rolling}})
     shop.kubectl("create", "pdb", "reports", "--selector=app=reports", "--max-unavailable=1")
     eventually("the budget", lambda: shop.kubectl("get", "pdb", "-o=jsonpath={..disruptionsAllowed}") == "1")
     shop.stage.starting = False

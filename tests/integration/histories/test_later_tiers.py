@@ -14,7 +14,7 @@ pytestmark = pytest.mark.integration
 
 
 def test_some_histories_of_later_tiers():
-    played(seeds_in(os.environ.get("LATER_TIERS_SEEDS", "0-3")))
+    played(seeds_in(os.environ.get("LATER_TIERS_SEEDS", "0-9")))
 
 
 @pytest.mark.long
@@ -46,7 +46,7 @@ def played(seeds):
         assert 0 < moved <= sum(tiers.replicas[:-1]), (seed, tiers)
         return moved
 
-    with cluster_with_priorities() as (cluster, kubeconfig), ThreadPoolExecutor(4) as pool:
+    with cluster_with_priorities("resourcequota") as (cluster, kubeconfig), ThreadPoolExecutor(5) as pool:
         operators = [Process(kubeconfig, *flags)]
         try:
             eventually("the operator", operators[0].allocating, process=operators[0])

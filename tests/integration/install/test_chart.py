@@ -121,8 +121,8 @@ def moves_in(found: dict[Key, Json]) -> tuple[bool, bool, set[str]]:
 
 OFF, MOVES, REPACKS = (
     (False, False, set()),
-    (True, False, {"patch", "delete"}),
-    (True, True, {"patch", "delete"}),
+    (True, False, {"patch"}),
+    (True, True, {"patch"}),
 )
 
 
@@ -160,8 +160,15 @@ def test_components_turn_moves_on_with_their_rights(kubectl, tmp_path, component
 def test_values_turn_moves_on_with_their_rights(helm, home, values, wanted):
     found = rendered(helm, "--set", values)
     assert moves_in(found) == wanted
-    rules = found["ClusterRole", "", "sharing-affinity-operator"]["rules"]
-    assert any("pods/eviction" in rule["resources"] for rule in rules) == (wanted == REPACKS)
+    for role, may_evict in (("operator", False), ("moves", wanted != OFF)):
+        rules = found["ClusterRole", "", f"sharing-affinity-{role}"]["rules"] or ()
+        assert any("pods/eviction" in rule["resources"] for rule in rules) == may_evict
+
+
+def test_data_in_an_empty_dir_is_given_up_only_by_its_value(helm, kubectl, home):
+    wanted = kustomized(kubectl, "overlays/moves")
+    pod_of(wanted, "operator")["spec"]["containers"][0]["args"].append("--delete-emptydir-data=true")
+    assert rendered(helm, "--set=operator.movePods=true,operator.deleteEmptyDirData=true") == wanted
 
 
 def test_moves(helm, kubectl, home):
@@ -187,8 +194,10 @@ def test_upgrade_keeps_moves_only_with_the_reused_defaults_of_the_last_chart(
         return notes
 
     cluster.kubectl("delete", "-k", str(ROOT / "crds"))
-    moves, finish = {"patch", "delete"}, "rebalance --max-moves=0"
-    upgrade(str(old), "--install", "--create-namespace", "--set=webhook.enabled=false", rights=moves)
+    moves, finish = {"patch", "evict"}, "rebalance --max-moves=0"
+    upgrade(
+        str(old), "--install", "--create-namespace", "--set=webhook.enabled=false", rights={"patch", "delete"}
+    )
     assert "Moves are on" in upgrade(str(CHART), "--reuse-values", rights=moves)
     assert finish in upgrade(str(CHART), "--reset-then-reuse-values", rights=set())
     assert finish not in upgrade(str(CHART), "--reuse-values", "--set=operator.movePods=true", rights=moves)

@@ -5,13 +5,12 @@ from contextlib import contextmanager
 
 import pytest
 from harness.builders.outages import taints
+from harness.control_plane.admission import refusing_to_evict
 from harness.control_plane.faults import FaultProxy, Rule
 from harness.control_plane.operator import MERGE, QUICK_LEASE, answer, command, eventually, running
 from harness.control_plane.priorities import cluster_with_priorities, contest
 
-from e2e.errors import ApiError
 from sharing_affinity.api.parsing.reader import parse_time
-from sharing_affinity.kube.evictions import eviction
 
 pytestmark = pytest.mark.integration
 
@@ -134,46 +133,6 @@ def test_refused_evictions_end_at_the_deadline_and_no_pod_is_deleted(installed, 
         assert operator.metric("reopenings_total", 'reason="refused"') == 1
     assert refusing.hits > 1
     assert "deletionTimestamp" not in stage.get_pod("holder")["metadata"]
-
-
-@contextmanager
-def refusing_to_evict(stage, pod):
-    """An admission policy protects the pod. Its message says whether it saw a dry run."""
-    base, name = "/apis/admissionregistration.k8s.io/v1", stage.namespace
-    rule = {
-        "apiGroups": [""],
-        "apiVersions": ["v1"],
-        "operations": ["CREATE"],
-        "resources": ["pods/eviction"],
-    }
-    check = {
-        "expression": f"request.namespace != '{stage.namespace}' || request.name != '{pod}'",
-        "messageExpression": "request.dryRun ? 'protected from a dry run' : 'protected from an eviction'",
-    }
-    specs = {
-        "validatingadmissionpolicies": {
-            "matchConstraints": {"resourceRules": [rule]},
-            "validations": [check],
-        },
-        "validatingadmissionpolicybindings": {"policyName": name, "validationActions": ["Deny"]},
-    }
-    path, body = eviction(stage.namespace, pod, stage.get_pod(pod)["metadata"]["uid"])
-
-    def refuses():
-        try:
-            stage.cluster.request("POST", f"{path}?dryRun=All", body)
-        except ApiError as error:
-            return "protected" in str(error)
-        return False
-
-    for plural, spec in specs.items():
-        stage.cluster.request("POST", f"{base}/{plural}", {"metadata": {"name": name}, "spec": spec})
-    try:
-        eventually("the policy", refuses)
-        yield
-    finally:
-        for plural in specs:
-            stage.cluster.request("DELETE", f"{base}/{plural}/{name}")
 
 
 @pytest.mark.parametrize("protected", ["a1", "a2"])

@@ -8,13 +8,16 @@ from contextlib import contextmanager
 import pytest
 from harness.builders import apps
 from harness.builders.running import LABEL, TIER
+from harness.control_plane.admission import refusing_to_evict
 from harness.control_plane.faults import FaultProxy, Rule
-from harness.control_plane.operator import command, eventually, running
+from harness.control_plane.operator import ACCOUNT, SYSTEM, command, eventually, running
 from harness.control_plane.priorities import cluster_with_priorities, contest
 from harness.control_plane.shop import Shop, outcome_of
+from harness.later_tiers.kubelets import CRASH_LOOP
 from harness.real_controllers.progress import is_available
+from harness.real_controllers.record import name_of
 
-from e2e.api import ApiClient
+from e2e.api import STRATEGIC_PATCH, ApiClient
 from e2e.errors import ApiError
 from e2e.product import allow_moves
 
@@ -27,7 +30,7 @@ MERGE = "application/merge-patch+json"
 
 @pytest.fixture(scope="module")
 def plane():
-    with cluster_with_priorities(may_end_pods=False) as (cluster, kubeconfig):
+    with cluster_with_priorities("resourcequota", may_end_pods=False) as (cluster, kubeconfig):
         allow_moves(cluster)
         yield cluster, kubeconfig
 
@@ -90,6 +93,14 @@ def hold_up_a_move(shop):
     )
 
 
+def loading(shop, app="chat"):
+    return [pod for pod in shop.pods(app).values() if "nodeName" in pod["spec"] and not is_available(pod)]
+
+
+def failures(shop, app="chat"):
+    return " ".join(event["note"] for event in shop.stage.events(app, "MoveFailed"))
+
+
 def test_later_tier_gets_gpus_while_the_first_keeps_all_replicas(plane, shop):
     with running(plane[1], *FLAGS) as operator:
         spread_out(shop)
@@ -101,6 +112,11 @@ def test_later_tier_gets_gpus_while_the_first_keeps_all_replicas(plane, shop):
         eventually("the freed GPUs", lambda: operator.metric("repacked_devices_total") == 2)
         assert shop.events("deployment", "chat") == [("Normal", "MovingPod")] * 2
         assert not released(shop)
+        assert len(shop.stage.evicted) == 2
+        eventually("the Events of the new pods", lambda: len(shop.stage.events(reason="ReplacesPod")) == 2)
+        told = shop.stage.events(reason="ReplacesPod")
+        assert {one["regarding"]["uid"] for one in told} == set(shop.pods("chat")) - before
+        assert {one["note"].split()[4].rstrip(",") for one in told} == shop.stage.evicted
 
 
 def test_operator_that_has_read_no_deployment_yet_moves_pods_with_its_first_plan(plane, shop):
@@ -221,6 +237,91 @@ def test_old_pod_of_a_move_stays_while_a_budget_allows_no_eviction(plane, shop):
         eventually("the later tier", lambda: available(shop, "reports") == 1)
 
 
+def test_budget_that_wants_all_replicas_lets_a_pod_move(plane, shop):
+    with running(plane[1], *FLAGS):
+        spread_out(shop)
+        shop.kubectl("create", "pdb", "chat", "--selector=app=chat", "--min-available=3")
+        eventually("the budget", lambda: shop.kubectl("get", "pdb", "-o=jsonpath={..currentHealthy}") == "3")
+        with never_fewer(shop, 3):
+            ask_for_a_gpu(shop)
+            eventually("the later tier", lambda: available(shop, "reports") == 1)
+        assert (len(shop.stage.evicted), failures(shop)) == (1, "")
+
+
+def start_three_teams(shop):
+    """Give each GPU the pod of another Deployment of one tier."""
+    spread_out(shop, 1)
+    for name in ("second", "third"):
+        made = apps.workload("Deployment", name, "gpu", {}, replicas=1)
+        made["spec"]["template"]["metadata"]["labels"][LABEL] = "chat"
+        shop.apply(made)
+        eventually(name, lambda name=name: available(shop, name) == 1)
+    return "chat", "second", "third"
+
+
+def test_crash_loop_undoes_a_move_and_another_workload_moves(plane, shop):
+    with running(plane[1], *FLAGS):
+        teams = start_three_teams(shop)
+        shop.stage.starting = False
+        ask_for_a_gpu(shop)
+        eventually("a replacement", lambda: any(loading(shop, team) for team in teams))
+        ((team, new),) = ((team, pod) for team in teams for pod in loading(shop, team))
+        before = shop.pods(team).keys() - {new["metadata"]["uid"]}
+        path = shop.stage.path("pod", name_of(new), "status")
+        shop.cluster.request("PATCH", path, {"status": CRASH_LOOP}, content_type=STRATEGIC_PATCH)
+        shop.stage.starting = True
+        eventually("the later tier", lambda: available(shop, "reports") == 1)
+        assert shop.pods(team).keys() == before
+        assert f"{name_of(new)} is in CrashLoopBackOff" in failures(shop, team)
+
+
+def test_opt_out_during_a_move_keeps_the_pod(plane, shop):
+    with running(plane[1], *FLAGS):
+        spread_out(shop)
+        hold_up_a_move(shop)
+        (old,) = released(shop)
+        shop.kubectl("annotate", "pod", name_of(old), "karpenter.sh/do-not-disrupt=true")
+        shop.stage.starting = True
+        eventually("the Event", lambda: "now forbids the move" in failures(shop))
+        eventually("the undo", lambda: name_of(old) not in map(name_of, released(shop)))
+        assert is_available(shop.stage.get_pod(name_of(old)))
+
+
+def test_guard_on_evictions_stops_a_move_before_any_pod_starts(plane, shop):
+    with running(plane[1], *FLAGS) as operator:
+        spread_out(shop)
+        with refusing_to_evict(shop.stage, name_of(next(iter(shop.pods("chat").values()))), all_pods=True):
+            ask_for_a_gpu(shop)
+            eventually("the Event", lambda: "protected from a dry run" in failures(shop))
+            assert not operator.said('"event": "moving"')
+
+
+@pytest.mark.parametrize("obstacle", ["devices", pytest.param("quota", marks=pytest.mark.long)])
+def test_scale_up_that_needs_the_room_of_an_old_pod_undoes_its_move(plane, shop, obstacle):
+    replicas = 9 if obstacle == "devices" else 4
+    with running(plane[1], *FLAGS):
+        spread_out(shop)
+        hold_up_a_move(shop)
+        if obstacle == "quota":
+            shop.kubectl("create", "quota", "full", "--hard=pods=5")
+            eventually("the quota", lambda: shop.kubectl("get", "quota", "-o=jsonpath={..used.pods}") == "5")
+        shop.kubectl("scale", "deployment/chat", f"--replicas={replicas}")
+        eventually("the undo", lambda: not released(shop))
+        eventually("all replicas", lambda: available(shop, "chat") + len(loading(shop)) == replicas)
+
+
+@pytest.mark.long
+def test_move_of_an_orphaned_pod_is_finished(plane, shop):
+    with running(plane[1], *FLAGS):
+        spread_out(shop)
+        hold_up_a_move(shop)
+        shop.kubectl("delete", "deployment/chat", "--cascade=orphan")
+        shop.stage.starting = True
+        eventually("the later tier", lambda: available(shop, "reports") == 1)
+        assert (available(shop, "chat"), released(shop)) == (3, [])
+        shop.kubectl("delete", "replicasets", "--selector=app=chat")
+
+
 def test_leader_finishes_the_move_of_a_killed_rebalance(plane, shop):
     with running(plane[1], *FLAGS):
         shop.fill()
@@ -280,7 +381,7 @@ def test_pods_that_cannot_move_leave_the_last_gpu_idle(plane, shop, flags, spec)
         assert not operator.said('"event": "moving"')
 
 
-def test_operators_token_changes_and_deletes_pods_only_as_a_move_needs(plane, shop):
+def test_operators_token_changes_pods_only_as_a_move_needs_and_deletes_none(plane, shop):
     shop.serve("Deployment", "chat", 1)
     shop.kubectl("run", "plain", "--image=pause")
     (replica,) = (pod["metadata"]["name"] for pod in shop.pods("chat").values())
@@ -298,8 +399,7 @@ def test_operators_token_changes_and_deletes_pods_only_as_a_move_needs(plane, sh
     cost = {"metadata": {"annotations": {"controller.kubernetes.io/pod-deletion-cost": "1"}}}
     assert refusal("PATCH", replica, cost) == ""
     assert "pods of Deployments that have ResourceClaims" in refusal("PATCH", "plain", cost)
-    assert "pods of Deployments that have ResourceClaims" in refusal("DELETE", "plain")
-    assert "released from its ReplicaSet" in refusal("DELETE", replica)
+    assert "cannot delete resource" in refusal("DELETE", replica)
     for change in (
         {"spec": {"containers": [container | {"image": "other"}]}},
         {"spec": {"activeDeadlineSeconds": 1}},
@@ -308,5 +408,6 @@ def test_operators_token_changes_and_deletes_pods_only_as_a_move_needs(plane, sh
         {"metadata": {"finalizers": ["example.com/keep"]}},
     ):
         assert "that a move needs" in refusal("PATCH", replica, change)
-    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": replica}}
-    assert "cannot create resource" in refusal("POST", replica, eviction, "/eviction")
+    shop.kubectl("create", "role", "owners", "--verb=delete", "--resource=pods")
+    shop.kubectl("create", "rolebinding", "owners", "--role=owners", f"--serviceaccount={SYSTEM}:{ACCOUNT}")
+    eventually("the policy's refusal", lambda: "may delete no pod" in refusal("DELETE", replica))

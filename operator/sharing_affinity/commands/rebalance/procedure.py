@@ -301,7 +301,7 @@ class Run(Executor):
         await self._finish(owner, batch, deadline)
 
     async def _longest_wait(self, owner: Owner, batch: _Open) -> float:
-        """Limit the wait for the moves of another process. Tenants can store a move too, with any deadline."""
+        """Limit the wait for another process's moves. Tenants can store a move too, with any deadline."""
         if batch.is_own and self._timeout is not None:
             return self._timeout
         workload = await owner.read_workload()

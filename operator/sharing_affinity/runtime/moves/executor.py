@@ -132,7 +132,7 @@ class Executor(ABC):
             if (await _next_step(owner, olds, status, deadline)) is not MoveStep.EVICT:
                 return None
             for pod in among(status.released, olds):
-                if not await self._evict(owner, pod, steps.earliest_deadline([move_of(pod)], deadline)):
+                if not await self._end_old_pod(owner, pod, steps.earliest_deadline([move_of(pod)], deadline)):
                     return None
                 olds = [old for old in olds if old is not pod]
         except FailedError as error:
@@ -145,7 +145,7 @@ class Executor(ABC):
         """By the UID of a released pod, when its eviction was first put off."""
         return {}
 
-    async def _evict(self, owner: Owner, pod: Pod, deadline: float) -> bool:
+    async def _end_old_pod(self, owner: Owner, pod: Pod, deadline: float) -> bool:
         """Evict a pod unless it has changed since it was read, as by an opt-out. Returns whether it ends.
 
         Raises `LastingError` if the eviction is refused, or has been put off for too long.
@@ -180,7 +180,7 @@ class Executor(ABC):
 
 
 async def whole[T](writes: Awaitable[T]) -> T:
-    """Await API writes to the end even if the caller is cancelled, so that no write arrives after its undo."""
+    """Await API writes to the end even after a cancellation, so that no write arrives after its undo."""
     task = asyncio.ensure_future(writes)
     try:
         return await asyncio.shield(task)

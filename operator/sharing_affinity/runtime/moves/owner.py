@@ -51,7 +51,7 @@ class OverQuotaError(FailedError):
 
 
 class LastingError(FailedError):
-    """Another attempt would probably fail too: the new pod has crashed or is overdue, or the old one is held."""
+    """Another attempt would probably fail too, as after a crash, a missed deadline or a refused eviction."""
 
 
 def refusal(error: ApiError | NoAnswerError) -> FailedError:

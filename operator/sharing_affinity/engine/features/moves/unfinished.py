@@ -91,7 +91,7 @@ class UnfinishedMoves:
         return due
 
     def take_ended(self) -> set[str]:
-        """Return the namespaces in which a move has ended since the last call. Its old pod may have failed."""
+        """Return the namespaces where a move has ended since the last call. Its old pod may have failed."""
         ended, self._ended = self._ended, set()
         return ended
 

@@ -17,7 +17,7 @@ class Emptying(Reservation):
     """Closes devices while the pods ``leaving`` move away. ``waiting`` are the equal pods that get them.
 
     A pod of higher priority may take the devices too. Their holders' workloads may not, because `Spread`
-    would fill the devices again.
+    would fill the devices again. If one of their pods then finds no place, the emptying ends.
     """
 
     def __init__(
@@ -31,6 +31,10 @@ class Emptying(Reservation):
         self.redundancy: dict[str, Redundancy] = {}
         """By the UID of a controller, the redundancy of its pods before the first of them left."""
 
+    def holds_back(self, pod: Pod) -> bool:
+        """Check whether the devices are closed to a pod only because its workload has been on them."""
+        return pod.priority > self.priority and workload_of(pod) in self.workloads
+
     @override
     def finding(self) -> Finding:
         return Cause.KEPT_OUT(values="its pods move to other devices")
@@ -39,4 +43,4 @@ class Emptying(Reservation):
     def closes(self, view: PodView, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         if view.pod.key in self.waiting:
             return False
-        return view.pod.priority <= self.priority or workload_of(view.pod) in self.workloads
+        return view.pod.priority <= self.priority or self.holds_back(view.pod)

@@ -291,6 +291,7 @@ class TakeBack(Feature):
         """List the emptyings that still serve these groups, and update their waiting pods."""
         waiting = {group.like: group.pods for group in groups}
         going_on = [one for one in self._emptyings if one.like in waiting and self._is_going_on(one)]
+        going_on = [one for one in going_on if not any(one.holds_back(group.pods[0]) for group in groups)]
         for emptying in going_on:
             emptying.waiting = {pod.key for pod in waiting[emptying.like]}
         return going_on
@@ -347,6 +348,10 @@ class TakeBack(Feature):
     def _is_going_on(self, emptying: Emptying) -> bool:
         """Check whether a move off these devices is open, or their pods or claims are about to go."""
         state = self._state
+        holders = (pod for device in emptying.devices for pod in state.pods_on(device))
+        staying = (pod for pod in holders if not (pod.move or pod.meta.deleting))
+        if any(self.limits.is_left_alone(pod, self._now) for pod in staying):
+            return False  # its move has failed, so the others no longer empty the device
         if not emptying.workloads.isdisjoint(state.workload_objects.open_moves.released):
             return True
         if any(has_left_overs(state, device) for device in emptying.devices):
