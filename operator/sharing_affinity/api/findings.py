@@ -26,6 +26,7 @@ LENGTH: Final = 300
 DETAILS: Final = " For details run `kubectl sharing-affinity explain pod NAME`."
 """The end of a message that sums up several nodes."""
 _IF_FLAGS: Final = "this happens only if the operator runs with the flags that you gave"
+_UNTIL_THEN: Final = "`sharing-affinity capacity` shows how to free a device sooner"
 _THINLY_USED: Final = (
     "other pods would fit on fewer devices; `sharing-affinity capacity` shows an administrator whether "
     "`rebalance` can free one"
@@ -392,7 +393,7 @@ class Cause(Enum):
     )
     PODS_CANNOT_MOVE = (
         "other pods would fit on fewer devices, but cannot be moved (see `sharing-affinity capacity`)",
-        "free a device as that command says, or use a higher priority with --lock-preemption=evict",
+        "free a device as that command says",
         Actor.ADMINISTRATOR,
     )
     STALLED = (
@@ -949,6 +950,38 @@ class Variant(Enum):
         "run `{command}`",
         Actor.ADMINISTRATOR,
     )
+    # Commands read these two texts, and that of their cause, from the conditions of pods.
+    MOVE_LIMIT = (
+        Cause.PODS_CANNOT_MOVE,
+        "no pod moves for this namespace until {until}, because it gave up the devices of {moves} moves "
+        "within an hour",
+        _UNTIL_THEN,
+        Actor.ADMINISTRATOR,
+    )
+    MOVE_FAILED = (
+        Cause.PODS_CANNOT_MOVE,
+        "a move that could free a device has failed ({setback}), and is not tried again until {until}",
+        _UNTIL_THEN,
+        Actor.ADMINISTRATOR,
+    )
+    THESE_PODS_ARE_DOWN = (
+        Cause.THESE_PODS_MOVE,
+        Cause.THESE_PODS_MOVE.text,
+        "wait; {evicted} cannot start first, and will be down from the eviction until the replacement runs",
+        Actor.NOBODY,
+    )
+    COULD_REPACK_WITH_DOWNTIME = (
+        Cause.COULD_REPACK,
+        Cause.COULD_REPACK.text + ", with downtime for {evicted}",
+        Cause.COULD_REPACK.advice,
+        Actor.ADMINISTRATOR,
+    )
+    CRASH_LOOP = (
+        Cause.BOUND,
+        "a container of the pod keeps crashing (CrashLoopBackOff)",
+        "see why with `kubectl logs --previous`; on a shared GPU, the neighbours may leave too little memory",
+        Actor.OWNER,
+    )
     WOULD_CLOSE = (
         Cause.AWAITS_HOLDERS,
         "the operator would close {devices} for this pod, and {holders} holder(s) would remain",
@@ -963,7 +996,7 @@ class Variant(Enum):
     )
     WOULD_MOVE = (
         Cause.AWAITS_MOVES,
-        "the operator would move {victims} pod(s) from {devices} for this pod",
+        "the operator would move {victims} pod(s) from {devices} for this pod, with downtime",
         _IF_FLAGS,
         Actor.NOBODY,
     )

@@ -13,7 +13,7 @@ lazy from sharing_affinity.cli._flags import _arguments
 lazy from sharing_affinity.cli._printing import capacity as printing
 lazy from sharing_affinity.cli._printing import formats
 lazy from sharing_affinity.commands import capacity
-lazy from sharing_affinity.commands.cluster import down_nodes, partial_view, workloads
+lazy from sharing_affinity.commands.cluster import down_nodes, partial_view, paused_moves, workloads
 lazy from sharing_affinity.commands.usage import Usage
 lazy from sharing_affinity.engine import Applied
 lazy from sharing_affinity.engine.reports.usage import Field, Source
@@ -106,7 +106,8 @@ def run(args: argparse.Namespace) -> int:
 def _of_files(args: argparse.Namespace) -> dict[str, Any]:
     """Report on a dump as on its cluster. With manifests, the pods that fit are placed first."""
     simulation = simulate.load_files(args, simulate.options_of(args))
-    engine = simulation.engine
+    engine, simulation.what_if = simulation.engine, bool(args.repack)
+    paused_moves.of_files(simulation)
     if not simulation.is_dump:
         foresight.apply_manifests(simulation)
     devices = tuple(engine.reports.device_uses())
@@ -125,6 +126,8 @@ def _of_cluster(args: argparse.Namespace) -> dict[str, Any]:
 
     async def load(client: Client) -> tuple[offline.Simulation, list[dict[str, Any]]]:
         _, simulation, unseen = await _live.load(client, args.namespace, args)
+        simulation.what_if = bool(args.repack)
+        await paused_moves.of_cluster(client, simulation)
         if "Node" in simulation.unseen:
             for raw in await down_nodes.reported(client):
                 simulation.engine.observe(Applied(raw), simulation.now)

@@ -28,7 +28,7 @@ lazy from sharing_affinity.cli._printing.explanations import (
     show_preemption,
     show_ranking,
 )
-lazy from sharing_affinity.commands.cluster import partial_view
+lazy from sharing_affinity.commands.cluster import partial_view, paused_moves
 lazy from sharing_affinity.commands.cluster.checked_objects import CheckedObjects
 lazy from sharing_affinity.commands.cluster.reader import ClusterReader, Sight
 lazy from sharing_affinity.commands.explain import (
@@ -182,7 +182,6 @@ def _run(target: Target, args: argparse.Namespace) -> int:
         question, simulation, unseen, notes = _access.ask(
             args, lambda client: _of_cluster(client, target, args)
         )
-    simulation.what_if = bool(args.lock_preemption or args.repack)
     if (simulation.is_dump or not args.filename) and partial_view.can_decide(simulation.unseen):
         if simulation.what_if:
             foresight.plan_all(simulation)  # otherwise only the stored plans are true
@@ -218,8 +217,9 @@ def _asks_what_if(args: argparse.Namespace) -> bool:
 
 
 def _running(simulation: Simulation, pods: Iterable[Pod]) -> set[tuple[str, str]]:
-    """Find the pods that run. The phase is not enough, because a pod keeps it on a node that is down."""
-    return {pod.key for pod in pods if pod.phase == "Running" and not stuck_holders.of_pod(simulation, pod)}
+    """Find the pods that run. A pod keeps the phase Running also if it crashes, or its node is down."""
+    running = (pod for pod in pods if pod.phase == "Running" and not pod.crash_loops)
+    return {pod.key for pod in running if not stuck_holders.of_pod(simulation, pod)}
 
 
 def _explain_pod(simulation: Simulation, question: _Question, unseen: list[JSON], form: str) -> list[JSON]:
@@ -278,6 +278,8 @@ def _explain_groups(
 
 def _of_files(target: Target, args: argparse.Namespace) -> tuple[_Question, Simulation]:
     simulation = simulate.load_files(args, simulate.options_of(args))
+    simulation.what_if = bool(args.lock_preemption or args.repack)
+    paused_moves.of_files(simulation)
     if simulation.is_dump:
         foresight.check_stored(simulation)
     else:
@@ -295,7 +297,10 @@ async def _of_cluster(
     """Read the cluster, and why the pods in question lack claims or do not start."""
     whole = args.all_namespaces and not target.name
     namespace, simulation, unseen = await _live.load(client, target.namespace, args, whole=whole)
-    if not partial_view.can_decide(simulation.unseen):
+    simulation.what_if = bool(args.lock_preemption or args.repack)
+    if partial_view.can_decide(simulation.unseen):
+        await paused_moves.of_cluster(client, simulation)
+    else:
         unseen = [entry | {"means": _REPORTED} for entry in unseen]
     target, workload = target._replace(namespace=namespace), None
     if target.is_workload:

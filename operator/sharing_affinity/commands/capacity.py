@@ -77,6 +77,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
                 "waiting": _waiting(simulation, (group for group in listed if group.driver == name)),
                 **_not_shareable(group for group in waiting if group.driver == name),
                 **_served_by_operator(one for one in shortages if one.group.driver == name),
+                **_paused_moves(simulation, (one for one in shortages if one.group.driver == name)),
                 **_cordons([one for one in groups if one.group.driver == name]),
                 **_rebalance(remedy, (pod for driver, pod in refused if driver == name)),
                 "scaleUp": {
@@ -109,6 +110,15 @@ def devices_only(simulation: Simulation, devices: Sequence[DeviceUse], namespace
 def _served_by_operator(shortages: Iterable[Refused]) -> JSON:
     pods = by_importance(pod for one in shortages if one.is_served for pod in one.pods)
     return {"servedByOperator": [pod_fields(pod.key) for pod in pods]} if pods else {}
+
+
+def _paused_moves(simulation: Simulation, shortages: Iterable[Refused]) -> JSON:
+    waiting: dict[str, list[JSON]] = {}
+    for pod in by_importance(pod for one in shortages if not one.is_served for pod in one.pods):
+        if pause := simulation.engine.take_back.pause_of(pod.key):
+            waiting.setdefault(str(pause), []).append(pod_fields(pod.key))
+    found = [{"for": pods, "reason": reason} for reason, pods in waiting.items()]
+    return {"pausedMoves": found} if found else {}
 
 
 def _rebalance(remedy: Remedy | None, refused: Iterable[Pod]) -> JSON:

@@ -211,7 +211,8 @@ class Engine:
                 if moves := self.take_back.advice(pod):
                     return replace(decision, advice=moves, stall=None)
                 stall = stalls.judge(self.state.pods[pod], now)
-                setting = admission.attempt(pod, now, partial(advice, admission))
+                is_paused = self.take_back.pause_of(pod) is not None
+                setting = admission.attempt(pod, now, partial(advice, admission, is_paused=is_paused))
                 if stall is None:
                     return replace(decision, advice=setting)
                 budget = setting if setting and setting.cause is Cause.BUDGET_IN_THE_WAY else None

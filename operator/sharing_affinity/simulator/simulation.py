@@ -127,6 +127,10 @@ class Simulation:
     """The kinds of which the caller may not read all objects."""
     conditions: dict[PodKey, dict[str, JSON]] = field(default_factory=dict)
     """The conditions of a cluster's pods that are False, by type."""
+    after_failed_move: set[PodKey] = field(default_factory=set)
+    """The pending pods that the operator has told of a failed move."""
+    failed_moves: dict[Ref, str] = field(default_factory=dict)
+    """If there are such pods, the message of the last Event `MoveFailed` of each workload."""
     configs: dict[str, list[JSON]] | None = None
     """The different configs of claims and templates by driver, once an explanation has needed them."""
     shift: float = 0.0

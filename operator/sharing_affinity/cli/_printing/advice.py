@@ -19,6 +19,11 @@ def show_served(pods: Sequence[ReadOnlyJSON], wide: bool) -> None:
         print(terminal.wrap(text), end="\n\n")
 
 
+def show_pauses(pauses: Sequence[ReadOnlyJSON], wide: bool) -> None:
+    for one in pauses:
+        print(terminal.wrap(f"For {names(one['for'], wide)}: {one['reason']}."), end="\n\n")
+
+
 def show_cordons(cordons: Sequence[ReadOnlyJSON], wide: bool) -> None:
     for one in cordons:
         text = f"For {names(one['for'], wide)}: {one['reason']}. First {one['advice']}."

@@ -162,6 +162,7 @@ def _show_waiting(driver: ReadOnlyJSON, wide: bool) -> None:
         )
         print(terminal.wrap(text))
     advice.show_served(driver.get("servedByOperator", ()), wide)
+    advice.show_pauses(driver.get("pausedMoves", ()), wide)
     advice.show_cordons(driver.get("cordons", ()), wide)
     if "rebalance" in driver:
         advice.show_rebalance(driver["rebalance"], wide)

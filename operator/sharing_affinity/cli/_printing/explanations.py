@@ -48,7 +48,7 @@ def show_groups(content: Mapping[str, Any], wide: bool, running: Running = ()) -
 
 def _can_start(answer: Mapping[str, Any]) -> bool:
     finding = answer["finding"]
-    return is_fine(answer) and (not finding or Cause[finding["cause"]] in (Cause.ALLOCATED, Cause.BOUND))
+    return is_fine(answer) and (not finding or finding["reason"] in (Cause.ALLOCATED.text, Cause.BOUND.text))
 
 
 def _runs(answer: Mapping[str, Any], pod: Mapping[str, Any], running: Running) -> bool:
@@ -209,7 +209,7 @@ def _device_row(device: Mapping[str, Any]) -> tuple[str, str, str, str]:
 
 def _with_reason(finding: Mapping[str, Any]) -> tuple[str, str]:
     """Actor and advice of a finding that no table shows."""
-    return finding["actor"], f"{_text(finding)}: {finding['advice']}"
+    return finding["actor"], ": ".join(filter(None, (_text(finding), finding["advice"])))
 
 
 def show_preemption(pods: Sequence[Mapping[str, Any]]) -> None:

@@ -100,7 +100,10 @@ def _advise_only(remedy: Remedy, content: dict[str, Any]) -> None:
             entry["advice"] = ""
     for field in ("outlook", "nodeGroup"):
         if field in content and Cause[content[field]["cause"]] in _OUTDONE:
-            del content[field]
+            if "until" in content[field]["names"]:  # why the operator does not do this itself
+                content[field]["advice"] = ""
+            else:
+                del content[field]
 
 
 def _reported(simulation: Simulation, pod: Pod) -> dict[str, Any]:
@@ -266,6 +269,8 @@ def _after_allocation(simulation: Simulation, pod: Pod, finding: Finding | None)
         return {**content, "finding": finding_fields(finding or stuck)}
     if failure := failed_starts.failure(simulation, pod):
         return {**content, "finding": finding_fields(finding or failure), "neverStarted": True}
+    if finding is None and pod.crash_loops:
+        finding = Variant.CRASH_LOOP()
     if finding is None and pod.phase == "Pending":
         ordinary = Cause.BOUND() if pod.node_name else Cause.ALLOCATED()
         finding = failed_starts.refusal(simulation, pod) or ordinary

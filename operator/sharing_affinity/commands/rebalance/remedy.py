@@ -79,7 +79,11 @@ class Remedies:
                 relief = self._simulate(world, deletes_empty_dirs=deletes_empty_dirs)
         open_moves = self._count_open_moves()
         served = [*relief.fitting, *relief.served] if open_moves else relief.served
-        return Remedy(deletes_empty_dirs, frozenset(served), len(relief.moves), open_moves)
+        # Without its Event, the move that has failed may be among these.
+        doubtful = () if self._simulation.failed_moves else self._simulation.after_failed_move
+        return Remedy(
+            deletes_empty_dirs, frozenset(served).difference(doubtful), len(relief.moves), open_moves
+        )
 
     def _count_open_moves(self) -> int:
         """Count the open moves, unless the operator finishes them."""
@@ -89,6 +93,7 @@ class Remedies:
         return sum(map(len, state.workload_objects.open_moves.released.values()))
 
     def _simulate(self, world: Scenario, *, deletes_empty_dirs: bool) -> Relief:
-        engine, scope = self._simulation.engine, Scope(deletes_empty_dirs=deletes_empty_dirs)
+        engine, failed = self._simulation.engine, dict(self._simulation.failed_moves)
+        scope = Scope(deletes_empty_dirs=deletes_empty_dirs, failed=failed)
         candidates = Candidates(engine.handle, self._simulation.now, scope)
         return on_demand(engine.handle, candidates).serve(world, inf)

@@ -10,7 +10,8 @@ from typing import override
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.surroundings import DisruptionBudget
-from sharing_affinity.api.findings import Cause, Finding
+from sharing_affinity.api.findings import Cause, Finding, Variant
+from sharing_affinity.api.keys import some
 from sharing_affinity.engine.features.moves import overlap
 from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.moves.movers import Movers, evictable_pods
@@ -90,7 +91,10 @@ def _moves_for(admission: Admission, attempt: Attempt, policy: type[OperatorPoli
 
 
 def _could_repack(moves: Sequence[Move]) -> Finding:
-    return Cause.COULD_REPACK(device="/".join(moves[-1].source[0][1:]), victims=len(moves))
+    device = "/".join(moves[-1].source[0][1:])
+    if evicted := ["/".join(move.pod.key) for move in moves if not move.overlaps]:
+        return Variant.COULD_REPACK_WITH_DOWNTIME(device=device, victims=len(moves), evicted=some(evicted))
+    return Cause.COULD_REPACK(device=device, victims=len(moves))
 
 
 def _budget_against_moves(admission: Admission, attempt: Attempt) -> Finding | None:
@@ -105,10 +109,11 @@ def _budget_against_moves(admission: Admission, attempt: Attempt) -> Finding | N
     return guarded.lasts(admission.plans.state.outlast(pods))
 
 
-def advice(admission: Admission, attempt: Attempt) -> Finding | None:
+def advice(admission: Admission, attempt: Attempt, *, is_paused: bool = False) -> Finding | None:
     """Return the operator setting that would help a pending pod, or the obstacle to preemption for it.
 
     An obstacle keeps the operator from closing a device, or from evicting pods. None: there is no advice.
+    With ``is_paused``, a limit keeps the operator from moving pods for this one, whatever its flags are.
     """
     state, pod, plans = admission.plans.state, attempt.pod, admission.plans
     cools_down = state.revocable.cool_downs(attempt.pod_claims.ours)
@@ -123,6 +128,7 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
     if closing and pod.key not in plans.by_pod and admission.displaced(pod, closing.devices) is None:
         return Cause.SHARE_CLOSED()
     may_move = may_get_moves(state, pod) and "PodDisruptionBudget" not in state.population.storage.unseen
+    may_move &= not is_paused
     if may_move and (moves := _moves_for(admission, attempt, OperatorPolicy)):
         is_coming = is_room_coming(state, attempt, state.workloads(), attempt.now)
         return None if state.options.repack or is_coming else _could_repack(moves)
@@ -141,7 +147,7 @@ def advice(admission: Admission, attempt: Attempt) -> Finding | None:
         return forbidden
     if pod.meta.uid in plans.evicted and not state.reservations.awaits_victims(pod):
         return Cause.EVICTED_IN_VAIN()
-    expects_moves = closing and (state.options.repack or pod.key not in plans.by_pod)
+    expects_moves = closing and not is_paused and (state.options.repack or pod.key not in plans.by_pod)
     if expects_moves and (spread := _spread_out(attempt, state, planner)):
         return spread
     is_closed = closes_any_device(state.options) or pod.key in plans.by_pod

@@ -5,9 +5,13 @@
 2. For an hour, no pod of a workload moves to a device that the workload was moved off.
 3. Moves were *in vain* if the namespace that they served has given the device up again. After `IN_VAIN` such
    moves within an hour, no pod is moved for that namespace.
+
+A move is forgotten when the pod that it served has done its work, as the pod of a Job does.
 """
 
-from collections import Counter, deque
+from collections import defaultdict, deque
+from enum import StrEnum
+from math import inf
 from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
@@ -22,6 +26,21 @@ _DOUBLINGS: Final = 4
 _QUICK_DOUBLINGS: Final = 8
 
 
+class Setback(StrEnum):
+    """The kinds of failed moves. Other tenants read the texts, so they name no object."""
+
+    QUOTA = "a quota allows no further pod"
+    OVERDUE = "the new pod was not ready in time"
+    OTHER = "the cluster changed, or refused a step"
+
+
+class Failure(NamedTuple):
+    """The last failed move of a workload, which is left alone ``until`` a time."""
+
+    setback: Setback
+    until: float
+
+
 class _PastMove(NamedTuple):
     begun_at: float
     workload: Ref | None
@@ -33,8 +52,9 @@ class Limits:
     def __init__(self, state: Handle) -> None:
         self._state = state
         self._backoff: Backoff[Ref | None] = Backoff()
-        self._over_quota: set[Ref | None] = set()
-        self._reasons: dict[Ref | None, str] = {}
+        self._failures: dict[Ref, Failure] = {}
+        self.failed_at = -inf
+        """The time of the last failure."""
         self._past: deque[_PastMove] = deque()
 
     def note_begun(self, pod: Pod, devices: tuple[DeviceId, ...], waiting: Pod, now: float) -> None:
@@ -49,39 +69,56 @@ class Limits:
         An overdue move has kept the pending pod from other help for long, so the pause is long. Any other
         failure, such as after a scale-down or a drain, has cost little, and the move is retried soon.
         """
-        self._reasons[workload] = reason
-        if lacks_quota:
-            self._over_quota.add(workload)
-        else:
-            self._over_quota.discard(workload)
         if is_overdue:
-            self._backoff.begin(workload, self._state.options.reopen_after, _DOUBLINGS, now)
+            until = self._backoff.begin(workload, self._state.options.reopen_after, _DOUBLINGS, now)
         else:
-            self._backoff.begin(workload, durations.TAKE_BACK_RETRY, _QUICK_DOUBLINGS, now)
+            until = self._backoff.begin(workload, durations.TAKE_BACK_RETRY, _QUICK_DOUBLINGS, now)
+        setback = Setback.QUOTA if lacks_quota else Setback.OVERDUE if is_overdue else Setback.OTHER
+        self._failures[workload], self.failed_at = Failure(setback, until), now
+
+    def pod_changed(self, before: Pod, pod: Pod | None) -> None:
+        """Forget the moves for a pod, or for another pod of its controller, if it has done its work.
+
+        The operator's watch drops a pod when it finishes. So a pod has finished if it goes without a deletion.
+        """
+        if not (self._past and before.node_name and before.ends_by_itself) or before.meta.deleting:
+            return
+        if pod is None or pod.phase == "Succeeded":
+            done = before.owner_uid or before.meta.uid
+            self._past = deque(
+                move for move in self._past if (move.waiting.owner_uid or move.waiting.meta.uid) != done
+            )
 
     def expire(self, now: float) -> None:
         self._backoff.forget(now - durations.REPACK_MOVES_WINDOW)
-        self._over_quota = {one for one in self._over_quota if now < self._backoff[one].until}
-        self._reasons = {one: why for one, why in self._reasons.items() if now < self._backoff[one].until}
+        self._failures = dict(self.failures(now))
         while self._past and self._past[0].begun_at <= now - durations.REPACK_MOVES_WINDOW:
             self._past.popleft()
+
+    def failures(self, now: float) -> list[tuple[Ref, Failure]]:
+        """List the workloads that are left alone. The first is the next to be tried again."""
+        current = (entry for entry in self._failures.items() if now < entry[1].until)
+        return sorted(current, key=lambda entry: entry[1].until)
 
     def is_left_alone(self, pod: Pod, now: float) -> bool:
         return now < self._backoff[workload_of(pod)].until
 
     def is_over_quota(self, pod: Pod) -> bool:
         """Check whether a workload is left alone because a quota has allowed it no further pod."""
-        return bool(self._over_quota) and workload_of(pod) in self._over_quota
+        workload = workload_of(pod) if self._failures else None
+        return workload in self._failures and self._failures[workload].setback is Setback.QUOTA
 
     def origins(self, pod: Pod) -> set[DeviceId]:
         """Return the devices that pods of this pod's workload were moved off."""
         workload = workload_of(pod)
         return {device for move in self._past if move.workload == workload for device in move.devices}
 
-    def exhausted_namespaces(self) -> set[str]:
-        """Return the namespaces for which no pod is moved now."""
-        in_vain = Counter(move.waiting.meta.namespace for move in self._past if self._was_in_vain(move))
-        return {namespace for namespace, count in in_vain.items() if count >= IN_VAIN}
+    def exhausted_namespaces(self) -> dict[str, float]:
+        """Return the namespaces for which no pod is moved now, each with the time at which that ends."""
+        ends: dict[str, list[float]] = defaultdict(list)
+        for move in filter(self._was_in_vain, self._past):
+            ends[move.waiting.meta.namespace].append(move.begun_at + durations.REPACK_MOVES_WINDOW)
+        return {namespace: times[-IN_VAIN] for namespace, times in ends.items() if len(times) >= IN_VAIN}
 
     def _was_in_vain(self, move: _PastMove) -> bool:
         state, waiting = self._state, move.waiting

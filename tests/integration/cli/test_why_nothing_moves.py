@@ -1,0 +1,137 @@
+"""A waiting pod, `explain` and `capacity` say why the operator moves no pod, and never promise a move then."""
+
+import json
+
+import pytest
+from harness.builders import apps
+from harness.builders.running import LABEL, TIER
+from harness.control_plane.operator import command, eventually, running
+from harness.control_plane.priorities import cluster_with_priorities, contest
+from harness.control_plane.shop import Shop
+from harness.real_controllers.progress import is_available
+
+from e2e.api import STRATEGIC_PATCH
+from e2e.product import allow_moves
+from sharing_affinity.engine.features.take_back.limits import IN_VAIN
+
+pytestmark = pytest.mark.integration
+FLAGS = ("--fence-settle=0", "--cool-down=1", "--move-pods")
+MOVE = "sharingaffinity.dev/move"
+DUMPED = (
+    "sharingaffinitydrivers,devicetaintrules,deviceclasses,resourceslices,nodes,resourceclaims,"
+    "resourceclaimtemplates,pods,deployments,replicasets,events"
+)
+
+
+@pytest.fixture(scope="module")
+def plane():
+    with cluster_with_priorities("job", may_end_pods=False) as (cluster, kubeconfig):
+        allow_moves(cluster)
+        yield cluster, kubeconfig
+
+
+@pytest.fixture
+def shop(plane):
+    with contest(plane[0]) as stage:
+        yield Shop(stage)
+
+
+def spread_out(shop, replicas=3):
+    """Give each GPU a replica of `chat`."""
+    if replicas > 3:
+        gpus = [f"gpu{number}" for number in range(replicas - 3)]
+        shop.stage.publish(shop.stage.node("m"), gpus, slots=4, extractors=None, fenced=False)
+    shop.stage.declare(TIER, allocationPolicy="Spread")
+    shop.kubectl("wait", "--for=condition=Ready", f"sad/{shop.stage.driver}", "--timeout=1m")
+    shop.serve("Deployment", "chat", replicas)
+
+
+def ask(shop, kind, name, template="gpu", **spec):
+    made = apps.workload(kind, name, template, **spec)
+    made["spec"]["template"]["metadata"]["labels"][LABEL] = name
+    shop.apply(made)
+
+
+def available(shop, app):
+    return sum(map(is_available, shop.pods(app).values()))
+
+
+def waiting_pod(shop, app):
+    return eventually("the pod", lambda: next(iter(shop.pods(app).values()), None))["metadata"]["name"]
+
+
+def answers(shop, pod, *flags):
+    """Return what `explain` and `capacity` tell an administrator."""
+    words = ["explain", pod, "-n", shop.stage.namespace], ["capacity", "--driver", shop.stage.driver]
+    found = [" ".join(command(shop.cluster.kubeconfig, *one, *flags).stdout.split()) for one in words]
+    for text in found:
+        assert "operator is moving" not in text
+        assert "operator makes room" not in text
+    return found
+
+
+def set_status(shop, pod, status):
+    path = shop.stage.path("pod", pod["metadata"]["name"], "status")
+    shop.cluster.request("PATCH", path, {"status": status}, content_type=STRATEGIC_PATCH)
+
+
+def test_failed_move_is_named_in_the_cluster_and_in_its_dump(plane, shop, tmp_path):
+    with running(plane[1], *FLAGS):
+        spread_out(shop)
+        shop.stage.starting = False
+        ask(shop, "Deployment", "reports", replicas=1)
+        pod = waiting_pod(shop, "reports")
+        eventually(
+            "the new pod", lambda: sum("nodeName" in p["spec"] for p in shop.pods("chat").values()) == 4
+        )
+        (old,) = (
+            p["metadata"] for p in shop.pods("chat").values() if MOVE in p["metadata"].get("annotations", {})
+        )
+        overdue = json.dumps(json.loads(old["annotations"][MOVE]) | {"deadline": 1})
+        shop.kubectl("annotate", "--overwrite", "pod", old["name"], f"{MOVE}={overdue}")
+        shop.stage.told(pod, said := "a move that could free a device has failed (the new pod was not ready")
+        eventually("the Event", lambda: any(said in str(one) for one in shop.stage.events(pod)))
+        assert "chat" not in shop.stage.condition_of(pod)["message"]
+        (dump := tmp_path / "dump.yaml").write_text(shop.cluster.kubectl("get", DUMPED, "-A", "-o=yaml"))
+        for text in (*answers(shop, pod), *answers(shop, pod, "--move-pods", "-f", str(dump))):
+            assert said in text
+            assert "--max-moves" not in text
+
+
+def give_ten_gpus_to_a_job(shop):
+    spread_out(shop, 14)
+    shop.stage.template("whole", shop.stage.claim_spec(None, slots=4))
+    ask(shop, "Job", "train", "whole", parallelism=IN_VAIN, completions=IN_VAIN)
+    eventually("ten moves", lambda: available(shop, "train") == IN_VAIN)
+
+
+def spread_out_again(shop):
+    shop.kubectl("scale", "deployment/chat", "--replicas=0")
+    claims = ("get", "resourceclaims", "-o=jsonpath={..allocation}")
+    eventually("all GPUs to be clean", lambda: not (shop.pods("chat") or shop.kubectl(*claims).strip()))
+    shop.kubectl("scale", "deployment/chat", "--replicas=14")
+    eventually("all replicas", lambda: available(shop, "chat") == 14)
+
+
+def test_job_that_has_succeeded_does_not_bar_the_next_one(plane, shop):
+    with running(plane[1], *FLAGS) as operator:
+        give_ten_gpus_to_a_job(shop)
+        for pod in shop.pods("train").values():
+            set_status(shop, pod, {"phase": "Succeeded"})
+        spread_out_again(shop)
+        ask(shop, "Job", "next")
+        eventually("the next Job", lambda: available(shop, "next") == 1, process=operator)
+        assert operator.metric("moved_pods_total") == IN_VAIN + 1
+
+
+def test_limit_is_named_after_a_namespace_has_deleted_its_pods(plane, shop):
+    with running(plane[1], *FLAGS):
+        give_ten_gpus_to_a_job(shop)
+        shop.kubectl("delete", "job/train", "--cascade=orphan")
+        shop.kubectl("delete", "pods", "--selector=app=train", "--force")
+        spread_out_again(shop)
+        ask(shop, "Job", "next")
+        shop.stage.told(pod := waiting_pod(shop, "next"), said := "no pod moves for this namespace until 20")
+        for text in answers(shop, pod):
+            assert said in text
+            assert "sharing-affinity rebalance --max-moves=1" in text
