@@ -48,7 +48,7 @@ def cluster(nodes: int, reason: str) -> list[Json]:
     )
     running = [raw for raw in objects if raw["kind"] == "Pod"]
     for pod in running:
-        if reason == "unready" and pod["metadata"]["name"].endswith("-0"):
+        if reason == "unready":
             pod["status"]["conditions"] = [{"type": "Ready", "status": "False"}]
         if reason == "opted-out":
             pod["metadata"]["annotations"] = {"sharingaffinity.dev/do-not-move": "true"}

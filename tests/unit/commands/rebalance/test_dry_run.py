@@ -129,7 +129,7 @@ def service(**selector):
         ({"specs": {"b": {"strategy": {"rollingUpdate": {"maxSurge": "0%"}}}}}, [], "maxSurge 0"),
         ({"specs": {"b": {"paused": True}}}, [], "is paused"),
         ({"pods": {"b": PORT}}, [], "does not fit beside it"),
-        (*with_volume("ReadWriteOnce"), "volume"),
+        (*with_volume("ReadWriteOnce"), "PersistentVolumeClaim data"),
         ({}, [service(**{"pod-template-hash": HASH})], "a Service"),
         (*with_volume("ReadWriteMany"), ""),
         ({}, [service()], ""),
@@ -174,7 +174,7 @@ def test_delete_emptydir_data_lets_pods_with_empty_dirs_move_but_not_with_host_p
     assert "--delete-emptydir-data" in stays(foreseen(cli, cluster({"emptyDir": {}})))["offline-b-0"]
     assert foreseen(cli, cluster({"emptyDir": {}}), "--delete-emptydir-data")["moves"]
     answer = foreseen(cli, cluster({"hostPath": {"path": "/srv"}}), "--delete-emptydir-data")
-    assert stays(answer)["offline-b-0"] == "its data is in a hostPath of its node"
+    assert stays(answer)["offline-b-0"].startswith("its volume d is a hostPath of its node; to give that up")
 
 
 def test_majority_pods_move_when_the_minority_pod_would_get_a_worse_place(cli):
@@ -253,8 +253,8 @@ def open_a_move(objects):
         (cordon, "cordon"),
         (open_a_move, "a move of its workload is open"),
         (opt_out, "do-not-move"),
-        (forbid, "PodDisruptionBudget none"),
-        (fail_probe, "lacks"),
+        (forbid, "PodDisruptionBudget default/none"),
+        (fail_probe, "it is not ready"),
         (relabel, "label"),
     ],
 )

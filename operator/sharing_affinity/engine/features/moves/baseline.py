@@ -110,7 +110,7 @@ def second_domain(state: Handle, pod: Pod) -> Callable[[Node], bool] | None:
 
 
 def keeping_redundancy(state: Handle, replicas: Iterable[Pod]) -> set[PodKey]:
-    """Choose the two replicas that keep a workload in two zones, or else on two nodes, when all others move."""
+    """Choose two replicas that keep a workload in two zones, or else on two nodes, if all others move."""
     placements = state.population.usage.placements()
     keys = sorted(
         pod.key for pod in replicas if placements.get(pod.key) in state.nodes and not pod.meta.deleting

@@ -72,6 +72,8 @@ class RoomPlanner:
         further = replace(survey, pinned=set(), kept={}, unsteady=set())
         self._further_options = OptionSearch(policy, further, self.underway, Obstacles())
         """The options for moved pods that lack a place. No pending pod waits until one of these works."""
+        self._without_places: set[tuple[DeviceId, ...]] = set()
+        """The devices of which only some pods have found a place, whichever pod waits."""
 
     def place(self, pod: Pod, world: Scenario, node: Node | None = None) -> NewPlace | None:
         """Simulate that a pending pod gets devices, on ``node`` or on any. None: it does not fit."""
@@ -100,7 +102,10 @@ class RoomPlanner:
         if clearance := self._first_chain(need, failed, world):
             return clearance
         for option in failed:
-            if not option.is_partial and any(map(self.options.lacks_place, option.pods)):
+            lacks_places = option.devices in self._without_places or any(
+                map(self.options.lacks_place, option.pods)
+            )
+            if lacks_places and not option.is_partial:
                 self.options.note_kept(option.sources, pod)
         return None
 
@@ -145,6 +150,8 @@ class RoomPlanner:
             moves = self._policy.move_all(option, need.mover.pod, closed, world)
             if not moves:
                 self.options.note_no_place(option)
+            elif len(moves) < len(option.pods) and all(map(self._policy.starts_first, option.pods)):
+                self._without_places.add(option.devices)
             # A moved pod may have stayed on the node, and take its resources.
             if len(moves) < len(option.pods) or not need.fits(option.node):
                 return None

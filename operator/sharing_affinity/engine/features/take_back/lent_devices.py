@@ -15,7 +15,7 @@ from typing import override
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Node, Pod
-from sharing_affinity.api.apps.controllers import Ref, workload_of
+from sharing_affinity.api.apps.controllers import Ref, is_released, workload_of
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.extension_points import Lender
 from sharing_affinity.engine.features.moves import baseline, budgets, overlap
@@ -69,9 +69,15 @@ class LentDevices(Lender):
         """Check whether the replacement of a pod may start before the pod ends. Only False is certain."""
         if self._verdict(pod) is not _Verdict.STAYS:
             return True
-        if (workload := workload_of(pod)) in self._deployments:  # its owner may have changed it
-            self._state.workload_objects.ask(workload, now - durations.WORKLOAD_READ_EXPIRY / 2)
+        if workload_of(pod) in self._deployments:
+            self._read(pod, now)  # its owner may have changed the workload
         return False
+
+    def _read(self, pod: Pod, now: float) -> bool:
+        """Ask for the controllers and templates of a pod. Returns whether a read has to be awaited."""
+        objects, since = self._state.workload_objects, now - durations.WORKLOAD_READ_EXPIRY / 2
+        awaited = [ref for ref in references(pod) if objects.ask(ref, since)]
+        return bool(awaited)
 
     @override
     def can_move(self, pod: Pod) -> bool:
@@ -83,16 +89,21 @@ class LentDevices(Lender):
 
     def _verdict(self, pod: Pod) -> _Verdict:
         workload = workload_of(pod)
-        if workload is None or workload.kind != "Deployment" or pod.move or not pod.owner_uid:
+        if workload is None or workload.kind != "Deployment":
             return _Verdict.STAYS
+        if is_released(pod):
+            return _Verdict.STARTS_FIRST
         self._follow_surroundings()
-        known = self._deployments.get(workload) or self._deployments.setdefault(workload, _Deployment())
+        if workload not in self._deployments:
+            self._deployments[workload] = _Deployment()
+        known = self._deployments[workload]
         view = self._state.workload_objects.views.get(workload)
         if view is not None and view is not known.view:
             known.view = view
             known.current.clear()
         traits = frozenset(pod.labels.items()), pod.stays, pod.replica.local_data
-        if traits not in known.current:
+        # The copy of a pod in a simulation says nothing about the real pods.
+        if traits not in known.current and pod.key in self._state.pods:
             known.current.add(traits)
             self._remember(workload, traits, self._judge(pod))
         return known.verdicts.get(traits, _Verdict.UNREAD)
@@ -150,9 +161,7 @@ class LentDevices(Lender):
             self._changed.discard(workload)
             self._awaited_until.pop(workload, None)
         elif before is None and objects.on_demand and state.spreading and not either.node_name:
-            since = now - durations.WORKLOAD_READ_EXPIRY / 2
-            asked = [objects.ask(ref, since) for ref in references(either)]
-            if any(asked) and workload not in self._deployments:
+            if self._read(either, now) and workload not in self._deployments:
                 self._awaited_until.setdefault(workload, now + durations.READ_PATIENCE)
 
     @override
@@ -215,8 +224,8 @@ class LentDevices(Lender):
         """Judge the pods of a Deployment again. Note the devices of those whose role has changed."""
         state, known = self._state, self._deployments[workload]
         pods = state.workload_objects.pods_of(workload)
-        if pods and not known.current:
-            self._verdict(pods[0])
+        if holder := next(filter(state.devices_of, pods), None):
+            self._verdict(holder)
         before, known.redundant = known.redundant, baseline.keeping_redundancy(state, pods)
         for key in {*before}.symmetric_difference(known.redundant) & state.pods.keys():
             self.changed_devices(state.devices_of(state.pods[key]))

@@ -191,9 +191,10 @@ def starting_holders():
     world = Spread("A", "A", lock_preemption=LockPreemption.EVICT)
     world.engine.state.workload_objects.on_demand = True
     ready = find(world.dump, "Pod", "online-a-0")
-    starting = deepcopy(ready)
-    starting["status"]["conditions"] = [{"type": "Ready", "status": "False"}]
-    world.show(starting)
+    for name in ("online-a-0", "online-a-1"):
+        starting = deepcopy(find(world.dump, "Pod", name))
+        starting["status"]["conditions"] = [{"type": "Ready", "status": "False"}]
+        world.show(starting)
     world.add("late", priority=100)
     assert (world.moves(), world.engine.preemption.described()) == ([], ())
     return world, ready
