@@ -28,7 +28,7 @@ from sharing_affinity.checks.snapshot import WORKLOADS
 from sharing_affinity.engine import Applied, Engine, Options
 from sharing_affinity.engine.loading import extract_all
 from sharing_affinity.engine.never_started import is_overdue
-from sharing_affinity.engine.types import makes_plans, uses_evictions
+from sharing_affinity.engine.types import makes_plans
 from sharing_affinity.simulator import (
     controller_manager,
     findings,
@@ -154,10 +154,12 @@ class _Loader:
         self._stop_start_times(now)
         version = self._engine.reports.options.kubernetes_version
         plans = workloads.plans(inventory, self._defaults, version, self._as_written)
-        if inventory.problems:
-            raise InputError(dict.fromkeys((*inventory.problems, *inventory.misplaced)))
+        self._refuse_problems()
         self._show_workloads(plans)
         made = [document for plan in plans for document in self._start(plan)]
+        for raw in budgets.with_status(inventory, self._pods):
+            self._engine.observe(Applied(raw), EPOCH)
+        self._refuse_problems()
         # Of two volume claims with one name, the later one counts.
         implied = volumes.implied([*made, *inventory.objects.values()], inventory.is_cluster)
         for raw in implied:
@@ -227,9 +229,10 @@ class _Loader:
         if makes_plans(self._engine.reports.options):
             now = now or self._inventory.later()
             self._pods = [preemption.moved(pod, now, EPOCH) for pod in self._pods]
-        if uses_evictions(self._engine.reports.options):
-            for raw in budgets.with_status(self._inventory, self._pods):
-                self._engine.observe(Applied(raw), EPOCH)
+
+    def _refuse_problems(self) -> None:
+        if self._inventory.problems:
+            raise InputError(dict.fromkeys((*self._inventory.problems, *self._inventory.misplaced)))
 
     def _stop_start_times(self, now: float) -> None:
         """Only pods that are overdue at ``now`` count as such, however long a simulation plays."""

@@ -51,14 +51,17 @@ def _has_refused_pod(simulation: Simulation) -> bool:
 def _recover_budgets(simulation: Simulation) -> None:
     """Let the PodDisruptionBudgets that lacked healthy pods count the pods that have started since."""
     engine = simulation.engine
-    ready = (pod for pod in simulation.every_pod.values() if pod.ready and not pod.meta.deleting)
+    ready = (
+        pod for pod in simulation.every_pod.values() if pod.ready and pod.node_name and not pod.meta.deleting
+    )
     healthy = Counter(
         one for pod in ready for one in engine.handle.surroundings.budgets.guarding(pod) if one.recovers
     )
     for budget, count in healthy.items():
-        allowed = min(count, budget.expected_pods) - budget.desired_healthy
-        if allowed > budget.allowed:
-            engine.take("PodDisruptionBudget", replace(budget, allowed=allowed), simulation.now)
+        if (current := min(count, budget.expected_pods)) > budget.current_healthy:
+            allowed = max(budget.allowed, current - budget.desired_healthy)
+            recovered = replace(budget, allowed=allowed, current_healthy=current)
+            engine.take("PodDisruptionBudget", recovered, simulation.now)
 
 
 def _take_back(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:

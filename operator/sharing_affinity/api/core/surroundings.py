@@ -38,8 +38,7 @@ class DisruptionBudget:
     """Whether its spec allows no eviction, however many pods are healthy."""
     expected_pods: int = 0
     desired_healthy: int = 0
-    is_met: bool = False
-    """Whether it has the healthy pods that it wants. A further healthy pod then allows an eviction."""
+    current_healthy: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,5 +79,5 @@ def parse_disruption_budget(raw: object) -> DisruptionBudget:
         spec.get("maxUnavailable") in (0, "0%") or spec.get("minAvailable") == "100%",
         status.integer("expectedPods"),
         status.integer("desiredHealthy"),
-        is_met,
+        status.integer("currentHealthy"),
     )

@@ -65,7 +65,8 @@ def _status(root: Reader, pods: list[Pod]) -> JSON:
         return {"disruptionsAllowed": 0}
     healthy = sum(pod.ready and bool(pod.node_name) and not pod.meta.deleting for pod in pods)
     allowed = max(healthy - desired, 0) if expected else 0
-    return {"disruptionsAllowed": allowed, "currentHealthy": healthy, "desiredHealthy": desired}
+    counts = {"expectedPods": expected, "currentHealthy": healthy, "desiredHealthy": desired}
+    return {"disruptionsAllowed": allowed, **counts}
 
 
 def _scaled(spec: Reader, field: str, total: int) -> int:

@@ -34,14 +34,18 @@ class Allowance:
         return Counter(b for pod in pods for b in self.of(pod) if pod.meta.name not in b.disrupted)
 
 
-def against_move(state: Handle, pod: Pod, *, starts_first: bool) -> DisruptionBudget | None:
+def against_move(state: Handle, pod: Pod, *, starts_first: bool, unready: int = 0) -> DisruptionBudget | None:
     """Return a PodDisruptionBudget for which no move of a pod begins, or None.
 
     A replacement that starts first is a further healthy pod by the time of the eviction. That would even
-    satisfy `maxUnavailable: 0`, by which the owner forbids any eviction.
+    satisfy `maxUnavailable: 0`, by which the owner forbids any eviction. ``unready`` replicas of the pod's
+    workload are taken to be healthy by then.
     """
     if not starts_first:
         return Allowance(state).obstacle([pod])
     budgets = state.surroundings.budgets.guarding(pod)
-    closed = (one for one in budgets if budgets[1:] or one.allows_none or not (one.allowed or one.is_met))
-    return next(closed, None)
+    for budget in budgets:
+        is_met = budget.allowed or budget.current_healthy + unready >= max(budget.desired_healthy, 1)
+        if len(budgets) > 1 or budget.allows_none or not is_met:
+            return budget
+    return None

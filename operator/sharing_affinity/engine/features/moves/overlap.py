@@ -34,7 +34,7 @@ def deployment_of(state: Handle, pod: Pod) -> Controller | None:
 def proves_readiness(state: Handle, pod: Pod) -> bool:
     """Check whether the replacement of a pod becomes available only when it works."""
     deployment = deployment_of(state, pod)
-    return pod.replica.is_probed or (deployment is not None and deployment.min_ready > 0)
+    return pod.replica.is_probed or (deployment is not None and deployment.has_min_ready)
 
 
 def downtime(state: Handle, pod: Pod) -> str:

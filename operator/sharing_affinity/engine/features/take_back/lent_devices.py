@@ -113,10 +113,19 @@ class LentDevices(Lender):
         objection = movers.lasting_objection(pod)
         if movers.workloads.awaited:
             return _Verdict.UNREAD
-        if objection or overlap.downtime(state, pod) or budgets.against_move(state, pod, starts_first=True):
+        if objection or overlap.downtime(state, pod) or self._is_guarded(pod):
             return _Verdict.STAYS
         is_movable = overlap.proves_readiness(state, pod) and baseline.may_go_anywhere(state, pod)
         return _Verdict.MOVABLE if is_movable else _Verdict.STARTS_FIRST
+
+    def _is_guarded(self, pod: Pod) -> bool:
+        """Check whether a budget would forbid the move, even if all replicas were ready."""
+        state, deployment = self._state, overlap.deployment_of(self._state, pod)
+        if deployment is None or not state.surroundings.budgets.guarding(pod):
+            return False
+        replicas = state.workload_objects.owned_by(pod.owner_uid)
+        unready = deployment.replicas - sum(bool(one.ready and one.node_name) for one in replicas)
+        return budgets.against_move(state, pod, starts_first=True, unready=max(unready, 0)) is not None
 
     def _remember(self, workload: Ref, traits: Hashable, verdict: _Verdict) -> None:
         verdicts = self._deployments[workload].verdicts
