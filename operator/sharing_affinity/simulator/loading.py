@@ -154,12 +154,10 @@ class _Loader:
         self._stop_start_times(now)
         version = self._engine.reports.options.kubernetes_version
         plans = workloads.plans(inventory, self._defaults, version, self._as_written)
-        self._refuse_problems()
+        if inventory.problems:
+            raise InputError(dict.fromkeys((*inventory.problems, *inventory.misplaced)))
         self._show_workloads(plans)
         made = [document for plan in plans for document in self._start(plan)]
-        for raw in budgets.with_status(inventory, self._pods):
-            self._engine.observe(Applied(raw), EPOCH)
-        self._refuse_problems()
         # Of two volume claims with one name, the later one counts.
         implied = volumes.implied([*made, *inventory.objects.values()], inventory.is_cluster)
         for raw in implied:
@@ -229,10 +227,9 @@ class _Loader:
         if makes_plans(self._engine.reports.options):
             now = now or self._inventory.later()
             self._pods = [preemption.moved(pod, now, EPOCH) for pod in self._pods]
-
-    def _refuse_problems(self) -> None:
-        if self._inventory.problems:
-            raise InputError(dict.fromkeys((*self._inventory.problems, *self._inventory.misplaced)))
+        for raw in budgets.with_status(self._inventory, self._pods):
+            self._simulation.counted_budgets.append(raw)
+            self._engine.observe(Applied(raw), EPOCH)
 
     def _stop_start_times(self, now: float) -> None:
         """Only pods that are overdue at ``now`` count as such, however long a simulation plays."""

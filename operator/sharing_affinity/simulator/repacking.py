@@ -18,6 +18,7 @@ from sharing_affinity.engine.types import Evict, StorePlan
 from sharing_affinity.engine.workloads.reader import lineage_of
 from sharing_affinity.engine.workloads.successors import as_pending
 from sharing_affinity.simulator import controller_manager
+from sharing_affinity.simulator.api_server import budgets
 from sharing_affinity.simulator.files import naming
 from sharing_affinity.simulator.preemption import pod_fields
 from sharing_affinity.simulator.simulation import Simulation
@@ -51,6 +52,9 @@ def _has_refused_pod(simulation: Simulation) -> bool:
 def _recover_budgets(simulation: Simulation) -> None:
     """Let the PodDisruptionBudgets that lacked healthy pods count the pods that have started since."""
     engine = simulation.engine
+    pods = budgets.by_namespace(simulation.every_pod.values())
+    for raw in simulation.counted_budgets:
+        engine.observe(Applied(budgets.after_evictions(raw, pods)), simulation.now)
     ready = (
         pod for pod in simulation.every_pod.values() if pod.ready and pod.node_name and not pod.meta.deleting
     )

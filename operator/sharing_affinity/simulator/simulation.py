@@ -101,6 +101,8 @@ class Simulation:
     """The pods that were read from a cluster, and are not in the files."""
     created: set[PodKey] = field(default_factory=set)
     """The pods of the files that have neither a UID nor a status."""
+    counted_budgets: list[JSON] = field(default_factory=list)
+    """The PodDisruptionBudgets whose status is not that of a controller, but counted from the pods."""
     moves: list[JSON] = field(default_factory=list)
     """The moves that the operator would make."""
     starts: Counter[str] = field(default_factory=Counter)

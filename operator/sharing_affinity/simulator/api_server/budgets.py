@@ -18,10 +18,7 @@ _KIND = "PodDisruptionBudget"
 
 def with_status(inventory: Inventory, pods: Iterable[Pod]) -> Iterator[JSON]:
     """The budgets whose status is missing or outdated, with a new one. Problems go to the inventory."""
-    live: dict[str, list[Pod]] = {}
-    for pod in pods:
-        if not pod.finished:
-            live.setdefault(pod.meta.namespace, []).append(pod)
+    live = by_namespace(pods)
     for document in inventory.of_kind(_KIND):
         raw, identity = document.raw, identity_of(document.raw)
         stored = inventory.changed.get(identity)
@@ -32,6 +29,15 @@ def with_status(inventory: Inventory, pods: Iterable[Pod]) -> Iterator[JSON]:
             seen = status.has("disruptionsAllowed") and status.data.get("expectedPods") != 0
             if document.origin and (not seen or (stored and stored.get("spec") != raw.get("spec"))):
                 yield {**raw, "status": _status(root, live.get(identity[1], []))}
+
+
+def by_namespace(pods: Iterable[Pod]) -> dict[str, list[Pod]]:
+    """Group the pods that have not finished."""
+    live: dict[str, list[Pod]] = {}
+    for pod in pods:
+        if not pod.finished:
+            live.setdefault(pod.meta.namespace, []).append(pod)
+    return live
 
 
 def after_evictions(raw: JSON, pods: Mapping[str, list[Pod]]) -> JSON:
@@ -65,8 +71,7 @@ def _status(root: Reader, pods: list[Pod]) -> JSON:
         return {"disruptionsAllowed": 0}
     healthy = sum(pod.ready and bool(pod.node_name) and not pod.meta.deleting for pod in pods)
     allowed = max(healthy - desired, 0) if expected else 0
-    counts = {"expectedPods": expected, "currentHealthy": healthy, "desiredHealthy": desired}
-    return {"disruptionsAllowed": allowed, **counts}
+    return {"disruptionsAllowed": allowed, "currentHealthy": healthy, "desiredHealthy": desired}
 
 
 def _scaled(spec: Reader, field: str, total: int) -> int:
