@@ -3,6 +3,7 @@
 import json
 import re
 import signal
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -15,6 +16,9 @@ from harness.control_plane.priorities import cluster_with_priorities, contest
 from harness.control_plane.shop import Shop, outcome_of
 from harness.engine.placements import ZONE, spreads
 from harness.real_controllers.progress import fewest_replicas, is_available
+
+from e2e.api import STRATEGIC_PATCH
+from sharing_affinity.api.parsing.reader import format_time
 
 pytestmark = pytest.mark.integration
 TWO_AT_ONCE = {"strategy": {"rollingUpdate": {"maxSurge": 2, "maxUnavailable": 2}}}
@@ -120,6 +124,33 @@ def test_move_is_undone_when_the_new_pod_never_becomes_ready(shop):
     assert ([one["name"] for one in answer["failed"]], answer["moves"]) == (["reports"], [])
     assert shop.is_as_before()
     assert ("Warning", "MoveFailed") in shop.events("deployment", "reports")
+
+
+def start_without_probe(shop):
+    """Begin the move of a pod that is ready as soon as it runs. Returns the command, and the new pod."""
+    shop.fill(pod={"containers": [{"name": "main", "image": "none"}]})
+    shop.stage.starting = False
+    process = shop.start()
+    shop.until_bound(2)
+    (new,) = (pod for uid, pod in shop.pods().items() if uid not in shop.before)
+    return process, shop.stage.path("pod", new["metadata"]["name"], "status")
+
+
+@pytest.mark.parametrize("restarts", [0, 1])
+def test_pod_without_a_probe_ends_when_its_replacement_has_run_for_a_minute(shop, restarts):
+    def report(seconds_ago, restarts):
+        ready = {"type": "Ready", "status": "True", "lastTransitionTime": format_time(time.time() - seconds_ago)}
+        containers = [{"name": "main", "restartCount": restarts}]
+        status = {"phase": "Running", "conditions": [ready], "containerStatuses": containers}
+        shop.cluster.request("PATCH", path, {"status": status}, content_type=STRATEGIC_PATCH)
+
+    process, path = start_without_probe(shop)
+    report(0, 0)
+    shop.stage.until_later_turn()
+    report(62, restarts)
+    code, text = outcome_of(process)
+    assert (code, "has restarted" in text) == (restarts, bool(restarts)), text
+    assert (len(shop.stage.evicted), shop.is_as_before()) == (1 - restarts, bool(restarts))
 
 
 def test_doctor_reports_an_interrupted_move_and_two_parallel_runs_finish_it(shop):

@@ -49,6 +49,37 @@ def test_device_stays_closed_and_counts_as_freed_while_its_moved_pod_ends():
     assert world.engine.take_back.help_for(("default", "late"))
 
 
+def begin_two_moves(world):
+    """Release both pods of gpu0 for a waiting pod."""
+    world.add("late")
+    moves = [move for move, _ in world.moves()]
+    assert [move.pod.meta.name for move in moves] == ["online-a-0", "online-b-0"]
+    release(world.dump, "online-b-0", "n0", moves[1].destination.devices[0][2])
+    world.show(find(world.dump, "Pod", "online-b-0"))
+
+
+def test_another_device_is_emptied_at_once_when_one_of_two_moves_fails():
+    world = Spread("AB", "CDE", "J", "K", kinds={"J": "Job", "K": "Job"})
+    begin_two_moves(world)
+    failed = Ref("Deployment", "default", "online-a")
+    world.engine.take_back.limits.note_failed(failed, world.now, is_overdue=True)
+    assert {move.source[0][2] for move, _ in world.moves()} == {"gpu1"}
+
+
+def test_important_replica_does_not_wait_for_the_move_of_its_former_neighbour():
+    world = Spread("AB", "JJ", kinds={"J": "Job"}, pods={"A": {"priority": 100}})
+    begin_two_moves(world)
+    for kind in ("Pod", "ResourceClaim"):
+        world.gone(kind, "online-a-0", "default")
+    for name in ("first", "second"):
+        world.add(name, tier="online")
+        world.assume_for(name)
+    assert world.scale_up("online-a-0") == []
+    world.now += durations.TAKE_BACK_RETRY
+    decisions = world.engine.run_until_settled(world.now, world.new_uuid)
+    assert [devices(one) for one in decisions if isinstance(one, Placed)] == [["gpu0"]]
+
+
 def test_device_stays_closed_until_the_claim_of_its_moved_pod_is_deallocated():
     world = Spread("A", "BBBB", "CCC")
     world.add("late")
