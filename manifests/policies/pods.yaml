@@ -1,7 +1,7 @@
 # RBAC can grant a write only for all pods and all their fields. So this policy limits the operator's account:
 #
-# * To move a pod, the operator changes its labels, annotations and owners. It never deletes one, even if it has the right:
-#   with OwnerReferencesPermissionEnforcement, a change of owners needs that.
+# * To move a pod, the operator changes its labels, annotations and owners. It may delete none. Its role has that verb
+#   only because OwnerReferencesPermissionEnforcement demands it for a change of owners.
 # * Through pods/status, the operator writes its own conditions, labels and annotations. That subresource could also
 #   change the fields by which this policy knows a pod that may move, and those by which Services and controllers do.
 #

@@ -522,6 +522,7 @@ rules:
   verbs:
   - get
   - patch
+  - delete
 - apiGroups:
   - ''
   resources:

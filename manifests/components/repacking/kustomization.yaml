@@ -8,7 +8,7 @@ patches:
       - op: replace
         path: /rules
         value:
-          - {apiGroups: [""], resources: [pods], verbs: [get, patch]}
+          - {apiGroups: [""], resources: [pods], verbs: [get, patch, delete]}
           - {apiGroups: [""], resources: [pods/eviction], verbs: [create]}
   - target: {kind: Deployment, name: sharing-affinity-operator}
     patch: |-

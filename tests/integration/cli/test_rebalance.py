@@ -139,7 +139,11 @@ def start_without_probe(shop):
 @pytest.mark.parametrize("restarts", [0, 1])
 def test_pod_without_a_probe_ends_when_its_replacement_has_run_for_a_minute(shop, restarts):
     def report(seconds_ago, restarts):
-        ready = {"type": "Ready", "status": "True", "lastTransitionTime": format_time(time.time() - seconds_ago)}
+        ready = {
+            "type": "Ready",
+            "status": "True",
+            "lastTransitionTime": format_time(time.time() - seconds_ago),
+        }
         containers = [{"name": "main", "restartCount": restarts}]
         status = {"phase": "Running", "conditions": [ready], "containerStatuses": containers}
         shop.cluster.request("PATCH", path, {"status": status}, content_type=STRATEGIC_PATCH)

@@ -121,8 +121,8 @@ def moves_in(found: dict[Key, Json]) -> tuple[bool, bool, set[str]]:
 
 OFF, MOVES, REPACKS = (
     (False, False, set()),
-    (True, False, {"patch"}),
-    (True, True, {"patch"}),
+    (True, False, {"patch", "delete"}),
+    (True, True, {"patch", "delete"}),
 )
 
 
@@ -194,7 +194,7 @@ def test_upgrade_keeps_moves_only_with_the_reused_defaults_of_the_last_chart(
         return notes
 
     cluster.kubectl("delete", "-k", str(ROOT / "crds"))
-    moves, finish = {"patch", "evict"}, "rebalance --max-moves=0"
+    moves, finish = {"patch", "delete", "evict"}, "rebalance --max-moves=0"
     upgrade(
         str(old), "--install", "--create-namespace", "--set=webhook.enabled=false", rights={"patch", "delete"}
     )

@@ -114,9 +114,9 @@ def test_the_right_to_move_goes_with_its_component_and_with_its_policy(own_contr
         except ApiError as error:
             return "sharing-affinity-in-use" in error.message
 
-    apply("repack", {"patch", "evict"})
+    apply("repack", {"patch", "delete", "evict"})
     apply("default", set())
-    apply("moves", {"patch", "evict"})
+    apply("moves", {"patch", "delete", "evict"})
     with running(cluster.service_account_kubeconfig(SYSTEM, ACCOUNT)):
         Site(cluster, "default").declare()
         eventually("the adoption to protect the operator", is_protected)

@@ -62,7 +62,7 @@ def site(installed):
     site = Site(installed[0], "default")
     start(site.cluster, "default")
     token, path = token_of(site, ACCOUNT), f"{site.path('pod', 'web')}?dryRun=All"
-    eventually("the policy", lambda: POLICY in refusal(token, "PATCH", path, {}, content_type=MERGE))
+    eventually("the policy", lambda: POLICY in refusal(token, "DELETE", path))
     return site
 
 

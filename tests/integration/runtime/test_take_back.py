@@ -10,7 +10,7 @@ from harness.builders import apps
 from harness.builders.running import LABEL, TIER
 from harness.control_plane.admission import refusing_to_evict
 from harness.control_plane.faults import FaultProxy, Rule
-from harness.control_plane.operator import ACCOUNT, SYSTEM, command, eventually, running
+from harness.control_plane.operator import command, eventually, running
 from harness.control_plane.priorities import cluster_with_priorities, contest
 from harness.control_plane.shop import Shop, outcome_of
 from harness.later_tiers.kubelets import CRASH_LOOP
@@ -280,6 +280,8 @@ def test_opt_out_during_a_move_keeps_the_pod(plane, shop):
         spread_out(shop)
         hold_up_a_move(shop)
         (old,) = released(shop)
+        with pytest.raises(ApiError, match="may delete no pod"):
+            ApiClient(plane[1]).request("DELETE", shop.stage.path("pod", name_of(old)))
         shop.kubectl("annotate", "pod", name_of(old), "karpenter.sh/do-not-disrupt=true")
         shop.stage.starting = True
         eventually("the Event", lambda: "now forbids the move" in failures(shop))
@@ -399,7 +401,8 @@ def test_operators_token_changes_pods_only_as_a_move_needs_and_deletes_none(plan
     cost = {"metadata": {"annotations": {"controller.kubernetes.io/pod-deletion-cost": "1"}}}
     assert refusal("PATCH", replica, cost) == ""
     assert "pods of Deployments that have ResourceClaims" in refusal("PATCH", "plain", cost)
-    assert "cannot delete resource" in refusal("DELETE", replica)
+    assert "pods of Deployments that have ResourceClaims" in refusal("DELETE", "plain")
+    assert "may delete no pod" in refusal("DELETE", replica)
     for change in (
         {"spec": {"containers": [container | {"image": "other"}]}},
         {"spec": {"activeDeadlineSeconds": 1}},
@@ -408,6 +411,3 @@ def test_operators_token_changes_pods_only_as_a_move_needs_and_deletes_none(plan
         {"metadata": {"finalizers": ["example.com/keep"]}},
     ):
         assert "that a move needs" in refusal("PATCH", replica, change)
-    shop.kubectl("create", "role", "owners", "--verb=delete", "--resource=pods")
-    shop.kubectl("create", "rolebinding", "owners", "--role=owners", f"--serviceaccount={SYSTEM}:{ACCOUNT}")
-    eventually("the policy's refusal", lambda: "may delete no pod" in refusal("DELETE", replica))

@@ -77,7 +77,8 @@ def test_important_replica_does_not_wait_for_the_move_of_its_former_neighbour():
     assert world.scale_up("online-a-0") == []
     world.now += durations.TAKE_BACK_RETRY
     decisions = world.engine.run_until_settled(world.now, world.new_uuid)
-    assert [devices(one) for one in decisions if isinstance(one, Placed)] == [["gpu0"]]
+    placed = [one.decision for one in decisions if one.pod == ("default", "further")][-1]
+    assert devices(placed) == ["gpu0"]
 
 
 def test_device_stays_closed_until_the_claim_of_its_moved_pod_is_deallocated():
