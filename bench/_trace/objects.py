@@ -17,6 +17,7 @@ TOKEN: Final = "token.example.com"
 LABEL: Final = "example.com/tier"
 _HASH: Final = "5d4f8c7b96"
 _DRA: Final = "resource.k8s.io/v1"
+_PROBE: Final = {"readinessProbe": {"tcpSocket": {"port": 8000}}}
 
 
 def node_name(number: int) -> str:
@@ -94,7 +95,7 @@ def claim(name: str, pod: Pod) -> JSON:
 def pod(name: str, pod: Pod, **source: str) -> JSON:
     """Describe a pod. ``source`` names its claim or the template, if it has one."""
     resources: JSON = {"requests": {"cpu": f"{pod.cpu}m", "memory": f"{pod.memory}Mi"}}
-    spec: JSON = {"containers": [{"name": "main", "image": "pause", "resources": resources}]}
+    spec: JSON = {"containers": [{"name": "main", "image": "pause", "resources": resources, **_PROBE}]}
     if source:
         resources["claims"], spec["resourceClaims"] = [{"name": "main"}], [{"name": "main", **source}]
     return _object("v1", "Pod", name, spec=spec)
