@@ -5,7 +5,7 @@ import json
 import pytest
 from harness.builders import apps
 from harness.builders import objects as o
-from harness.builders.running import LABEL, TIER, dump, find, pending
+from harness.builders.running import HASH, LABEL, TIER, dump, find, pending
 
 from sharing_affinity.api.apps.controllers import LONGEST_START, parse_controller
 from sharing_affinity.api.core.local_data import SAFE_VOLUMES
@@ -252,6 +252,31 @@ def test_ready_replica_moves_beside_an_unready_one_but_is_not_evicted(cli):
         == ["online-a-1"]
     )
     assert moved(cli, with_unready_replica(kinds={"A": "StatefulSet"}), "--repack") == []
+
+
+@pytest.mark.parametrize(("waiting", "moves"), [("ContainerCreating", False), ("CrashLoopBackOff", True)])
+def test_old_pod_of_a_rollout_moves_only_if_the_rollout_has_stalled(cli, waiting, moves):
+    objects = spread("A", "AB")
+    deployment, newer = find(objects, "Deployment", "online-a"), find(objects, "Deployment", "online-b")
+    replica_set, new = find(objects, "ReplicaSet", f"online-b-{HASH}"), find(objects, "Pod", "online-b-0")
+    objects.remove(newer)
+    old_set = find(objects, "ReplicaSet", f"online-a-{HASH}")
+    replica_set["metadata"] |= {
+        "name": "online-a-new",
+        "ownerReferences": old_set["metadata"]["ownerReferences"],
+    }
+    new["metadata"]["ownerReferences"][0]["name"] = "online-a-new"
+    for labels in (
+        new["metadata"]["labels"],
+        replica_set["spec"]["selector"]["matchLabels"],
+        replica_set["spec"]["template"]["metadata"]["labels"],
+    ):
+        labels |= {"app": "online-a", "pod-template-hash": "new"}
+    for pod in (new, deployment["spec"]["template"], replica_set["spec"]["template"]):
+        pod["spec"]["containers"][0]["image"] = "wrong"
+    new["status"]["conditions"] = [{"type": "Ready", "status": "False"}]
+    new["status"]["containerStatuses"] = [{"name": "main", "state": {"waiting": {"reason": waiting}}}]
+    assert moved_by_rebalance(cli, objects) == ["online-a-0"] * moves
 
 
 def test_two_unimportant_pods_move_rather_than_an_important_one(cli):

@@ -89,6 +89,8 @@ class Controller:
     """The pods that a Deployment may have beyond its replicas while it rolls."""
     start_limit: int = _PROGRESS_DEADLINE
     """The seconds in which a new pod has to be available, by the progress deadline and the probes."""
+    is_past_deadline: bool = False
+    """Whether a Deployment reports that its rollout has made no progress for too long."""
     has_min_ready: bool = False
     """Whether it sets minReadySeconds. That stays true in a simulation, where no pod waits for them."""
     fixed_address: str = ""
@@ -243,6 +245,9 @@ def parse_controller(raw: Mapping[str, Any]) -> Controller:
         updated=root.obj("status").integer("updatedNumberScheduled"),
         max_surge=surge,
         start_limit=_start_limit(spec),
+        is_past_deadline=any(
+            one.text("reason") == "ProgressDeadlineExceeded" for one in root.obj("status").each("conditions")
+        ),
         has_min_ready=spec.integer("minReadySeconds") > 0,
         fixed_address=annotation_with_address(spec.obj("template").obj("metadata").obj("annotations").data),
     )

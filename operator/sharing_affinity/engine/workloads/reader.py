@@ -173,21 +173,16 @@ class Workloads:
         further = sum(ordinal not in view.stateful.ordinals for ordinal in ordinals)
         return replicas._replace(wanted=replicas.wanted + further)
 
-    def unrest(
-        self, pod: Pod, now: float, moved: Container[str] = (), *, starts_first: bool = False
-    ) -> Stay | None:
+    def unrest(self, pod: Pod, now: float, moved: Container[str] = ()) -> Stay | None:
         """Return why a pod's workload is not fully available and stable, or None if it is.
 
-        The pods with the UIDs in ``moved`` may be terminating. If the pod's replacement ``starts_first``, the
-        workload loses nothing, so other replicas need not be ready.
+        The pods with the UIDs in ``moved`` may be terminating.
         """
         lineage, controller = lineage_of(pod), self._maker(pod)
         if lineage is None or controller is None or (top := self._controller(self._top(lineage))) is None:
             return Stay.UNKNOWN
         replicas = self.replicas(lineage, 0)
-        if starts_first and not replicas._replace(pods=[pod], wanted=1).is_whole(now):
-            return Stay.UNREADY
-        if not (replicas.is_bound() if starts_first else replicas.is_whole(now)):
+        if not replicas.is_whole(now):
             return Stay.LACKING
         pods = [one for one in replicas.pods if not (one.meta.deleting and one.meta.uid in moved)]
         revisions = {(one.owner_uid, one.labels.get(REVISION_HASH)) for one in pods}

@@ -200,8 +200,7 @@ async def _release(owner: Owner, pod: Pod, destination: Destination, seconds: fl
         raise ChangedError("it ended before the move")
     if parse_pod(raw).stays:
         raise ChangedError("an annotation now forbids the move")
-    is_steady = steps.may_begin(pod, status.replicas, status.released, deployment.moves_at_once)
-    if not is_steady or deployment.digest != status.controller.digest:
+    if not steps.may_begin(pod, status.replicas, status.released, deployment.moves_at_once):
         raise ChangedError("its workload changed before the move")
     siblings = moves.siblings_of(one.meta.uid for one in status.replicas.pods)
     seconds = (deployment.start_limit if seconds is None else seconds) + steps.trial_of(pod, status.replicas)

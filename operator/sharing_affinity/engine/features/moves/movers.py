@@ -16,6 +16,7 @@ from math import inf
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
 from sharing_affinity.api.core.surroundings import Service
+from sharing_affinity.engine.features.moves.rollouts import unrest_for_overlap
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.relocation import Mover
 from sharing_affinity.engine.reservations.view import View
@@ -129,8 +130,8 @@ class Movers:
         That depends on the pod's Deployment, so the caller cannot know it before this has asked for it.
         """
         objection = self.objection([pod])
-        if objection is Stay.LACKING and starts_first(pod):
-            return self.workloads.unrest(pod, self.now, starts_first=True) or self._of_namespace(pod)
+        if objection in (Stay.LACKING, Stay.CHANGING, Stay.ENDING) and starts_first(pod):
+            return unrest_for_overlap(self._state, pod, self.now) or self._of_namespace(pod)
         return objection
 
     def lasting_objection(self, pod: Pod) -> Stay | None:

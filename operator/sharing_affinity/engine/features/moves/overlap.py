@@ -42,6 +42,9 @@ def downtime(state: Handle, pod: Pod) -> str:
     deployment = deployment_of(state, pod)
     if deployment is None:
         return "only a Deployment can start the new pod first"
+    # During a rollout, the replacement has the template of the pod's ReplicaSet.
+    if annotation := (state.workload_objects.maker_of(pod) or deployment).fixed_address:
+        return f"its annotation {annotation} may give a second pod the same address"
     return _of_deployment(deployment) or _of_pod(state, pod) or _of_quotas(state, pod, deployment)
 
 
@@ -52,8 +55,6 @@ def _of_deployment(deployment: Controller) -> str:
         return "its Deployment has the strategy Recreate"
     if not deployment.max_surge:
         return "its Deployment has maxSurge 0"
-    if deployment.fixed_address:
-        return f"its annotation {deployment.fixed_address} may give a second pod the same address"
     return ""
 
 
