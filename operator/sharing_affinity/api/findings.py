@@ -503,7 +503,7 @@ class Cause(Enum):
         Actor.ADMINISTRATOR,
     )
     SPREAD_OUT = (
-        "replicas use {devices} more device(s) than they need, but no move can free one now{why}",
+        "replicas use {devices} more device(s) than they need, but no move can free one now",
         "`kubectl sharing-affinity capacity` says whether a drain would help; with a lower --spread-devices, "
         "or maxExtraDevices for Spread, new workloads lock fewer devices",
         Actor.ADMINISTRATOR,
@@ -950,7 +950,13 @@ class Variant(Enum):
         "run `{command}`",
         Actor.ADMINISTRATOR,
     )
-    # Commands read these two texts, and that of their cause, from the conditions of pods.
+    # Commands read these three texts, and that of their cause, from the conditions of pods.
+    MOVES_LACK_QUOTA = (
+        Cause.PODS_CANNOT_MOVE,
+        Cause.PODS_CANNOT_MOVE.text + "; a ResourceQuota has no room for their new pods",
+        Cause.PODS_CANNOT_MOVE.advice,
+        Actor.ADMINISTRATOR,
+    )
     MOVE_LIMIT = (
         Cause.PODS_CANNOT_MOVE,
         "no pod moves for this namespace until {until}, because it gave up the devices of {moves} moves "
@@ -978,7 +984,7 @@ class Variant(Enum):
     )
     CRASH_LOOP = (
         Cause.BOUND,
-        "a container of the pod keeps crashing (CrashLoopBackOff)",
+        "a container of the pod keeps crashing",
         "see why with `kubectl logs --previous`; on a shared GPU, the neighbours may leave too little memory",
         Actor.OWNER,
     )

@@ -28,7 +28,7 @@ lazy from sharing_affinity.cli._printing.explanations import (
     show_preemption,
     show_ranking,
 )
-lazy from sharing_affinity.commands.cluster import partial_view, paused_moves
+lazy from sharing_affinity.commands.cluster import partial_view, paused_moves, workloads
 lazy from sharing_affinity.commands.cluster.checked_objects import CheckedObjects
 lazy from sharing_affinity.commands.cluster.reader import ClusterReader, Sight
 lazy from sharing_affinity.commands.explain import (
@@ -39,7 +39,12 @@ lazy from sharing_affinity.commands.explain import (
     stuck_holders,
     workload_pods,
 )
-lazy from sharing_affinity.commands.explain.explanation import explanation, finding_fields, is_fine
+lazy from sharing_affinity.commands.explain.explanation import (
+    explanation,
+    finding_fields,
+    is_fine,
+    keeps_crashing,
+)
 lazy from sharing_affinity.commands.explain.workload_pods import Lack, Subject, has_owner_of_kind, live_pods
 lazy from sharing_affinity.commands.rebalance.remedy import Remedies
 lazy from sharing_affinity.kube import kinds
@@ -101,7 +106,10 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     scope = parser.add_mutually_exclusive_group()
     scope.add_argument("-n", "--namespace", help="namespace to look in (default: that of the context)")
     scope.add_argument("-A", "--all-namespaces", action="store_true", help="look for pods in all namespaces")
-    _arguments.add_output(parser, wide="has each node and device on its own line, and shows why a node won")
+    _arguments.add_output(
+        parser,
+        wide="has each node and device on its own line, shows why a node won, and whether a running pod can move",
+    )
     simulate.add_cluster_or_files(parser)
 
 
@@ -218,7 +226,7 @@ def _asks_what_if(args: argparse.Namespace) -> bool:
 
 def _running(simulation: Simulation, pods: Iterable[Pod]) -> set[tuple[str, str]]:
     """Find the pods that run. A pod keeps the phase Running also if it crashes, or its node is down."""
-    running = (pod for pod in pods if pod.phase == "Running" and not pod.crash_loops)
+    running = (pod for pod in pods if pod.phase == "Running" and not keeps_crashing(pod))
     return {pod.key for pod in running if not stuck_holders.of_pod(simulation, pod)}
 
 
@@ -310,6 +318,8 @@ async def _of_cluster(
             unseen.append({"kind": target.kind, "namespace": None, "means": means})
     question = _question(target, workload, args)
     pods = question.pods(simulation)
+    if partial_view.can_decide(simulation.unseen):
+        await workloads.read_makers(client, simulation, pods)
     if simulation.unseen:
         await reported.read(client, simulation, pods)
     is_waiting = any(pod.claims and not pod.node_name for pod in pods)

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Container, Iterable, Iterator, Sequence
+from typing import Final
 
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.pods import by_importance
@@ -10,10 +11,11 @@ from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.checks import unusable_devices
 from sharing_affinity.commands import advice
 from sharing_affinity.commands.cluster import unstarted_holders
+from sharing_affinity.commands.explain.staying_pods import StayingPods
 from sharing_affinity.commands.rebalance.remedy import Remedies, Remedy
 from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.evaluations import at_once
-from sharing_affinity.engine.features.drains import DrainSearch
+from sharing_affinity.engine.features.drains import Drain, DrainSearch
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.engine.reports.capacity import (
     Availability,
@@ -24,10 +26,12 @@ from sharing_affinity.engine.reports.capacity import (
     reported_as,
     tally,
 )
-from sharing_affinity.engine.reports.models import has_several_models
+from sharing_affinity.engine.reports.models import device_models, has_several_models
 from sharing_affinity.engine.reports.waiting import OUTAGES, Category, Refused, Waiting
 from sharing_affinity.simulator.preemption import pod_fields
 from sharing_affinity.simulator.simulation import Simulation
+
+_EXPLAINED_GROUPS: Final = 3
 
 
 def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str = "") -> JSON:
@@ -59,10 +63,11 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
         | {group.driver for group in waiting}
         | plan.nodes.keys()
     )
-    drivers = []
+    drivers, staying = [], StayingPods(simulation)
     for name in sorted(names, key=lambda name: (not name, name)):
         own = [device for device in devices if device.id[0] == name]
         emptied, drains = ([d for d in one.drains if d.device.id[0] == name] for one in (repacking, search))
+        spare = _spare(simulation, own, emptied)
         spreads = any(pool.spreads for pool in engine.reports.pools_of(name))
         if spreads and not any(group.driver == name for group in waiting):
             emptied = []  # repacking would crowd the pods
@@ -79,6 +84,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
                 **_served_by_operator(one for one in shortages if one.group.driver == name),
                 **_paused_moves(simulation, (one for one in shortages if one.group.driver == name)),
                 **_cordons([one for one in groups if one.group.driver == name]),
+                **_stays(staying, remedy, [one for one in shortages if one.group.driver == name]),
                 **_rebalance(remedy, (pod for driver, pod in refused if driver == name)),
                 "scaleUp": {
                     "nodes": plan.nodes[name],
@@ -86,6 +92,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
                     **_kinds(simulation, plan, name),
                 },
                 "drains": [advice.drain_fields(engine, drain) for drain in drains],
+                **spare,
                 "repacking": _won(len(emptied), sum(len(drain.moves) for drain in emptied)),
             }
         )
@@ -119,6 +126,16 @@ def _paused_moves(simulation: Simulation, shortages: Iterable[Refused]) -> JSON:
             waiting.setdefault(str(pause), []).append(pod_fields(pod.key))
     found = [{"for": pods, "reason": reason} for reason, pods in waiting.items()]
     return {"pausedMoves": found} if found else {}
+
+
+def _stays(staying: StayingPods, remedy: Remedy | None, shortages: Sequence[Refused]) -> JSON:
+    """Return the field ``stays``, for the most important groups of pods that the operator does not serve."""
+    found: dict[tuple[str, str], JSON] = {}
+    firsts = by_importance(by_importance(one.pods)[0] for one in shortages if not one.is_served)
+    for pod in firsts[:_EXPLAINED_GROUPS]:
+        for stay in staying.in_the_way(pod.key, remedy if remedy and pod.key in remedy.served else None):
+            found.setdefault((stay["namespace"], stay["name"]), stay)
+    return {"stays": list(found.values())} if found else {}
 
 
 def _rebalance(remedy: Remedy | None, refused: Iterable[Pod]) -> JSON:
@@ -157,6 +174,22 @@ def _short_of_room(simulation: Simulation, driver: str) -> JSON:
         return {}
     pods = reports.pods_short_of_room(driver) if reports.options.scoring and reports.options.packing else []
     return {"shortOfRoom": [*map(pod_fields, pods)]} if pods else {}
+
+
+def _spare(simulation: Simulation, devices: Sequence[DeviceUse], emptied: Sequence[Drain]) -> JSON:
+    """Return the field ``spare``: by model, the clean devices, and those that repacking could free."""
+    pools = simulation.engine.reports.pools
+    models = device_models(pools[pool] for pool in {one.id[:2] for one in devices} if pool in pools)
+    moves = {drain.device.id: len(drain.moves) for drain in emptied}
+    rows: dict[str, Counter[str]] = {}
+    for device in (one for one in devices if one.id in models):
+        rows.setdefault(models[device.id], Counter()).update(
+            devices=1,
+            clean=int(device.availability is Availability.CLEAN),
+            freeable=int(device.id in moves),
+            moves=moves.get(device.id, 0),
+        )
+    return {"spare": [{"model": model or None, **rows[model]} for model in sorted(rows)]} if rows else {}
 
 
 def _won(devices: int, moves: int) -> JSON:

@@ -95,6 +95,7 @@ def test_failed_move_is_named_in_the_cluster_and_in_its_dump(plane, shop, tmp_pa
         (dump := tmp_path / "dump.yaml").write_text(shop.cluster.kubectl("get", DUMPED, "-A", "-o=yaml"))
         for text in (*answers(shop, pod), *answers(shop, pod, "--move-pods", "-f", str(dump))):
             assert said in text
+            assert f"/chat has the Event MoveFailed: pod {old['name']} is not moved: its replacement" in text
             assert "--max-moves" not in text
 
 

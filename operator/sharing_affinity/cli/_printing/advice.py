@@ -24,6 +24,13 @@ def show_pauses(pauses: Sequence[ReadOnlyJSON], wide: bool) -> None:
         print(terminal.wrap(f"For {names(one['for'], wide)}: {one['reason']}."), end="\n\n")
 
 
+def show_stays(pods: Sequence[ReadOnlyJSON]) -> None:
+    if pods:
+        print("Pods that stay in the way:")
+        lines = (f"{pod['namespace']}/{pod['name']}: {pod['reason']}" for pod in pods)
+        print(*(terminal.wrap(line, "    ", "  - ") for line in lines), sep="\n", end="\n\n")
+
+
 def show_cordons(cordons: Sequence[ReadOnlyJSON], wide: bool) -> None:
     for one in cordons:
         text = f"For {names(one['for'], wide)}: {one['reason']}. First {one['advice']}."

@@ -43,6 +43,8 @@ def show(content: ReadOnlyJSON, *, wide: bool) -> None:
             _show_waiting(driver, wide)
         if (could := driver["repacking"])["devices"]:
             print(f"Repacking could free {could['devices']} device(s) by moving {could['moves']} pod(s).\n")
+        if wide or not driver["waiting"]:
+            _show_spare(driver.get("spare", ()), wide)
         if driver["drains"] and "rebalance" in driver:
             print("These drains assume that `rebalance` has run.")
         advice.show_drains(driver["drains"], wide)
@@ -131,6 +133,15 @@ def _show_bounds(driver: ReadOnlyJSON, wide: bool) -> None:
         print(terminal.wrap(f"No claim can join locks whose values are not accepted: {listed}."), end="\n\n")
 
 
+def _show_spare(models: Sequence[ReadOnlyJSON], wide: bool) -> None:
+    """Print how many devices of each model the running pods do not need."""
+    if wide or any(one["freeable"] or (one["clean"] and models[1:]) for one in models):
+        columns = ("MODEL", "DEVICES", "CLEAN", "FREEABLE", "MOVES")
+        rows = [(one["model"] or "-", *(str(one[name.lower()]) for name in columns[1:])) for one in models]
+        if rows:
+            tables.show("Devices that the running pods do not need", columns, rows)
+
+
 def _pod(pod: ReadOnlyJSON) -> str:
     return f"{pod['namespace']}/{pod['name']}"
 
@@ -163,6 +174,7 @@ def _show_waiting(driver: ReadOnlyJSON, wide: bool) -> None:
         print(terminal.wrap(text))
     advice.show_served(driver.get("servedByOperator", ()), wide)
     advice.show_pauses(driver.get("pausedMoves", ()), wide)
+    advice.show_stays(driver.get("stays", ()))
     advice.show_cordons(driver.get("cordons", ()), wide)
     if "rebalance" in driver:
         advice.show_rebalance(driver["rebalance"], wide)

@@ -10,6 +10,7 @@ from sharing_affinity.api.keys import NAMESPACE_KEY, key_map, render, some
 from sharing_affinity.api.name_order import natural_order
 from sharing_affinity.checks import unusable_devices
 from sharing_affinity.cli._printing import claim_keys, neighbours, plans, rankings
+from sharing_affinity.cli._printing.advice import show_stays
 from sharing_affinity.commands.explain.explanation import OUTAGE, is_fine
 from sharing_affinity.process import tables, terminal
 
@@ -83,6 +84,8 @@ def show(
             print(terminal.wrap(_UNRECORDED, "  ", ""))
         for note in neighbours.notes(alike or [content]):
             print(terminal.wrap(note, "  ", ""))
+        if wide and "move" in content:
+            print(terminal.wrap(_move(content), "  ", ""))
         show_ranking(content)
         return
     nodes, rest = content["nodes"], content["rest"]
@@ -132,6 +135,7 @@ def show(
     ]:
         tables.show("Reserved devices", ("DEVICE", "REASON"), reserved)
     plans.show([content])
+    show_stays(content.get("stays", ()))
     if "outlook" in content:
         advice = {_with_reason(content["outlook"]): None} | advice
     if any(one["for"]["kind"] != "Pod" for one in content.get("reservations", ())):
@@ -156,6 +160,12 @@ def show(
         print("What to do:")
     for actor, text in advice:
         print(terminal.wrap(text if actor == "nobody" else f"{text} ({actor})", "    ", "  - "))
+
+
+def _move(content: Mapping[str, Any]) -> str:
+    why = content["move"]["reason"]
+    verdict = f"cannot move now: {why}" if why else "can move; its new pod starts first"
+    return f"pod {plans.pod_name(content)} {verdict}"
 
 
 def _show_taints(content: Mapping[str, Any], wide: bool) -> None:
@@ -215,6 +225,7 @@ def _with_reason(finding: Mapping[str, Any]) -> tuple[str, str]:
 def show_preemption(pods: Sequence[Mapping[str, Any]]) -> None:
     """Print the plans of several pods, and each kind of suggestion once."""
     plans.show(pods)
+    show_stays([*{plans.pod_name(one): one for pod in pods for one in pod.get("stays", ())}.values()])
     for field in (_STUCK, _HOLDERS, *_SUGGESTIONS):
         for pod in {pod[field]["cause"]: pod for pod in reversed(pods) if field in pod}.values():
             print(terminal.wrap(f"pod {plans.pod_name(pod)}: {_with_reason(pod[field])[1]}", "  ", ""))

@@ -8,6 +8,7 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api.keys import some
 from sharing_affinity.cli._printing import formats
 from sharing_affinity.commands.rebalance.procedure import names_of
+from sharing_affinity.engine.durations import MOVE_TRIAL
 from sharing_affinity.engine.features.moves.side_by_side import Move
 from sharing_affinity.engine.features.rebalancing import density
 from sharing_affinity.engine.features.rebalancing.planner import RebalancePlan
@@ -29,6 +30,8 @@ def show(plan: RebalancePlan, scope: Scope, form: str, *, dry_run: bool) -> None
             for m in plan.moves
         )
         tables.show("", ("POD", "FROM", "TO", "WHY"), rows)
+    if dry_run and plan.unproven:
+        _show_unproven(["/".join(key) for key in plan.unproven])
     _show_densities(density.changes(plan.before.densities, plan.after.densities))
     stays: dict[str, list[str]] = defaultdict(list)
     for key, reason in plan.stays.items():
@@ -51,6 +54,15 @@ def show(plan: RebalancePlan, scope: Scope, form: str, *, dry_run: bool) -> None
     if scope.failed:
         summary += f", and failed ones of {some(sorted(map(str, scope.failed)))}"
     print(terminal.wrap(f"{summary}. {figures}"))
+
+
+def _show_unproven(pods: Sequence[str]) -> None:
+    subject = f"Each of {len(pods)} pods ({some(pods)})" if pods[1:] else f"Pod {pods[0]}"
+    text = (
+        f"{subject} has no readiness probe. It ends when its new pod has run for {MOVE_TRIAL:.0f} seconds without "
+        "a restart. If a new pod needs longer to serve, first add a probe or minReadySeconds."
+    )
+    print(terminal.wrap(text, "  ", ""), end="\n\n")
 
 
 def _show_densities(changes: Sequence[density.Change]) -> None:
@@ -91,6 +103,7 @@ def _as_json(plan: RebalancePlan, scope: Scope, *, dry_run: bool) -> dict[str, A
     def figures(one: density.Density) -> dict[str, float]:
         return {"pods": one.pods, "devices": one.devices, "podsPerDevice": round(one.pods_per_device, 2)}
 
+    unproven = set(plan.unproven if dry_run else ())
     return {
         "dryRun": dry_run,
         "moves": [
@@ -101,6 +114,7 @@ def _as_json(plan: RebalancePlan, scope: Scope, *, dry_run: bool) -> dict[str, A
                 "reason": "Waiting" if move.serves else "Mixed" if move.separates else "Crowded",
                 **({"for": pod_fields(move.serves)} if move.serves else {}),
                 "downtime": not move.overlaps,
+                **({"trialSeconds": int(MOVE_TRIAL)} if move.pod.key in unproven else {}),
             }
             for move in plan.moves
         ],

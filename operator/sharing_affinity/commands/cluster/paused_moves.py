@@ -56,7 +56,7 @@ def _take_over(simulation: Simulation, messages: Iterable[tuple[PodKey, str]]) -
     for key, message in messages:
         pause = pauses.read(message, now)
         # With other flags, other pods may move. The limits would hold all the same.
-        told[key] = None if pause and simulation.what_if and not pause.variant else pause
+        told[key] = None if pause and simulation.what_if and pause.variant not in pauses.TIMED else pause
     simulation.engine.take_back.take_over(told)
     simulation.after_failed_move = {
         key for key, one in told.items() if one and one.variant is Variant.MOVE_FAILED

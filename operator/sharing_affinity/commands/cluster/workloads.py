@@ -1,7 +1,8 @@
 """Reads the controllers and claim templates that a command needs to decide which pods can be moved."""
 
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterable, Iterator
 
+from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Ref, controller_of
 from sharing_affinity.api.keys import some
 from sharing_affinity.api.sharing.extended_resources import shape_of
@@ -56,6 +57,14 @@ def _of_named_claims(simulation: Simulation) -> Iterator[Ref]:
         is_named = not pod.finished and not all(entry.generated for entry in pod.claims)
         if is_named and pod.priority < highest and (ref := controller_of(pod)):
             yield ref
+
+
+async def read_makers(client: Client, simulation: Simulation, pods: Iterable[Pod]) -> None:
+    """Read the controllers and claim templates of running pods, which say whether these pods can move."""
+    objects = simulation.engine.workload_objects
+    refs = {ref for pod in pods if pod.claims and pod.node_name for ref in references(pod)}
+    if unknown := sorted(ref for ref in refs if ref not in objects.views):
+        objects.note(await workloads.read(client, unknown), float("inf"))
 
 
 async def read_owners(client: Client, simulation: Simulation, namespaces: Container[str]) -> None:

@@ -19,6 +19,7 @@ from sharing_affinity.commands.explain import (
     tainted_devices,
 )
 from sharing_affinity.commands.explain.reported import OUTAGE as OUTAGE
+from sharing_affinity.commands.explain.staying_pods import StayingPods
 from sharing_affinity.commands.rebalance.remedy import Remedies, Remedy
 from sharing_affinity.engine import Engine, Placed, PodKey, Reason, Unplaced
 from sharing_affinity.engine.evaluations import final_answer
@@ -74,8 +75,8 @@ def explanation(
     if partial_view.can_decide(simulation.unseen):
         decided = _decided(simulation, pod, dict(content), brief)
         if partial_view.holds(decided, pod, simulation.unseen):
-            if not brief and (remedy := remedy_for(decided, remedies or Remedies(simulation))):
-                _advise_only(remedy, decided)
+            if not brief:
+                _add_moves(simulation, pod, decided, remedies or Remedies(simulation))
             return decided | tainted_devices.of_answer(simulation, decided)
     content |= _reported(simulation, pod) | {"reported": True}
     return content | tainted_devices.of_answer(simulation, content)
@@ -83,10 +84,27 @@ def explanation(
 
 def remedy_for(content: Mapping[str, Any], remedies: Remedies) -> Remedy | None:
     """Return the run of ``rebalance`` that serves the pod of an answer, unless the operator does that."""
+    return remedies.for_pod((content["namespace"], content["name"])) if _is_unserved(content) else None
+
+
+def _is_unserved(content: Mapping[str, Any]) -> bool:
+    """Check whether the pod of an answer finds no node, and the operator makes no room for it."""
     if content["reason"] != Reason.NO_NODE or "reported" in content:
-        return None
+        return False
     causes = {Cause[content[field]["cause"]] for field in ("outlook", "suggestion") if field in content}
-    return remedies.for_pod((content["namespace"], content["name"])) if causes.isdisjoint(_SERVED) else None
+    return causes.isdisjoint(_SERVED)
+
+
+def _add_moves(simulation: Simulation, pod: Pod, content: dict[str, Any], remedies: Remedies) -> None:
+    """Add the moves that would help a pending pod, and the pods that stay. Say if a running pod can move."""
+    staying = StayingPods(simulation)
+    if not _is_unserved(content):
+        content |= staying.of_running(pod) if content["reason"] == "AlreadyAllocated" else {}
+        return
+    if remedy := remedies.for_pod(pod.key):
+        _advise_only(remedy, content)
+    if "rollout" not in content and (stays := staying.in_the_way(pod.key, remedy)):
+        content["stays"] = stays
 
 
 def _advise_only(remedy: Remedy, content: dict[str, Any]) -> None:
@@ -231,6 +249,11 @@ def _node_group(simulation: Simulation, pod: Pod, decision: Unplaced) -> dict[st
     return {"nodeGroup": finding_fields(found)} if found else {}
 
 
+def keeps_crashing(pod: Pod) -> bool:
+    """Check whether a pod is in a crash loop. Its status says so only between two attempts."""
+    return pod.crash_loops or (not pod.ready and pod.replica.restarts > 1)
+
+
 def is_fine(content: Mapping[str, Any]) -> bool:
     """Check whether an answer of ``explain`` says that the pod runs, or is about to start."""
     return content["node"] is not None and content["reason"] != OUTAGE and "neverStarted" not in content
@@ -269,7 +292,7 @@ def _after_allocation(simulation: Simulation, pod: Pod, finding: Finding | None)
         return {**content, "finding": finding_fields(finding or stuck)}
     if failure := failed_starts.failure(simulation, pod):
         return {**content, "finding": finding_fields(finding or failure), "neverStarted": True}
-    if finding is None and pod.crash_loops:
+    if finding is None and keeps_crashing(pod):
         finding = Variant.CRASH_LOOP()
     if finding is None and pod.phase == "Pending":
         ordinary = Cause.BOUND() if pod.node_name else Cause.ALLOCATED()

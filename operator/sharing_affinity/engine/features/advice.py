@@ -3,7 +3,6 @@
 Only commands use this module. Their users may read the pods, so the texts name objects of other namespaces.
 """
 
-from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from typing import override
 
@@ -12,9 +11,8 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.core.surroundings import DisruptionBudget
 from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.keys import some
-from sharing_affinity.engine.features.moves import overlap
 from sharing_affinity.engine.features.moves.budgets import Allowance
-from sharing_affinity.engine.features.moves.movers import Movers, evictable_pods
+from sharing_affinity.engine.features.moves.movers import Movers
 from sharing_affinity.engine.features.moves.side_by_side import Move
 from sharing_affinity.engine.features.plans.admission import Admission
 from sharing_affinity.engine.features.plans.coming_room import is_room_coming
@@ -36,7 +34,6 @@ from sharing_affinity.engine.reports.capacity import DeviceUse
 from sharing_affinity.engine.scenario import locks_of
 from sharing_affinity.engine.state.pod_groups import group_key
 from sharing_affinity.engine.types import LockPreemption, NodeVerdict, Options, closes_any_device
-from sharing_affinity.engine.workloads.reader import Stay
 
 _HELD = (Cause.LOCKED, Cause.UNKNOWN_LOCK, Cause.NO_CAPACITY, Cause.IN_USE)
 
@@ -176,8 +173,7 @@ def _is_one_exclusive(state: Handle, devices: Collection[DeviceId]) -> bool:
 def _spread_out(attempt: Attempt, state: Handle, planner: VictimPlanner) -> Finding | None:
     """Return a finding with the number of devices that replicas could free by sharing fewer devices.
 
-    Only the devices that the pending pod could use count. The finding also has the most common reason why a
-    replica cannot move.
+    Only the devices that the pending pod could use count.
     """
     drivers = {driver for driver, _ in planner.locks}
 
@@ -192,29 +188,8 @@ def _spread_out(attempt: Attempt, state: Handle, planner: VictimPlanner) -> Find
     uses = state.device_uses(sorted(pool for pool in state.pools if pool[0] in drivers))
     locks = list(filter(has_replicas, loose_among(uses)))
     locks = [lock._replace(emptiable=list(filter(is_usable, lock.emptiable))) for lock in locks]
-    if not (devices := sum(min(lock.surplus, len(lock.emptiable)) for lock in locks)):
-        return None
-
-    movers = Movers(state, attempt.now)
-    with_empty_dirs = Movers(state, attempt.now, deletes_empty_dirs=True)
-
-    def why_stays(pods: Collection[Pod]) -> str | None:
-        groups = (f"it is in PodGroup {pod.meta.namespace}/{pod.group}" for pod in pods if pod.group)
-        budgets = filter(None, (Allowance(state).obstacle([pod]) for pod in pods))
-        guards = (
-            f"PodDisruptionBudget {one.meta.namespace}/{one.meta.name} allows no eviction" for one in budgets
-        )
-        objection = next(groups, None) or movers.objection(pods)
-        if objection is not Stay.EMPTY_DIR:
-            return objection or next(guards, None)
-        # --delete-emptydir-data overcomes this objection, so also name what else keeps the pod.
-        downtimes = filter(None, (overlap.downtime(state, pod) for pod in pods if not state.options.repack))
-        further = with_empty_dirs.objection(pods) or next(guards, None) or next(downtimes, None)
-        return f"{further}, and {objection}" if further else objection
-
-    stays = (why_stays(evictable_pods(state, one.id)) for lock in locks for one in lock.emptiable)
-    usual = Counter(filter(None, stays)).most_common(1)
-    return Cause.SPREAD_OUT(devices=devices, why=f"; a holder stays because {usual[0][0]}" if usual else "")
+    devices = sum(min(lock.surplus, len(lock.emptiable)) for lock in locks)
+    return Cause.SPREAD_OUT(devices=devices) if devices else None
 
 
 class _Unlimited(Allowance):

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.affinity.pools import Pool
 from sharing_affinity.engine.placement.candidates.extra_devices import max_extra_devices, spare_devices
 from sharing_affinity.engine.reports.capacity import device_uses
@@ -30,6 +31,11 @@ def has_several_models(pools: Iterable[Pool]) -> bool:
 def model_names(pools: Iterable[Pool]) -> list[str]:
     """List the models in these pools, as far as their driver names them."""
     return sorted({model_name(entry.device) for pool in pools for entry in pool.devices} - {""})
+
+
+def device_models(pools: Iterable[Pool]) -> dict[DeviceId, str]:
+    """Name the model of each device in these pools. The name is empty if the driver publishes none."""
+    return {(*pool.id, entry.name): model_name(entry.device) for pool in pools for entry in pool.devices}
 
 
 def spare_by_model(state: ClusterState, driver: str, pools: Sequence[Pool]) -> list[Spare]:

@@ -19,6 +19,7 @@ from sharing_affinity.api.stored import moves
 from sharing_affinity.api.stored.moves import Destination, OpenMove
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.moves import steps
+from sharing_affinity.engine.features.moves.setbacks import Setback
 from sharing_affinity.engine.features.moves.side_by_side import Move
 from sharing_affinity.engine.features.moves.steps import MoveStep, NextStep, move_of
 from sharing_affinity.engine.workloads.reader import Replicas
@@ -161,7 +162,7 @@ class Executor(ABC):
                 owner.now > deadline and not is_stale
             )
             if is_late or not may_pass:
-                raise LastingError(str(refusal(error))) from error
+                raise LastingError(str(refusal(error)), Setback.GUARD) from error
             self._put_off[pod.meta.uid] = since
             return False
         self.note_ended(pod)
@@ -221,7 +222,7 @@ async def _ask_guards(owner: Owner, pod: Pod) -> None:
         await owner.try_eviction(pod)
     except (ApiError, NoAnswerError) as error:
         if not (isinstance(error, ApiError) and is_by_budget(error)):
-            raise refusal(error) from error
+            raise refusal(error, Setback.GUARD) from error
 
 
 async def _next_step(owner: Owner, olds: Sequence[Pod], status: Status, deadline: float) -> MoveStep:
@@ -242,7 +243,7 @@ async def _next_step(owner: Owner, olds: Sequence[Pod], status: Status, deadline
 def _error_of(due: NextStep, status: Status) -> FailedError:
     if due.lacks_quota:
         return OverQuotaError(due.reason)
-    return (LastingError if due.is_lasting else FailedError)(status.failure or due.reason)
+    return (LastingError if due.is_lasting else FailedError)(status.failure or due.reason, due.setback)
 
 
 async def until_placed(owner: Owner, old: Pod) -> Pod:

@@ -29,7 +29,6 @@ from sharing_affinity.runtime.moves.owner import (
     ChangedError,
     FailedError,
     LastingError,
-    OverQuotaError,
     Owner,
     refusal,
 )
@@ -171,8 +170,7 @@ class Moves(Executor):
                 owner.workload,
                 self._controller.now(),
                 is_overdue=isinstance(error, LastingError),
-                lacks_quota=isinstance(error, OverQuotaError),
-                reason=str(error),
+                setback=error.setback,
             )
             if pod.move is not None or not isinstance(error, ChangedError):
                 message = f"pod {pod.meta.name} is not moved: {error}"

@@ -21,6 +21,7 @@ from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.parsing.raw_objects import valid
 from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.api.stored import moves
+from sharing_affinity.engine.features.moves.setbacks import Setback
 from sharing_affinity.engine.features.moves.steps import lacks_claim
 from sharing_affinity.engine.workloads.open_moves import deployment_of_released
 from sharing_affinity.engine.workloads.reader import Replicas
@@ -41,6 +42,10 @@ OVER_QUOTA: Final = "exceeded quota"
 class FailedError(Exception):
     """The move cannot be finished. The message gives the reason, as a clause about the old pod."""
 
+    def __init__(self, reason: str, setback: Setback = Setback.OTHER) -> None:
+        super().__init__(reason)
+        self.setback = setback
+
 
 class ChangedError(FailedError):
     """The cluster has changed since the move was planned, so a new plan may succeed."""
@@ -49,17 +54,20 @@ class ChangedError(FailedError):
 class OverQuotaError(FailedError):
     """A ResourceQuota has no room for the new pod while the old pod still exists."""
 
+    def __init__(self, reason: str) -> None:
+        super().__init__(reason, Setback.QUOTA)
+
 
 class LastingError(FailedError):
     """Another attempt would probably fail too, as after a crash, a missed deadline or a refused eviction."""
 
 
-def refusal(error: ApiError | NoAnswerError) -> FailedError:
+def refusal(error: ApiError | NoAnswerError, setback: Setback = Setback.REFUSAL) -> FailedError:
     if isinstance(error, NoAnswerError):
         return FailedError(f"a request failed: {error}")
     if error.status in STALE:
         return ChangedError("it changed before the move")
-    return FailedError(f"the API server refused: {'; '.join(error.causes) or error.message}")
+    return FailedError(f"the API server refused: {'; '.join(error.causes) or error.message}", setback)
 
 
 async def polls(seconds: float) -> AsyncIterator[None]:

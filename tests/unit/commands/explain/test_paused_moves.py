@@ -71,6 +71,7 @@ def test_failed_move_is_named_and_not_advised_again(cli, events):
         assert not promises_moves(text)
         assert "--max-moves" not in text
         assert "--repack" not in text
+        assert (f"Deployment default/online-a has the Event MoveFailed: {CAUSE}" in text) == bool(events)
 
 
 def test_moves_of_another_workload_are_advised_after_a_failed_move(cli):

@@ -21,6 +21,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.stored.moves import OpenMove
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.moves.setbacks import Setback
 from sharing_affinity.engine.workloads.reader import Replicas
 
 
@@ -43,6 +44,7 @@ class NextStep(NamedTuple):
     """Whether the new pod could start if fewer pods ran."""
     is_lasting: bool = False
     """Whether another attempt would probably fail too."""
+    setback: Setback = Setback.OTHER
 
 
 def may_begin(pod: Pod, replicas: Replicas, released: Collection[Pod], at_once: int) -> bool:
@@ -128,7 +130,7 @@ def next_step(olds: Collection[Pod], replicas: Replicas, deadline: float, now: f
     }
     for new in placed.values():
         if crash := crash_of(new, replicas):
-            return NextStep(MoveStep.UNDO, crash, is_lasting=True)
+            return NextStep(MoveStep.UNDO, crash, is_lasting=True, setback=Setback.CRASH)
     for old in olds:
         if failure := _failure(move_of(old), replicas, now, is_placed=old.meta.uid in placed):
             return failure
@@ -138,7 +140,9 @@ def next_step(olds: Collection[Pod], replicas: Replicas, deadline: float, now: f
     if now <= earliest_deadline(moves, deadline):
         return NextStep(MoveStep.AWAIT_AVAILABLE if are_placed else MoveStep.AWAIT_NODE)
     problem = "was not available" if are_placed else "got no node"
-    return NextStep(MoveStep.UNDO, f"its replacement {problem} in time", is_lasting=True)
+    return NextStep(
+        MoveStep.UNDO, f"its replacement {problem} in time", is_lasting=True, setback=Setback.OVERDUE
+    )
 
 
 def earliest_deadline(moves: Collection[OpenMove], latest: float) -> float:

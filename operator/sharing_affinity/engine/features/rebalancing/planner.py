@@ -28,6 +28,7 @@ from sharing_affinity.api import Pod
 from sharing_affinity.engine.features.moves.baseline import has_host_data
 from sharing_affinity.engine.features.moves.destinations import Arrival, Destinations
 from sharing_affinity.engine.features.moves.movers import importance
+from sharing_affinity.engine.features.moves.overlap import proves_readiness
 from sharing_affinity.engine.features.moves.side_by_side import Move, startable
 from sharing_affinity.engine.features.rebalancing.benefit import Benefit
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
@@ -57,6 +58,8 @@ class RebalancePlan(NamedTuple):
     served: Sequence[PodKey] = ()
     is_cut: bool = False
     """Whether the limit of moves has ended the plan."""
+    unproven: Sequence[PodKey] = ()
+    """The moved pods whose readiness proves nothing, so that their new pods get a trial."""
 
 
 class RebalancePlanner:
@@ -112,7 +115,9 @@ class RebalancePlanner:
                 stays = reasons.find(self._state.evaluations.answer, self._may_level)
             after = self._devices.counts()._replace(waiting_pods=self._waiting)
             is_cut = self._is_cut or self._is_full()
-            yield RebalancePlan(self._moves, stays, before, after, self._served, is_cut)
+            first = (move.pod for move in self._moves if move.overlaps)
+            unproven = [pod.key for pod in first if not proves_readiness(self._state, pod)]
+            yield RebalancePlan(self._moves, stays, before, after, self._served, is_cut, unproven)
 
     def side_by_side(self, moves: Sequence[Move]) -> list[Move]:
         """Return the first of the planned ``moves``, and the later ones that can start at the same time.

@@ -38,7 +38,7 @@ from sharing_affinity.engine.features.room_planner.survey import Survey, survey_
 from sharing_affinity.engine.features.take_back.emptying import Emptying
 from sharing_affinity.engine.features.take_back.lent_devices import LentDevices
 from sharing_affinity.engine.features.take_back.limits import Limits
-from sharing_affinity.engine.features.take_back.pauses import pause_for
+from sharing_affinity.engine.features.take_back.pauses import TIMED, lack_quota, pause_for
 from sharing_affinity.engine.features.take_back.planner import TakeBackPlan, TakeBackPlanner
 from sharing_affinity.engine.features.take_back.policy import OperatorPolicy
 from sharing_affinity.engine.handle import Handle
@@ -179,8 +179,12 @@ class TakeBack(Feature):
             return None
         if refusal.diagnosis.cordon is not None:
             return None  # an uncordon is the better remedy
-        drivers = {device.driver for node in refusal.diagnosis.nodes for device in node.devices}
-        return Cause.PODS_CANNOT_MOVE() if drivers & self._pinned else None
+        verdicts = (device for node in refusal.diagnosis.nodes for device in node.devices)
+        if not (
+            devices := [(one.driver, one.pool, one.device) for one in verdicts if one.driver in self._pinned]
+        ):
+            return None
+        return Variant.MOVES_LACK_QUOTA() if lack_quota(self._state, devices) else Cause.PODS_CANNOT_MOVE()
 
     @override
     def help_for(self, key: PodKey) -> Help | None:
@@ -194,7 +198,7 @@ class TakeBack(Feature):
     def pause_of(self, key: PodKey) -> Finding | None:
         """Return the limit or the failed move because of which no pod moves for a pending pod."""
         pause = self._pauses.get(self._state.likeness(key))
-        return pause if pause and pause.variant else None
+        return pause if pause and pause.variant in TIMED else None
 
     def advice(self, key: PodKey) -> Finding | None:
         """Name the pods that move for a pending pod and its equals. Only commands may show other tenants."""

@@ -10,7 +10,6 @@ A move is forgotten when the pod that it served has done its work, as the pod of
 """
 
 from collections import defaultdict, deque
-from enum import StrEnum
 from math import inf
 from typing import Final, NamedTuple
 
@@ -18,20 +17,13 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
 from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.moves.setbacks import Setback
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.queue.backoff import Backoff
 
 IN_VAIN: Final = 10
 _DOUBLINGS: Final = 4
 _QUICK_DOUBLINGS: Final = 8
-
-
-class Setback(StrEnum):
-    """The kinds of failed moves. Other tenants read the texts, so they name no object."""
-
-    QUOTA = "a quota allows no further pod"
-    OVERDUE = "the new pod was not ready in time"
-    OTHER = "the cluster changed, or refused a step"
 
 
 class Failure(NamedTuple):
@@ -62,9 +54,9 @@ class Limits:
         self._past.append(_PastMove(now, workload_of(pod), devices, waiting))
 
     def note_failed(
-        self, workload: Ref, now: float, *, is_overdue: bool, lacks_quota: bool = False, reason: str = ""
+        self, workload: Ref, now: float, *, is_overdue: bool, setback: Setback = Setback.OTHER
     ) -> None:
-        """Record that a move has failed, or was refused. ``reason`` is the clause of its Event `MoveFailed`.
+        """Record that a move has failed, or was refused.
 
         An overdue move has kept the pending pod from other help for long, so the pause is long. Any other
         failure, such as after a scale-down or a drain, has cost little, and the move is retried soon.
@@ -73,7 +65,6 @@ class Limits:
             until = self._backoff.begin(workload, self._state.options.reopen_after, _DOUBLINGS, now)
         else:
             until = self._backoff.begin(workload, durations.TAKE_BACK_RETRY, _QUICK_DOUBLINGS, now)
-        setback = Setback.QUOTA if lacks_quota else Setback.OVERDUE if is_overdue else Setback.OTHER
         self._failures[workload], self.failed_at = Failure(setback, until), now
 
     def pod_changed(self, before: Pod, pod: Pod | None) -> None:

@@ -15,14 +15,19 @@ from typing import Final
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Abort, NodeError
 from sharing_affinity.api import Node, Pod
+from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.parsing.reader import format_time, parse_time
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.moves import quotas
 from sharing_affinity.engine.features.room_planner.survey import Survey
 from sharing_affinity.engine.features.take_back.limits import IN_VAIN, Limits
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 
+TIMED: Final = (Variant.MOVE_LIMIT, Variant.MOVE_FAILED)
+"""The findings that follow from the operator's memory, and name the time of their end."""
+_QUOTA_CHECKS: Final = 8
 _REFUSALS: Final = 8
 """The most nodes on which a pending pod is tried in vain as if they were empty."""
 _OUTDATED_AFTER: Final = 3 * durations.TAKE_BACK_RETRY
@@ -43,6 +48,17 @@ def pause_for(state: Handle, limits: Limits, survey: Survey, pod: Pod, now: floa
         if could_use((one.node_name, device) for one in holders for device in state.devices_of(one)):
             return Variant.MOVE_FAILED(setback=failure.setback, until=format_time(ceil(failure.until)))
     return None
+
+
+def lack_quota(state: Handle, devices: Iterable[DeviceId]) -> bool:
+    """Check whether the Deployments on these devices, or the first of them, all have no quota for a move."""
+    replicas: dict[Ref, Pod] = {}
+    for pod in (pod for device in devices for pod in state.pods_on(device)):
+        if (workload := workload_of(pod)) and workload.kind == "Deployment":
+            replicas.setdefault(workload, pod)
+        if len(replicas) >= _QUOTA_CHECKS:
+            break
+    return bool(replicas) and all(quotas.refusing(state, pod, 1) for pod in replicas.values())
 
 
 def usable_devices(
@@ -71,7 +87,7 @@ def _fits_if_empty(attempt: Attempt, node: Node) -> bool:
 
 def read(message: str, now: float) -> Finding | None:
     """Return the finding with which the operator's message says that nothing moves, unless it is outdated."""
-    kinds: Sequence[Cause | Variant] = (Variant.MOVE_LIMIT, Variant.MOVE_FAILED, Cause.PODS_CANNOT_MOVE)
+    kinds: Sequence[Cause | Variant] = (*TIMED, Variant.MOVES_LACK_QUOTA, Cause.PODS_CANNOT_MOVE)
     for kind in kinds:
         pattern = re.sub(r"\\\{(\w+)\\\}", r"(?P<\1>.+?)", re.escape(kind.text))
         if found := re.match(pattern + r"\. ", message):

@@ -8,6 +8,7 @@ from harness.engine.lent_gpus import Spread
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.moves.setbacks import Setback
 from sharing_affinity.engine.features.take_back import pauses
 from sharing_affinity.engine.features.take_back.limits import IN_VAIN
 
@@ -81,8 +82,8 @@ def test_pod_is_told_when_the_limit_of_its_namespace_ends():
 @pytest.mark.parametrize(
     ("failure", "text", "pause"),
     [
-        ({"is_overdue": True}, "the new pod was not ready in time", 300),
-        ({"is_overdue": False, "lacks_quota": True}, "a quota allows no further pod", 10),
+        ({"is_overdue": True, "setback": Setback.OVERDUE}, "the new pod was not ready in time", 300),
+        ({"is_overdue": False, "setback": Setback.QUOTA}, "a quota allows no further pod", 10),
     ],
 )
 def test_pod_is_told_of_a_failed_move_at_once_and_without_names(failure, text, pause):

@@ -11,6 +11,7 @@ from harness.engine.spreading import JOB, Gpus
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.features.moves.setbacks import Setback
 from sharing_affinity.engine.features.take_back.limits import IN_VAIN
 from sharing_affinity.engine.types import LockPreemption
 from sharing_affinity.engine.workloads.objects import Answers
@@ -262,7 +263,8 @@ def test_repacking_evicts_a_pod_whose_quota_allows_no_further_one(repack, lacks_
     world.add("late")
     assert world.moves()
     workload = Ref("Deployment", "default", "online-a")
-    world.engine.take_back.limits.note_failed(workload, world.now, is_overdue=False, lacks_quota=lacks_quota)
+    setback = Setback.QUOTA if lacks_quota else Setback.OTHER
+    world.engine.take_back.limits.note_failed(workload, world.now, is_overdue=False, setback=setback)
     assert not world.moves(after=1)
     assert [plan.repacks for plan in world.engine.preemption.described()] == [True] * (repack and lacks_quota)
 
