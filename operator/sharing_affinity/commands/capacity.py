@@ -17,6 +17,7 @@ from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.drains import Drain, DrainSearch
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
+from sharing_affinity.engine.relocation import loose_among
 from sharing_affinity.engine.reports.capacity import (
     Availability,
     DeviceUse,
@@ -181,15 +182,21 @@ def _spare(simulation: Simulation, devices: Sequence[DeviceUse], emptied: Sequen
     pools = simulation.engine.reports.pools
     models = device_models(pools[pool] for pool in {one.id[:2] for one in devices} if pool in pools)
     moves = {drain.device.id: len(drain.moves) for drain in emptied}
-    rows: dict[str, Counter[str]] = {}
+    by_model: dict[str, list[DeviceUse]] = {}
     for device in (one for one in devices if one.id in models):
-        rows.setdefault(models[device.id], Counter()).update(
-            devices=1,
-            clean=int(device.availability is Availability.CLEAN),
-            freeable=int(device.id in moves),
-            moves=moves.get(device.id, 0),
-        )
-    return {"spare": [{"model": model or None, **rows[model]} for model in sorted(rows)]} if rows else {}
+        by_model.setdefault(models[device.id], []).append(device)
+    rows = [
+        {
+            "model": model or None,
+            "devices": len(own),
+            "clean": sum(one.availability is Availability.CLEAN for one in own),
+            "surplus": sum(lock.surplus for lock in loose_among(own)),
+            "freeable": sum(one.id in moves for one in own),
+            "moves": sum(moves.get(one.id, 0) for one in own),
+        }
+        for model, own in sorted(by_model.items())
+    ]
+    return {"spare": rows} if rows else {}
 
 
 def _won(devices: int, moves: int) -> JSON:

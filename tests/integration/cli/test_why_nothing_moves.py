@@ -1,10 +1,9 @@
 """A waiting pod, `explain` and `capacity` say why the operator moves no pod, and never promise a move then."""
 
-import json
-
 import pytest
 from harness.builders import apps
 from harness.builders.running import LABEL, TIER
+from harness.control_plane.admission import refusing_to_evict
 from harness.control_plane.operator import command, eventually, running
 from harness.control_plane.priorities import cluster_with_priorities, contest
 from harness.control_plane.shop import Shop
@@ -16,7 +15,14 @@ from sharing_affinity.engine.features.take_back.limits import IN_VAIN
 
 pytestmark = pytest.mark.integration
 FLAGS = ("--fence-settle=0", "--cool-down=1", "--move-pods")
-MOVE = "sharingaffinity.dev/move"
+CRASH_LOOP = {
+    "name": "main",
+    "image": "none",
+    "imageID": "",
+    "ready": False,
+    "restartCount": 3,
+    "state": {"waiting": {"reason": "CrashLoopBackOff"}},
+}
 DUMPED = (
     "sharingaffinitydrivers,devicetaintrules,deviceclasses,resourceslices,nodes,resourceclaims,"
     "resourceclaimtemplates,pods,deployments,replicasets,events"
@@ -56,7 +62,12 @@ def available(shop, app):
     return sum(map(is_available, shop.pods(app).values()))
 
 
-def waiting_pod(shop, app):
+def loading(shop):
+    pods = shop.pods("chat").values()
+    return [pod for pod in pods if "nodeName" in pod["spec"] and pod["status"]["phase"] == "Pending"]
+
+
+def pod_of(shop, app):
     return eventually("the pod", lambda: next(iter(shop.pods(app).values()), None))["metadata"]["name"]
 
 
@@ -80,23 +91,41 @@ def test_failed_move_is_named_in_the_cluster_and_in_its_dump(plane, shop, tmp_pa
         spread_out(shop)
         shop.stage.starting = False
         ask(shop, "Deployment", "reports", replicas=1)
-        pod = waiting_pod(shop, "reports")
-        eventually(
-            "the new pod", lambda: sum("nodeName" in p["spec"] for p in shop.pods("chat").values()) == 4
-        )
-        (old,) = (
-            p["metadata"] for p in shop.pods("chat").values() if MOVE in p["metadata"].get("annotations", {})
-        )
-        overdue = json.dumps(json.loads(old["annotations"][MOVE]) | {"deadline": 1})
-        shop.kubectl("annotate", "--overwrite", "pod", old["name"], f"{MOVE}={overdue}")
-        shop.stage.told(pod, said := "a move that could free a device has failed (the new pod was not ready")
+        pod = pod_of(shop, "reports")
+        new = eventually("the new pod", lambda: loading(shop))[0]
+        set_status(shop, new, {"containerStatuses": [CRASH_LOOP]})
+        shop.stage.told(pod, said := "a move that could free a device has failed (the new pod crashed)")
         eventually("the Event", lambda: any(said in str(one) for one in shop.stage.events(pod)))
         assert "chat" not in shop.stage.condition_of(pod)["message"]
         (dump := tmp_path / "dump.yaml").write_text(shop.cluster.kubectl("get", DUMPED, "-A", "-o=yaml"))
         for text in (*answers(shop, pod), *answers(shop, pod, "--move-pods", "-f", str(dump))):
             assert said in text
-            assert f"/chat has the Event MoveFailed: pod {old['name']} is not moved: its replacement" in text
+            assert "/chat has the Event MoveFailed: pod chat-" in text
+            assert f"{new['metadata']['name']} is in CrashLoopBackOff" in text
             assert "--max-moves" not in text
+
+
+def test_waiting_pod_learns_of_a_guard_on_evictions(plane, shop):
+    with running(plane[1], *FLAGS):
+        spread_out(shop)
+        with refusing_to_evict(shop.stage, pod_of(shop, "chat"), all_pods=True):
+            ask(shop, "Deployment", "reports", replicas=1)
+            shop.stage.told(pod_of(shop, "reports"), "has failed (the eviction of the old pod was refused)")
+
+
+def test_commands_do_not_wait_for_replicas_that_are_not_ready(plane, shop):
+    with running(plane[1], *FLAGS):
+        spread_out(shop)
+        for pod in shop.pods("chat").values():
+            set_status(shop, pod, {"conditions": [{"type": "Ready", "status": "False"}]})
+        ask(shop, "Deployment", "reports", replicas=1)
+        shop.stage.told(name := pod_of(shop, "reports"), "0/1 nodes are available")
+        for text in answers(shop, name):
+            assert ": it is not ready" in text
+        words = "explain", "deployment/chat", "-n", shop.stage.namespace, "-o", "wide"
+        assert "cannot move now: it is not ready" in " ".join(
+            command(shop.cluster.kubeconfig, *words).stdout.split()
+        )
 
 
 def give_ten_gpus_to_a_job(shop):
@@ -132,7 +161,7 @@ def test_limit_is_named_after_a_namespace_has_deleted_its_pods(plane, shop):
         shop.kubectl("delete", "pods", "--selector=app=train", "--force")
         spread_out_again(shop)
         ask(shop, "Job", "next")
-        shop.stage.told(pod := waiting_pod(shop, "next"), said := "no pod moves for this namespace until 20")
+        shop.stage.told(pod := pod_of(shop, "next"), said := "no pod moves for this namespace until 20")
         for text in answers(shop, pod):
             assert said in text
             assert "sharing-affinity rebalance --max-moves=1" in text

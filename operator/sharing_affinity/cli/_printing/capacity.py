@@ -135,8 +135,8 @@ def _show_bounds(driver: ReadOnlyJSON, wide: bool) -> None:
 
 def _show_spare(models: Sequence[ReadOnlyJSON], wide: bool) -> None:
     """Print how many devices of each model the running pods do not need."""
-    if wide or any(one["freeable"] or (one["clean"] and models[1:]) for one in models):
-        columns = ("MODEL", "DEVICES", "CLEAN", "FREEABLE", "MOVES")
+    if wide or any(one["surplus"] or one["freeable"] for one in models):
+        columns = ("MODEL", "DEVICES", "CLEAN", "SURPLUS", "FREEABLE", "MOVES")
         rows = [(one["model"] or "-", *(str(one[name.lower()]) for name in columns[1:])) for one in models]
         if rows:
             tables.show("Devices that the running pods do not need", columns, rows)

@@ -140,7 +140,7 @@ def test_crashing_pod_does_not_count_as_running(cli, state):
     ids=["probe", "no probe", "minReadySeconds"],
 )
 def test_dry_run_names_the_pods_without_a_probe(cli, options, trial):
-    flags = "--dry-run", "-f", cli.file(*spread("AA", "", "", **options))
+    flags = "--dry-run", "-f", cli.file(*spread(**options), *pending())
     (move,) = cli.answer("rebalance", *flags)["moves"]
     assert move.get("trialSeconds") == trial
     named = (
@@ -150,7 +150,7 @@ def test_dry_run_names_the_pods_without_a_probe(cli, options, trial):
 
 
 def test_capacity_counts_the_devices_to_give_back_by_model_while_no_pod_waits(cli):
-    objects = spread("A", "B", "", "c", "d", "e", per_node=3)
+    objects = spread("A", "B", "", "c", "d", "e", per_node=3, kinds=dict.fromkeys("de", "Job"))
     for raw, model in zip(
         (one for one in objects if one["kind"] == "ResourceSlice"), ("A100", "L4"), strict=True
     ):
@@ -158,7 +158,7 @@ def test_capacity_counts_the_devices_to_give_back_by_model_while_no_pod_waits(cl
             device["attributes"] = {"productName": {"string": model}}
     file = cli.file(*objects)
     assert cli.answer("capacity", "-f", file)["drivers"][0]["spare"] == [
-        {"model": "A100", "devices": 3, "clean": 1, "freeable": 1, "moves": 1},
-        {"model": "L4", "devices": 3, "clean": 0, "freeable": 2, "moves": 2},
+        {"model": "A100", "devices": 3, "clean": 1, "surplus": 1, "freeable": 1, "moves": 1},
+        {"model": "L4", "devices": 3, "clean": 0, "surplus": 2, "freeable": 1, "moves": 1},
     ]
-    assert "A100 3 1 1 1 L4 3 0 2 2" in text(cli, "capacity", "-f", file)
+    assert "A100 3 1 1 1 1 L4 3 0 2 1 1" in text(cli, "capacity", "-f", file)

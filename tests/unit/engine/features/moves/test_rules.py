@@ -262,5 +262,5 @@ def test_explain_says_that_an_empty_dir_keeps_a_pod_from_moving(cli):
     pods, kinds = dict.fromkeys("bc", with_volume(emptyDir={})["b"]), dict.fromkeys("bc", "StatefulSet")
     objects = dump("b", "c", keys=[TIER], pods=pods, kinds=kinds)
     _, out, _ = cli.run("explain", "pod", "waiter", "-f", cli.file(*objects, o.claim("waiter"), waiter))
-    reasons = "only a Deployment can start the new pod first, and its data in an emptyDir would be deleted"
-    assert f"a holder stays because {reasons}" in " ".join(out.split())
+    reasons = "only a Deployment can start the new pod first. Also, its data in emptyDir"
+    assert f"default/offline-b-0: {reasons}" in " ".join(out.split())
