@@ -126,6 +126,19 @@ def test_move_is_undone_when_the_new_pod_never_becomes_ready(shop):
     assert ("Warning", "MoveFailed") in shop.events("deployment", "reports")
 
 
+def test_move_is_undone_when_the_kubelet_refuses_the_new_pod(shop):
+    shop.fill()
+    shop.stage.starting = False
+    process = shop.start()
+    shop.until_bound(2)
+    (new,) = (pod["metadata"]["name"] for uid, pod in shop.pods().items() if uid not in shop.before)
+    shop.kubectl("patch", "pod", new, "--subresource=status", '--patch={"status": {"phase": "Failed"}}')
+    code, text = outcome_of(process)
+    assert (code, f"{new} has ended as Failed" in text, shop.stage.evicted) == (1, True, set()), text
+    shop.stage.starting = True
+    assert len(shop.rebalance()["moves"]) == 1
+
+
 def start_without_probe(shop):
     """Begin the move of a pod that is ready as soon as it runs. Returns the command, and the new pod."""
     shop.fill(pod={"containers": [{"name": "main", "image": "none"}]})

@@ -203,7 +203,8 @@ async def _release(owner: Owner, pod: Pod, destination: Destination, seconds: fl
         raise ChangedError("an annotation now forbids the move")
     if not steps.may_begin(pod, status.replicas, status.released, deployment.moves_at_once):
         raise ChangedError("its workload changed before the move")
-    siblings = moves.siblings_of(one.meta.uid for one in status.replicas.pods)
+    earlier = (*status.replicas.pods, *status.finished_on(destination.node))
+    siblings = moves.siblings_of(one.meta.uid for one in earlier)
     seconds = (deployment.start_limit if seconds is None else seconds) + steps.trial_of(pod, status.replicas)
     deadline = ceil(owner.now + seconds) + 1  # the server's clock has whole seconds
     move = OpenMove(
@@ -230,8 +231,12 @@ async def _next_step(owner: Owner, olds: Sequence[Pod], status: Status, deadline
     replicas = status.replicas
     if among(replicas.live, olds):
         raise ChangedError(_UNDONE)
-    if not all(move_of(old).destination for old in olds):  # it was not planned by the present rules
-        raise ChangedError("an earlier version began its move")
+    for move in map(move_of, olds):
+        if move.destination is None:  # it was not planned by the present rules
+            raise ChangedError("an earlier version began its move")
+        for pod in status.finished_on(move.destination.node):
+            if move.is_new(pod.meta.uid):  # a kubelet that refuses it would refuse the next one too
+                raise LastingError(f"its replacement {pod.meta.name} has ended as {pod.phase}")
     if OVER_QUOTA in status.failure and len(replicas.live) < replicas.wanted:
         raise OverQuotaError("a ResourceQuota allows no further pod")
     due = steps.next_step(olds, replicas, deadline, owner.now)

@@ -3,7 +3,7 @@
 import asyncio
 import datetime
 import uuid
-from collections.abc import AsyncIterator, Collection
+from collections.abc import AsyncIterator, Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 from urllib.parse import quote
@@ -100,12 +100,17 @@ class Status(NamedTuple):
     """The current state of a controller whose pods move: its replicas, and its released pods.
 
     ``controller`` is None if it was deleted. ``failure`` is the reason why it cannot create pods.
+    ``finished`` are its pods that have failed or succeeded, and so are no replicas.
     """
 
     controller: Controller | None
     replicas: Replicas
     released: list[Pod]
     failure: str = ""
+    finished: Sequence[Pod] = ()
+
+    def finished_on(self, node: str) -> list[Pod]:
+        return [pod for pod in self.finished if pod.node_name == node and not pod.meta.deleting]
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,9 +155,11 @@ class Owner:
             self.client, self.controller.namespace, ",".join(map("=".join, labels.items()))
         )
         own = [pod for pod in pods if pod.owner_uid == self.uid and not pod.finished]
+        finished = [pod for pod in pods if pod.owner_uid == self.uid and pod.finished]
         conditions = (raw.get("status") or {}).get("conditions") or ()
         failure = "".join(one.get("message", "") for one in conditions if one["type"] == "ReplicaFailure")
-        return Status(view, Replicas(self.workload, own, view.replicas, view.min_ready), released, failure)
+        replicas = Replicas(self.workload, own, view.replicas, view.min_ready)
+        return Status(view, replicas, released, failure, finished)
 
     async def read_workload(self) -> Controller | None:
         raw = await self._get(self.workload) if self.workload.kind in workloads.KINDS else None

@@ -7,6 +7,7 @@ from harness.builders import objects as o
 from harness.builders.running import find, release
 from harness.engine.lent_gpus import Spread
 from harness.engine.spreading import JOB, Gpus
+from harness.engine.worlds import devices
 
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.parsing.reader import format_time
