@@ -108,7 +108,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
     scope.add_argument("-A", "--all-namespaces", action="store_true", help="look for pods in all namespaces")
     _arguments.add_output(
         parser,
-        wide="has each node and device on its own line, shows why a node won, and whether a running pod can move",
+        wide="has a line for each node and device, and shows why a node won, or if a pod can move",
     )
     simulate.add_cluster_or_files(parser)
 

@@ -1,4 +1,4 @@
-"""A waiting pod, `explain` and `capacity` say why the operator moves no pod, and never promise a move then."""
+"""A waiting pod, `explain` and `capacity` say why the operator moves no pod, and promise no move then."""
 
 import pytest
 from harness.builders import apps

@@ -59,8 +59,8 @@ def show(plan: RebalancePlan, scope: Scope, form: str, *, dry_run: bool) -> None
 def _show_unproven(pods: Sequence[str]) -> None:
     subject = f"Each of {len(pods)} pods ({some(pods)})" if pods[1:] else f"Pod {pods[0]}"
     text = (
-        f"{subject} has no readiness probe. It ends when its new pod has run for {MOVE_TRIAL:.0f} seconds without "
-        "a restart. If a new pod needs longer to serve, first add a probe or minReadySeconds."
+        f"{subject} has no readiness probe. It ends when its new pod has run for {MOVE_TRIAL:.0f} seconds "
+        "without a restart. If a new pod needs longer to serve, first add a probe or minReadySeconds."
     )
     print(terminal.wrap(text, "  ", ""), end="\n\n")
 

@@ -1,4 +1,4 @@
-"""Gives a command what only the operator remembers: for which pods nothing moves, and which moves have failed.
+"""Gives a command what only the operator remembers: for which pods nothing moves, and which moves failed.
 
 The pending pods have the first in their condition, and the workloads have the second in an Event. A dump has
 both if it includes these objects.

@@ -46,8 +46,8 @@ class StayingPods:
     def in_the_way(self, key: PodKey, remedy: Remedy | None) -> list[JSON]:
         """List pods that stay on devices which a pending pod could use, one for each workload, with why.
 
-        ``remedy`` is the run of ``rebalance`` that serves the pod. If that needs no consent, only the pods are
-        of interest that the operator would have to move.
+        ``remedy`` is the run of ``rebalance`` that serves the pod. If that needs no consent, only the pods
+        are of interest that the operator would have to move.
         """
         pause = self._simulation.engine.take_back.pause_of(key)
         is_solved = remedy is not None and not remedy.deletes_empty_dirs
@@ -60,7 +60,7 @@ class StayingPods:
         return [{**pod_fields(pod.key), "reason": reason} for pod, reason in found]
 
     def of_running(self, pod: Pod) -> JSON:
-        """Return the field ``move`` of ``explain``, which says whether a pod can be replaced without downtime."""
+        """Return the field ``move`` of ``explain``, which says whether a pod can move without downtime."""
         pools = (self._state.pools.get(device[:2]) for device in self._state.devices_of(pod))
         if not (self._can_tell and pod.phase == "Running" and any(pool and pool.affinity for pool in pools)):
             return {}

@@ -1,4 +1,4 @@
-"""On a dump, `explain` and `capacity` promise no move of which the operator has said that it does not come."""
+"""On a dump, `explain` and `capacity` promise no move that the operator has ruled out."""
 
 import pytest
 from harness.builders import objects as o

@@ -1,4 +1,4 @@
-"""The kinds of failed moves. The pod that waits is told them, so the texts name no object of another tenant."""
+"""The kinds of failed moves. Waiting pods of other tenants are told them, so the texts name no object."""
 
 from enum import StrEnum
 

@@ -89,7 +89,7 @@ class TakeBack(Feature):
         self._pauses: dict[Hashable, Finding] = {}
         """The groups for which a limit or a failed move keeps pods from moving."""
         self._told: Mapping[PodKey, Finding | None] | None = None
-        """Only in a command: the pods with a message of the operator, and whether it says that nothing moves."""
+        """Only in a command: the pods that the operator has answered, with its word that nothing moves."""
         self._pinned: set[str] = set()
         """The drivers with a device that could be emptied, if its pods could move."""
         self._emptyings: list[Emptying] = []

@@ -70,7 +70,7 @@ class Limits:
     def pod_changed(self, before: Pod, pod: Pod | None) -> None:
         """Forget the moves for a pod, or for another pod of its controller, if it has done its work.
 
-        The operator's watch drops a pod when it finishes. So a pod has finished if it goes without a deletion.
+        The operator's watch drops a pod when it finishes. So a pod that goes undeleted has finished.
         """
         if not (self._past and before.node_name and before.ends_by_itself) or before.meta.deleting:
             return
