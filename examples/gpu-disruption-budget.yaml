@@ -14,6 +14,7 @@ kind: Deployment
 metadata: {name: chat}
 spec:
   replicas: 2
+  minReadySeconds: 1  # in place of the readiness probe of a real server
   selector: {matchLabels: {app: chat}}
   template:
     metadata:

@@ -12,6 +12,7 @@ from harness.manual.ordinary_driver import MAKE_ORDINARY, RESTORE
 from harness.manual.reader import Reader
 from harness.manual.transcripts import Command, Driver, sections, steps
 from harness.nodes.pods import Pods, fpga_template
+from harness.nodes.servers import single_replica
 from harness.real_controllers.progress import is_available, refusal_of
 from harness.real_controllers.record import condition, node_of, revision_of
 
@@ -197,10 +198,7 @@ def test_the_service_of_the_pod_webhook_follows_the_leader(two_nodes, installed,
 def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
     follow(Driver(("fpga", "--devices=1")), reader, installed)
     reader.check("kubectl apply -f examples/fpga-disruption-budget.yaml; kubectl rollout status deploy/video")
-    everywhere = {"spec": {"template": {"spec": {"nodeSelector": None}}}}
-    two_nodes.kubectl("patch", *DRIVER, "-p", json.dumps(everywhere))
-    two_nodes.kubectl("rollout", "status", *DRIVER, timeout=130)
-    reader.check("sharing-affinity locks", ("...", "node-b fpga0 Clean ░░░░ 0/4"))
+    add_fpga_of_second_node(two_nodes, reader)
 
     reader.check("kubectl drain node-a --ignore-daemonsets --delete-emptydir-data --timeout=3m")
 
@@ -210,6 +208,35 @@ def test_the_nodes_of_a_full_cluster_are_drained(two_nodes, installed, reader):
     )
     reader.check("sharing-affinity locks", ("...", *moved))
     reader.check("kubectl rollout status deploy/video --timeout=2m")
+
+
+def test_no_request_fails_while_the_node_of_a_single_replica_is_drained(
+    two_nodes, installed, reader, namespace
+):
+    kubectl = partial(two_nodes.kubectl, "-n", namespace, timeout=130)
+
+    def replica():
+        return kubectl(
+            "get", "pods", "-l", "app=web", "-o=jsonpath={.items[*]['metadata.name', 'spec.nodeName']}"
+        ).split()
+
+    follow(Driver(("fpga", "--devices=1")), reader, installed)
+    two_nodes.apply(*single_replica(namespace))
+    kubectl("rollout", "status", "deployment/web", "--timeout=2m")
+    add_fpga_of_second_node(two_nodes, reader)
+    old, _ = replica()
+    address = kubectl("get", "service/web", "-o=jsonpath={.spec.clusterIP}:80")
+    kubectl("run", "client", f"--image={images.TEST}", "--", "ask", address)
+    kubectl("wait", "--for=condition=Ready", "pod/client", "--timeout=2m")
+    wait_for("the first answer", lambda: old in kubectl("logs", "client"))
+
+    done = reader.execute(["sharing-affinity", "drain", "node", "node-a", "--timeout=3m"])
+
+    assert done.returncode == 0, done.stdout + done.stderr
+    new, node = replica()
+    wait_for("further answers", lambda: kubectl("logs", "client", "--tail=50").split() == [new] * 50)
+    answers = kubectl("logs", "client").splitlines()
+    assert (set(answers[answers.index(old) :]), node) == ({old, new}, "node-b")
 
 
 @pytest.mark.long
@@ -293,6 +320,13 @@ def follow(step, reader, installed):
         installed.driver(SETTLE, "--program-seconds=1", *flags, profile=profile)
 
     reader.take(step, driver)
+
+
+def add_fpga_of_second_node(cluster, reader):
+    everywhere = {"spec": {"template": {"spec": {"nodeSelector": None}}}}
+    cluster.kubectl("patch", *DRIVER, "-p", json.dumps(everywhere))
+    cluster.kubectl("rollout", "status", *DRIVER, timeout=130)
+    reader.check("sharing-affinity locks", ("...", "node-b fpga0 Clean ░░░░ 0/4"))
 
 
 def start_waiter(cluster, namespace):

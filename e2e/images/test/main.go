@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/signal"
@@ -18,6 +19,8 @@ const usage = `usage: test pause            wait for SIGTERM, reaping children
        test sleep SECONDS    the same for at most SECONDS
        test env [NAME...]    print the environment, or these variables, sorted, as NAME=value
        test dial HOST:PORT   open a TCP connection within 5 seconds and say so
+       test serve PORT WAIT  after WAIT seconds, answer each TCP connection with the host name, until SIGTERM
+       test ask HOST:PORT    connect 50 times a second and print each answer or failure, until SIGTERM
        test links            print the names of the network interfaces
        test open FILE        print the type of FILE and its first 8 bytes
        test exit CODE        end with CODE`
@@ -44,6 +47,20 @@ func main() {
 			fail(err.Error())
 		}
 		fmt.Println("connected to", connection.RemoteAddr())
+	case command == "serve" && len(arguments) == 3:
+		seconds, err := strconv.ParseFloat(arguments[2], 64)
+		if err != nil {
+			fail(err.Error())
+		}
+		time.AfterFunc(time.Duration(seconds*float64(time.Second)), func() { serve(arguments[1]) })
+		wait(nil)
+	case command == "ask" && len(arguments) == 2:
+		go func() {
+			for range time.Tick(20 * time.Millisecond) {
+				fmt.Println(ask(arguments[1]))
+			}
+		}()
+		wait(nil)
 	case command == "links" && len(arguments) == 1:
 		links, err := net.Interfaces()
 		if err != nil {
@@ -85,6 +102,41 @@ func wait(over <-chan time.Time) {
 			}
 		}
 	}
+}
+
+// serve answers each connection to a port with the host name, which is the name of the pod.
+func serve(port string) {
+	name, err := os.Hostname()
+	if err != nil {
+		fail(err.Error())
+	}
+	listener, err := net.Listen("tcp", ":"+port)
+	if err != nil {
+		fail(err.Error())
+	}
+	for {
+		connection, err := listener.Accept()
+		if err != nil {
+			fail(err.Error())
+		}
+		fmt.Fprint(connection, name)
+		connection.Close()
+	}
+}
+
+// ask returns what a server answers on a new connection, or a line that begins with "failed".
+func ask(address string) string {
+	connection, err := net.DialTimeout("tcp", address, 10*time.Second)
+	if err != nil {
+		return "failed: " + err.Error()
+	}
+	defer connection.Close()
+	connection.SetDeadline(time.Now().Add(10 * time.Second))
+	answer, err := io.ReadAll(connection)
+	if err != nil || len(answer) == 0 {
+		return fmt.Sprint("failed: no answer: ", err)
+	}
+	return string(answer)
 }
 
 // printEnvironment prints NAME=value lines; a wanted variable that is not set is left out.

@@ -178,6 +178,10 @@ rules:
   - apiGroups: [resource.k8s.io]
     resources: [devicetaintrules]
     verbs: [get, list, create, delete]
+  # `drain node` cordons the node.
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get, patch]
   # The rest is for moves, as in sharing-affinity-rebalance.
   # It deletes no pod. But with OwnerReferencesPermissionEnforcement, a change of owners needs that right.
   - apiGroups: [""]

@@ -5,8 +5,9 @@ import argparse
 from sharing_affinity.cli._flags import _arguments, _device
 from sharing_affinity.process.command_errors import GOOD
 lazy from sharing_affinity.cli._cluster import _access
-lazy from sharing_affinity.commands.drain import procedure, rights
-lazy from sharing_affinity.commands.drain.cordons import Rules, announce
+lazy from sharing_affinity.commands.drain import rights
+lazy from sharing_affinity.commands.drain.cordons import announce
+lazy from sharing_affinity.commands.drain.targets import DeviceTarget
 lazy from sharing_affinity.kube.client import Client
 
 _EPILOG = """\
@@ -37,10 +38,8 @@ def run(args: argparse.Namespace) -> int:
 
 
 async def _cordon(client: Client, args: argparse.Namespace) -> None:
-    rules = await Rules.read(client)
-    device, _ = await procedure.find(rules, args.name, args.driver)
-    cordons = rules.cordons(device)
-    if not cordons and args.dry_run != "client":
-        await rights.require(client, [("create", rules.kind, "")])
-        await rules.cordon(device, dry_run=args.dry_run == "server")
-    announce(device, "already cordoned" if cordons else "cordoned", args.dry_run)
+    target, _ = await DeviceTarget.find(client, args.name, args.driver)
+    if not target.was_cordoned and args.dry_run != "client":
+        await rights.require(client, target.rights_to_cordon())
+        await target.cordon(dry_run=args.dry_run == "server")
+    announce(target, "already cordoned" if target.was_cordoned else "cordoned", args.dry_run)

@@ -45,6 +45,6 @@ async def _uncordon(client: Client, args: argparse.Namespace) -> None:
         await rights.require(client, [("delete", rules.kind, "")])
         for rule in cordons:
             await rules.delete(rule, dry_run=args.dry_run == "server")
-    announce(device, "uncordoned" if cordons else "already uncordoned", args.dry_run)
+    announce(f"device {device}", "uncordoned" if cordons else "already uncordoned", args.dry_run)
     for rule in rules.other_taints(device):
         print(f"warning: DeviceTaintRule {rule.meta.name} still taints the device", file=sys.stderr)

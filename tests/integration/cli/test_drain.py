@@ -271,7 +271,8 @@ def test_dry_run_of_drain_changes_nothing(rack):
             f"evicting pod {rack.namespace}/{pod}",
             f"device {rack.eth1} drained",
         )
-        assert (done.returncode, done.stdout.splitlines()) == (0, [f"{step} ({note})" for step in steps])
+        down = f"pod {rack.namespace}/{pod} will be down: the operator does not allocate its devices"
+        assert (done.returncode, done.stdout.splitlines()) == (0, [down, *(f"{s} ({note})" for s in steps)])
     rack.budget("second", "web", 1)
     refused = rack.drain("--dry-run")
     assert (refused.returncode, "more than one PodDisruptionBudget" in refused.stderr) == (1, True)

@@ -64,7 +64,7 @@ def test_examples_come_before_all_flags(cli, command):
     [
         "locks [options]",
         "explain [KIND [NAME] ...] [options]",
-        "drain device POOL/DEVICE [options]",
+        "drain KIND NAME [options]",
         "verify --driver NAME [options]",
         "eval (-e CEL | -f FILE | --stdin) [options]",
         "extractors status --driver NAME [options]",

@@ -47,6 +47,16 @@ def test_pods_find_a_place_one_by_one_if_another_node_has_room(cli):
     assert (content["drainable"], content["drains"], content["newNodes"]) == (True, [], [])
 
 
+def test_answer_leads_to_drain_node_for_the_pods_that_could_start_first(cli):
+    objects = [*cluster("AC", "B", kinds={"C": "StatefulSet"}), budget(minAvailable=1)]
+    pods = [{"namespace": "default", "name": "online-a-0"}]
+    command = "sharing-affinity drain node n0"
+    assert answer(cli, *objects, code=1)["drainNode"] == {"command": command, "pods": pods}
+    _, out, _ = cli.run("explain", "node", "n0", "-f", cli.file(*objects))
+    assert (command in out, "Relax the PodDisruptionBudget" in out) == (True, False)
+    assert answer(cli, *cluster("A", "b"), code=1)["drainNode"] is None
+
+
 def test_pods_wait_if_the_free_shares_belong_to_another_tier(cli):
     content = answer(cli, *cluster("AA", "b"), code=1)
     assert outcomes(content) == [("Pending", None)] * 2

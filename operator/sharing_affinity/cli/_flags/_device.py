@@ -9,7 +9,17 @@ from itertools import zip_longest
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument
     add("kind", choices=("device",), metavar="device", help="the word device")
-    add("name", type=_name, metavar="POOL/DEVICE", help="the device; the name of its pool may have slashes")
+    add(
+        "name",
+        type=device_name,
+        metavar="POOL/DEVICE",
+        help="the device; the name of its pool may have slashes",
+    )
+    add_flags(parser)
+
+
+def add_flags(parser: argparse.ArgumentParser) -> None:
+    add = parser.add_argument
     add("--driver", metavar="NAME", help="DRA driver of the device, if several drivers have this name")
     add(
         "--dry-run",
@@ -29,7 +39,7 @@ def arrange(argv: Sequence[str]) -> list[str]:
     ]
 
 
-def _name(text: str) -> str:
+def device_name(text: str) -> str:
     if not re.fullmatch(r"[^/]+(/[^/]+)+", text):
         raise argparse.ArgumentTypeError(f'must be a pool and a device, such as node-1/eth1, not "{text}"')
     return text

@@ -36,6 +36,10 @@ def show(content: ReadOnlyJSON, *, wide: bool) -> None:
         for one in evictions
     ]
     tables.show("", ("POD", "OUTCOME", "NEW NODE", "MESSAGE"), rows)
+    saved = {(one["namespace"], one["name"]) for one in (content["drainNode"] or {}).get("pods", ())}
+    if saved:
+        text = f"To move {len(saved)} pod(s) without downtime, run this before kubectl drain:"
+        print(text, f"  {content['drainNode']['command']}", sep="\n", end="\n\n")
     if moves := content["moves"]:
         text = f"The operator would move {len(moves)} pod(s) to make room: {advice.names(moves, wide)}."
         print(terminal.wrap(text), end="\n\n")
@@ -50,7 +54,8 @@ def show(content: ReadOnlyJSON, *, wide: bool) -> None:
         advice.show_drains(content["drains"], wide)
     if counts["Pending"] and not (content["newNodes"] or content["drains"]):
         print("To make room, add a node that fits the Pending pods, or scale down other workloads.")
-    if any(one["outcome"] == "Blocked" and not one["awaitsReplacement"] for one in evictions):
+    others = (one for one in evictions if (one["namespace"], one["name"]) not in saved)
+    if any(one["outcome"] == "Blocked" and not one["awaitsReplacement"] for one in others):
         print("Relax the PodDisruptionBudget, or scale up its workload.")
 
 

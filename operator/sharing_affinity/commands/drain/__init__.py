@@ -1,1 +1,1 @@
-"""Cordons a device and evicts its holders, for ``cordon``, ``drain`` and ``uncordon``."""
+"""Cordons a device or a node, and moves or evicts its pods, for ``cordon``, ``drain`` and ``uncordon``."""

@@ -84,9 +84,9 @@ class Rules:
         return choose(known, name, driver)
 
 
-def announce(device: DeviceName, state: str, dry_run: str) -> None:
+def announce(subject: object, state: str, dry_run: str) -> None:
     suffix = {"none": "", "client": " (dry run)", "server": " (server dry run)"}[dry_run]
-    print(f"device {device} {state}{suffix}", flush=True)
+    print(f"{subject} {state}{suffix}", flush=True)
 
 
 def choose(known: Iterable[DeviceName], name: str, driver: str | None) -> DeviceName:

@@ -7,8 +7,9 @@ from dataclasses import dataclass, replace
 from typing import Any, override
 
 from sharing_affinity.api import Claim, names, parse_pod
-from sharing_affinity.api.apps.controllers import controller_of, parse_controller
+from sharing_affinity.api.apps.controllers import Ref, controller_of, parse_controller
 from sharing_affinity.api.core.local_data import LocalData, read_local_data
+from sharing_affinity.api.core.nodes import read_tolerations
 from sharing_affinity.api.core.replicas import INDEX_FAILURES, annotated_number
 from sharing_affinity.api.dra.claims import parse_claim, parse_held_claim
 from sharing_affinity.api.dra.cordons import CORDON, DeviceName
@@ -18,6 +19,7 @@ from sharing_affinity.api.stored import marks, scale_down
 from sharing_affinity.kube import snapshot, workloads
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import CLAIMS, PODS
+from sharing_affinity.nodes.fit import UNSCHEDULABLE_TAINT
 
 type Raw = Mapping[str, Any]
 
@@ -33,6 +35,14 @@ class User:
     local_data: LocalData
     terminating: bool
     index_failures: int = 0
+    node: str = ""
+    ready: bool = False
+    tolerates_node_cordon: bool = False
+
+    @property
+    def owner(self) -> Ref:
+        kind, _, name = self.controller.partition(" ")
+        return Ref(kind, self.namespace, name)
 
     @override
     def __str__(self) -> str:
@@ -150,7 +160,8 @@ def parse_holder(raw: Raw) -> Holder | None:
 
 def parse_user(pod: Raw) -> User:
     """Read only what a drain needs, so that it can also evict a pod that the engine cannot parse."""
-    meta = pod["metadata"]
+    meta, spec = pod["metadata"], Reader.document_of(pod, "Pod").obj("spec")
+    conditions = (pod.get("status") or {}).get("conditions") or ()
     annotations = scale_down.of_owner(meta.get("annotations") or {})
     controllers = (
         f"{o['kind']} {o['name']}" for o in meta.get("ownerReferences") or () if o.get("controller")
@@ -160,7 +171,10 @@ def parse_user(pod: Raw) -> User:
         meta["name"],
         meta["uid"],
         controller=next(controllers, ""),
-        local_data=read_local_data(Reader.document_of(pod, "Pod").obj("spec"), annotations),
+        local_data=read_local_data(spec, annotations),
         terminating="deletionTimestamp" in meta,
         index_failures=annotated_number(annotations.get(INDEX_FAILURES)),
+        node=spec.text("nodeName"),
+        ready=any((one["type"], one["status"]) == ("Ready", "True") for one in conditions),
+        tolerates_node_cordon=any(one.tolerates(UNSCHEDULABLE_TAINT) for one in read_tolerations(spec)),
     )

@@ -2,9 +2,9 @@
 
 As in ``kubectl drain``, a pod without a controller needs ``--force``, and a pod with an emptyDir needs
 ``--delete-emptydir-data``. Unlike there, an emptyDir counts only if it also prevents a move
-(:mod:`local_data`). And the pod of a DaemonSet is evicted: the cordon holds for its replacement, too.
+(:mod:`local_data`). And the pod of a DaemonSet is evicted: a device's cordon holds for its replacement.
 
-A replacement passes the cordon if it joins a claim that is allocated already, or if its claim tolerates the
+A replacement passes the cordon if it joins a claim that is allocated already, or if it tolerates the
 cordon. Such a pod needs ``--force``, and its replacement is not evicted, so that no drain evicts for ever.
 Follows https://github.com/kubernetes/kubernetes/blob/v1.37.2/staging/src/k8s.io/kubectl/pkg/drain/filters.go
 """
@@ -24,24 +24,22 @@ class Consent:
     delete_emptydir_data: bool = False
 
 
-def of_pod(user: User, holder: Holder, consent: Consent, *, newcomer: bool) -> Iterator[str]:
-    """Yield the reasons not to evict a pod. ``newcomer``: the pod got the device after the drain began."""
+def of_pod(user: User, way_back: str, consent: Consent, *, newcomer: bool) -> Iterator[str]:
+    """Yield the reasons not to evict a pod.
+
+    ``way_back`` says why its replacement can pass the cordon. ``newcomer``: it came after the drain began.
+    """
     if not user.controller and not consent.force:
         yield f"{user} has no controller, so nothing would replace it; add --force to evict it"
     if user.local_data.empty_dirs and not consent.delete_emptydir_data:
         yield f"{user} would lose the data in its emptyDir; add --delete-emptydir-data to evict it"
-    if user.controller and (way := _way_back(user, holder)):
+    if user.controller and way_back:
         remedy = f"stop the pods of {user.controller}"
         if newcomer:
-            yield f"{user} came to the device after the cordon, because {way}; {remedy}"
+            yield f"{user} came to the device after the cordon, because {way_back}; {remedy}"
         elif not consent.force:
-            yield f"a replacement of {user} can return, because {way}; {remedy}, or add --force to try once"
-
-
-def _way_back(user: User, holder: Holder) -> str:
-    if holder.claim.owner_pod != user.uid and not holder.injected:
-        return f"it uses {holder} by name"
-    return f"{holder} tolerates the cordon" if holder.tolerates_cordon else ""
+            problem = f"a replacement of {user} can return, because {way_back}"
+            yield f"{problem}; {remedy}, or add --force to try once"
 
 
 def of_claim(holder: Holder) -> Iterator[str]:

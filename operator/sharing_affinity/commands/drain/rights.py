@@ -14,7 +14,14 @@ EVICTIONS: Final = Kind("Eviction", "v1", "pods/eviction", namespaced=True)
 
 
 async def require(client: Client, needed: Iterable[tuple[str, Kind, str]], role: str = ROLE) -> None:
-    """Check the caller's permissions, and raise `CommandError` with all that are missing.
+    """Check the caller's permissions, and raise `CommandError` with all that are missing."""
+    if denied := await missing(client, needed):
+        problem = f"cannot {', '.join(denied)}: permission denied; nothing was changed"
+        raise CommandError(f"{problem}; bind ClusterRole {role}", NO_ACCESS)
+
+
+async def missing(client: Client, needed: Iterable[tuple[str, Kind, str]]) -> list[str]:
+    """Name the permissions that the caller lacks.
 
     Each permission is (verb, kind, namespace). An empty namespace means all namespaces.
     """
@@ -28,6 +35,4 @@ async def require(client: Client, needed: Iterable[tuple[str, Kind, str]], role:
         where = f" in namespace {namespace}" if namespace else ""
         return "" if allowed else f"{verb} {kind.resource}{where}"
 
-    if missing := list(filter(None, await asyncio.gather(*(denied(*right) for right in needed)))):
-        problem = f"cannot {', '.join(missing)}: permission denied; nothing was changed"
-        raise CommandError(f"{problem}; bind ClusterRole {role}", NO_ACCESS)
+    return list(filter(None, await asyncio.gather(*(denied(*right) for right in needed))))

@@ -24,12 +24,15 @@ from sharing_affinity.api.core.pods import by_importance
 from sharing_affinity.api.core.surroundings import parse_disruption_budget
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.parsing.json_types import JSON
+from sharing_affinity.api.shell_words import word
 from sharing_affinity.commands import advice
+from sharing_affinity.commands.drain.planning import DrainPlanner
 from sharing_affinity.engine import Placed, PodKey, Reason
 from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.drains import DrainSearch
 from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.node_groups.node_holders import is_overhead
+from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.process.command_errors import CommandError, suggestion
 from sharing_affinity.simulator import controller_manager, offline, repacking
 from sharing_affinity.simulator.api_server import budgets
@@ -80,6 +83,7 @@ class _NodeDrain:
         here = (pod for pod in simulation.every_pod.values() if pod.node_name == self._node)
         pods = by_importance(p for p in here if not (p.finished or p.meta.deleting or is_overhead(p)))
         self._failing, obstacle = self._pods_of_failing_jobs(pods), self._obstacle(pods)
+        without_downtime = self._without_downtime(pods)
         earlier = [pod for one in advice.shortages(self._reports.refused_groups()) for pod in one.pods]
         earlier_moves = len(simulation.moves)
         blocked = self._evict_in_rounds(pods)
@@ -106,6 +110,7 @@ class _NodeDrain:
             "obstacle": obstacle,
             "evictions": rows,
             "moves": moves,
+            "drainNode": None if obstacle else without_downtime,
         }
         return {**answer, **self._advice(), "rivals": self._rivals(earlier)}
 
@@ -116,6 +121,19 @@ class _NodeDrain:
         if self._simulation.outage and any(pod.claims for pod in pods):
             return str(self._simulation.outage)
         return None
+
+    def _without_downtime(self, pods: list[Pod]) -> JSON | None:
+        """Return the command ``drain node`` and the pods whose replacements it would start first, if any."""
+        self._update_budgets()
+        pods = [pod for pod in pods if pod.claims]
+        scope = Scope(deletes_empty_dirs=True, must_leave=True)
+        planner = DrainPlanner(self._simulation, scope, lambda _: False, self._node)
+        moving = [one.move.pod for one in planner.plan(pods, {}).values() if one.move]
+        if not moving:
+            return None
+        flag = " --delete-emptydir-data" * any(pod.replica.local_data.empty_dirs for pod in pods)
+        command = f"sharing-affinity drain node {word(self._node)}{flag}"
+        return {"command": command, "pods": [pod_fields(pod.key) for pod in moving]}
 
     def _pods_of_failing_jobs(self, pods: list[Pod]) -> dict[PodKey, str]:
         """Return the pods of the Jobs that cannot take these evictions, each with a message."""

@@ -210,14 +210,14 @@ async def _release(owner: Owner, pod: Pod, destination: Destination, seconds: fl
     move = OpenMove(
         owner.controller.name, owner.uid, pod.labels[TEMPLATE_HASH], siblings, destination, deadline
     )
-    await _ask_guards(owner, pod)
+    await ask_guards(owner, pod)
     try:
         return parse_pod(await whole(owner.patch(pod, moves.releasing(raw, move, deployment.meta.uid))))
     except ApiError as error:
         raise refusal(error) from error
 
 
-async def _ask_guards(owner: Owner, pod: Pod) -> None:
+async def ask_guards(owner: Owner, pod: Pod) -> None:
     """Raise `FailedError` if admission would refuse to evict a pod. Its budget will count the new pod too."""
     try:
         await owner.try_eviction(pod)

@@ -60,8 +60,7 @@ def test_drain_refuses_an_empty_dir_only_if_capacity_does(cli, volume, annotatio
         find(objects, "Pod", name)["metadata"]["annotations"] = annotations
     (driver,) = cli.answer("capacity", "-f", cli.file(*objects, *pending()))["drivers"]
     user = parse_user(find(objects, "Pod", "online-a-0"))
-    holder = parse_holder(find(objects, "ResourceClaim", "online-a-0"))
-    refusals = list(obstacles.of_pod(user, holder, obstacles.Consent(), newcomer=False))
+    refusals = list(obstacles.of_pod(user, "", obstacles.Consent(), newcomer=False))
     assert (bool(refusals), not driver["drains"]) == (is_kept, is_kept)
 
 
@@ -82,6 +81,7 @@ def test_only_a_rule_with_the_cordon_taint_for_one_device_counts_as_a_cordon():
         ("drain device eth1", "such as node-1/eth1"),
         ("uncordon device node-1/", "such as node-1/eth1"),
         ("drain devices a/b", 'did you mean "device"?'),
+        ("drain node n1 --driver d", "--driver is only for a device"),
         ("drain device a/b --timeout=-1", "must be 0 or a duration"),
         ("drain device a/b --settle=nan", "must be 0 or a duration"),
         ("drain device a/b --dry-run=true", "use one of none, client, server"),

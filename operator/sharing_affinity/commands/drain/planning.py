@@ -1,0 +1,199 @@
+"""Decides for each pod of a drain whether its replacement starts first, and where.
+
+The rules are those of all moves (:mod:`moves`). The most important pod chooses first, and each replacement
+keeps its room. The replacements of evicted pods come last, as they do in the drain.
+
+The operator's ranking may spread the replacements over all clean devices, and leave none for the next tier.
+So if a pod gets no place, a second plan fills the devices in use first. The better plan counts.
+"""
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
+from enum import Enum, auto
+from functools import partial
+from math import inf
+from typing import Final, NamedTuple, cast
+
+from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.api import Pod
+from sharing_affinity.api.apps.controllers import Ref, workload_of
+from sharing_affinity.api.parsing.reader import parse_time
+from sharing_affinity.api.stored.moves import Destination
+from sharing_affinity.engine.features.moves import overlap, reasons
+from sharing_affinity.engine.features.moves.destinations import Arrival
+from sharing_affinity.engine.features.moves.movers import Movers, most_important_first
+from sharing_affinity.engine.features.moves.side_by_side import Move, startable
+from sharing_affinity.engine.features.rebalancing.candidates import Candidates
+from sharing_affinity.engine.features.rebalancing.devices import Devices
+from sharing_affinity.engine.features.rebalancing.scope import Scope
+from sharing_affinity.engine.scenario import Scenario
+from sharing_affinity.engine.workloads.reader import Stay
+from sharing_affinity.simulator.simulation import Simulation
+
+_UNREST: Final = (Stay.LACKING, Stay.CHANGING, Stay.ENDING, Stay.UNREADY)
+_NO_ROOM: Final = "no other device has room for its replacement"
+_NOT_ADOPTED: Final = "the operator does not allocate its devices"
+
+
+class Fate(Enum):
+    MOVES = auto()
+    WAITS = auto()
+    """The pod can move only after something that ends by itself, such as a rollout."""
+    DOWN = auto()
+    UNREADY = auto()
+
+
+class Forecast(NamedTuple):
+    """What a drain does with one pod. ``reason`` is a clause on why the pod waits, or would be down."""
+
+    fate: Fate
+    reason: str = ""
+    move: Move | None = None
+    proves_readiness: bool = True
+    lacks_room: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class _Closed:
+    is_closed: Callable[[DeviceId], bool]
+
+    def __contains__(self, device: object) -> bool:
+        return self.is_closed(cast("DeviceId", device))
+
+
+class DrainPlanner:
+    """Plans a drain in a simulation that has its cordon, and has placed the pending pods that fit.
+
+    The pods have to leave the ``closed`` devices, and the ``node`` if one is named. ``stalled`` are
+    Deployments that make no progress.
+    """
+
+    def __init__(
+        self,
+        simulation: Simulation,
+        scope: Scope,
+        closed: Callable[[DeviceId], bool],
+        node: str = "",
+        stalled: Collection[Ref] = (),
+    ) -> None:
+        self._state = state = simulation.engine.handle
+        self._closed, self._node, self._stalled, self._now = closed, node, stalled, simulation.now
+        self._candidates, self._devices = Candidates(state, self._now, scope), Devices(state, "")
+        self._movers = Movers(state, self._now, deletes_empty_dirs=scope.deletes_empty_dirs, must_leave=True)
+
+    def plan(self, pods: Collection[Pod], announced: Mapping[str, Destination]) -> dict[str, Forecast]:
+        """Return a forecast for each pod by its UID, in the order of the drain.
+
+        A pod keeps the destination that was ``announced`` for its UID, if that still has room.
+        """
+        ranked = self._plan(pods, announced, packs=False)
+        if not _harm(ranked)[1]:
+            return ranked
+        return min(ranked, self._plan(pods, announced, packs=True), key=_harm)
+
+    def startable(self, forecasts: Mapping[str, Forecast]) -> list[Move]:
+        """Select the planned moves that can begin now."""
+
+        def start(move: Move, world: Scenario) -> bool:
+            start_at = self._candidates.destinations(move.pod).start_at
+            return self._state.evaluations.answer(partial(start_at, move.destination, world))
+
+        moves = [one.move for one in forecasts.values() if one.move and one.fate is Fate.MOVES]
+        return startable(self._state, moves, start)
+
+    def _plan(
+        self, pods: Collection[Pod], announced: Mapping[str, Destination], *, packs: bool
+    ) -> dict[str, Forecast]:
+        answer, forecasts = self._state.evaluations.answer, dict[str, Forecast]()
+        obstacles = {pod.meta.uid: self._obstacle(pod) for pod in pods}
+        evicted: list[tuple[Pod, Forecast]] = []
+        with self._state.scenario() as world:
+            for pod in most_important_first(pods):
+                uid, obstacle = pod.meta.uid, obstacles[pod.meta.uid]
+                if obstacle and obstacle.fate is not Fate.WAITS:
+                    evicted.append((pod, obstacle))
+                    continue
+                place = partial(self._place, pod, announced.get(uid), packs=packs)
+                if pod.move is None and (arrival := answer(place)):
+                    move = Move(pod, self._devices.held_by(pod), arrival.destination, False, overlaps=True)
+                    forecast = (obstacle or Forecast(Fate.MOVES))._replace(move=move)
+                    forecasts[uid] = forecast._replace(
+                        proves_readiness=overlap.proves_readiness(self._state, pod)
+                    )
+                    arrival.finish(world)
+                elif obstacle:
+                    forecasts[uid] = obstacle
+                else:
+                    evicted.append((pod, Forecast(Fate.DOWN)))
+            for pod, forecast in evicted:
+                forecasts[pod.meta.uid] = answer(partial(self._replace, pod, forecast, world))
+        return forecasts
+
+    def _obstacle(self, pod: Pod) -> Forecast | None:
+        """Return the forecast of a pod that cannot begin a move now, wherever there is room. Else None."""
+        if pod.move is not None:
+            return Forecast(Fate.WAITS, "its move is open")
+        if not (pod.ready and pod.node_name and pod.phase == "Running"):
+            return Forecast(Fate.UNREADY)
+        if not self._devices.held_by(pod):
+            return Forecast(Fate.DOWN, _NOT_ADOPTED)
+        if lasting := self._movers.lasting_objection(pod):
+            return Forecast(Fate.DOWN, reasons.of_objection(self._state, pod, lasting))
+        if downtime := self._candidates.downtime(pod):
+            return Forecast(Fate.DOWN, downtime)
+        stay = self._movers.objection_to(pod, lambda _: True)
+        if stay is Stay.OPEN_MOVE or (stay in _UNREST and self._is_progressing(pod)):
+            return Forecast(Fate.WAITS, str(stay))
+        objection = self._candidates.objection(pod)
+        return Forecast(Fate.DOWN, objection) if objection else None
+
+    def _is_progressing(self, pod: Pod) -> bool:
+        """Check that each pod of a pod's Deployment that is starting or ending can be expected to finish."""
+        state, workload = self._state, workload_of(pod)
+        if workload is None or workload in self._stalled or not (top := overlap.deployment_of(state, pod)):
+            return False
+
+        def is_stuck(one: Pod) -> bool:
+            if one.meta.deleting:
+                return state.faults.is_stuck(one, self._now)
+            if not one.node_name and one.told and not state.is_served(one):
+                return True
+            is_late = (parse_time(one.meta.created) or -inf) + top.start_limit < self._now
+            return not (one.ready and one.node_name) and (one.crash_loops or is_late)
+
+        return not any(map(is_stuck, state.workload_objects.pods_of(workload)))
+
+    def _place(self, pod: Pod, announced: Destination | None, *, packs: bool) -> Arrival | None:
+        """Find the place of a replacement that starts first."""
+        state, closed = self._state, self._closed
+        choices: list[Callable[[DeviceId], bool]] = []
+        if announced is not None:
+            choices.append(lambda device: device not in announced.devices)
+        if packs:
+            choices.append(lambda device: closed(device) or not state.ledger.occupancy(device).holds)
+        for is_closed in (*choices, closed):
+            arrival = self._candidates.destinations(pod).elsewhere(_Closed(is_closed))
+            if arrival is not None and arrival.node != self._node:
+                return arrival
+        return None
+
+    def _replace(self, pod: Pod, forecast: Forecast, world: Scenario) -> Forecast:
+        """Simulate the replacement of an evicted pod, and add to its forecast what that shows."""
+        if not (pod.controller and self._candidates.mover(pod).claims and self._devices.held_by(pod)):
+            return forecast
+        destinations = self._candidates.destinations(pod)
+        if (arrival := destinations.without_baseline()) is None:
+            reason = f"{forecast.reason}; also, {_NO_ROOM}" if forecast.reason else _NO_ROOM
+            return forecast._replace(reason=reason, lacks_room=True)
+        if forecast.fate is Fate.DOWN and not forecast.reason:
+            forecast = forecast._replace(
+                reason=reasons.why_no_place(destinations, True) or reasons.NO_OVERLAP
+            )
+        arrival.finish(world)
+        return forecast
+
+
+def _harm(forecasts: Mapping[str, Forecast]) -> tuple[int, int]:
+    """Count the pods that would be down, and the pods whose replacements would find no room."""
+    every = forecasts.values()
+    return sum(one.fate is Fate.DOWN for one in every), sum(one.lacks_room for one in every)
