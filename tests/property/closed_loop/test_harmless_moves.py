@@ -342,7 +342,9 @@ def test_a_restarted_engine_computes_the_same_phase_of_a_move_after_every_event(
 def test_the_search_for_devices_to_empty_can_pause_and_still_finds_the_move(monkeypatch):
     cluster, looked, candidates = pair(), [], LentDevices.can_start_first
     monkeypatch.setattr(take_back, "_SURVEY_STEP", 1)
-    monkeypatch.setattr(LentDevices, "can_start_first", lambda *given: looked.append(1) or candidates(*given))
+    monkeypatch.setattr(
+        LentDevices, "can_start_first", lambda *given, now: looked.append(1) or candidates(*given, now)
+    )
     cluster.deploy(WAITER._replace(priority=100))
     refuse_all(cluster)
     while not looked:

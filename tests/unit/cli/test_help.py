@@ -81,6 +81,8 @@ def test_flags_of_the_operator_come_last_in_their_own_group(cli, command):
     del operator["cluster"]
     settings = set().union(*map(flags, operator.values())) - {"--help", "--namespace"}
     own = sections(cli.run(command, "--help")[1])
+    if command in ("drain", "rebalance"):
+        settings.remove("--delete-emptydir-data")  # it is about the command's own moves
     repeated = set().union(*map(flags, own.values())) & settings
     assert repeated == flags(own.get(IMITATING, ()))
     assert (list(own)[-1] == IMITATING) == bool(repeated)
