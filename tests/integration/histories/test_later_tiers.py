@@ -46,7 +46,7 @@ def played(seeds):
         assert 0 < moved <= sum(tiers.replicas[:-1]), (seed, tiers)
         return moved
 
-    with cluster_with_priorities("resourcequota") as (cluster, kubeconfig), ThreadPoolExecutor(5) as pool:
+    with cluster_with_priorities("resourcequota") as (cluster, kubeconfig), ThreadPoolExecutor(10) as pool:
         operators = [Process(kubeconfig, *flags)]
         try:
             eventually("the operator", operators[0].allocating, process=operators[0])

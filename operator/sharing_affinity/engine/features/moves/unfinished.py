@@ -110,10 +110,11 @@ class UnfinishedMoves:
 
         Until the ReplicaSet is read, the desired count is the number of its pods.
         """
-        objects, since = self._state.workload_objects, now - durations.UNFINISHED_MOVE_DELAY
+        objects = self._state.workload_objects
         pods = objects.owned_by(uid)
-        objects.controller(deployment, since)  # its Event needs the UID
-        view, _ = objects.controller(replica_set, since)
+        objects.controller(deployment, now - durations.UNFINISHED_MOVE_DELAY)  # its Event needs the UID
+        # A scale-up whose pods a quota refuses shows in no watch.
+        view, _ = objects.controller(replica_set, now - durations.WORKLOAD_READ_FRESH)
         if view is None:
             return Replicas(deployment, pods, len(pods))
         if sum(not pod.meta.deleting for pod in pods) != view.replicas:  # it may have been scaled
