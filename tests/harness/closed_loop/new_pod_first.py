@@ -71,7 +71,8 @@ class NewPodFirst:
             workload = Ref("Deployment", ask.namespace, ask.app)
             pods = self.engine.workload_objects.owned_by(ask.revision_name)
             replicas = Replicas(workload, pods, self.replicas.get(ask, len(pods) + 1), ask.min_ready)
-            step, _, _, is_lasting = next_step(due.released, replicas, due.deadline, self.now)
+            found = next_step(due.released, replicas, due.deadline, self.now)
+            step, is_lasting = found.step, found.is_lasting
             is_refused = Allowance(self.engine.handle).obstacle(due.released) is not None
             if step is MoveStep.EVICT and is_refused and self.now > due.deadline:
                 step, is_lasting = MoveStep.UNDO, True

@@ -236,7 +236,7 @@ async def _next_step(owner: Owner, olds: Sequence[Pod], status: Status, deadline
             raise ChangedError("an earlier version began its move")
         for pod in status.finished_on(move.destination.node):
             if move.is_new(pod.meta.uid):  # a kubelet that refuses it would refuse the next one too
-                raise LastingError(f"its replacement {pod.meta.name} has ended as {pod.phase}")
+                raise LastingError(f"its replacement {pod.meta.name} has ended as {pod.phase}", Setback.CRASH)
     if OVER_QUOTA in status.failure and len(replicas.live) < replicas.wanted:
         raise OverQuotaError("a ResourceQuota allows no further pod")
     due = steps.next_step(olds, replicas, deadline, owner.now)
@@ -246,7 +246,7 @@ async def _next_step(owner: Owner, olds: Sequence[Pod], status: Status, deadline
 
 
 def _error_of(due: NextStep, status: Status) -> FailedError:
-    if due.lacks_quota:
+    if due.setback is Setback.QUOTA:
         return OverQuotaError(due.reason)
     return (LastingError if due.is_lasting else FailedError)(status.failure or due.reason, due.setback)
 

@@ -40,11 +40,12 @@ class NextStep(NamedTuple):
 
     step: MoveStep
     reason: str = ""
-    lacks_quota: bool = False
-    """Whether the new pod could start if fewer pods ran."""
-    is_lasting: bool = False
-    """Whether another attempt would probably fail too."""
     setback: Setback = Setback.OTHER
+
+    @property
+    def is_lasting(self) -> bool:
+        """Whether another attempt would probably fail too."""
+        return self.setback in (Setback.CRASH, Setback.OVERDUE)
 
 
 def may_begin(pod: Pod, replicas: Replicas, released: Collection[Pod], at_once: int) -> bool:
@@ -130,7 +131,7 @@ def next_step(olds: Collection[Pod], replicas: Replicas, deadline: float, now: f
     }
     for new in placed.values():
         if crash := crash_of(new, replicas):
-            return NextStep(MoveStep.UNDO, crash, is_lasting=True, setback=Setback.CRASH)
+            return NextStep(MoveStep.UNDO, crash, Setback.CRASH)
     for old in olds:
         if failure := _failure(move_of(old), replicas, now, is_placed=old.meta.uid in placed):
             return failure
@@ -140,9 +141,7 @@ def next_step(olds: Collection[Pod], replicas: Replicas, deadline: float, now: f
     if now <= earliest_deadline(moves, deadline):
         return NextStep(MoveStep.AWAIT_AVAILABLE if are_placed else MoveStep.AWAIT_NODE)
     problem = "was not available" if are_placed else "got no node"
-    return NextStep(
-        MoveStep.UNDO, f"its replacement {problem} in time", is_lasting=True, setback=Setback.OVERDUE
-    )
+    return NextStep(MoveStep.UNDO, f"its replacement {problem} in time", Setback.OVERDUE)
 
 
 def earliest_deadline(moves: Collection[OpenMove], latest: float) -> float:
@@ -173,10 +172,10 @@ def _failure(move: OpenMove, replicas: Replicas, now: float, *, is_placed: bool)
         is_late = now > (parse_time(pod.meta.created) or now) + durations.MOVE_GATE_WAIT
         if is_late and pod.gates:
             reason = f"scheduling gate {pod.gates[0]} holds a further pod"
-            return NextStep(MoveStep.UNDO, reason, lacks_quota=True)
+            return NextStep(MoveStep.UNDO, reason, Setback.QUOTA)
         if is_late and lacks_claim(pod):
             reason = "a further pod gets no ResourceClaim, as when a ResourceQuota is used up"
-            return NextStep(MoveStep.UNDO, reason, lacks_quota=True)
+            return NextStep(MoveStep.UNDO, reason, Setback.QUOTA)
         if pod.told:  # before an autoscaler adds a node for it
             subject = "a further replica" if is_placed else "its replacement"
             return NextStep(MoveStep.UNDO, f"the operator found no device for {subject}")

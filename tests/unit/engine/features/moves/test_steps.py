@@ -13,6 +13,7 @@ from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.moves import steps
 from sharing_affinity.engine.features.moves.chains import chains_of
+from sharing_affinity.engine.features.moves.setbacks import Setback
 from sharing_affinity.engine.features.moves.side_by_side import Move
 from sharing_affinity.engine.features.moves.steps import MoveStep
 from sharing_affinity.engine.workloads.reader import Replicas
@@ -58,13 +59,13 @@ def test_replacement_without_a_probe_has_to_stay_ready(min_ready, wait):
 
 def test_restart_undoes_only_the_move_of_a_pod_without_a_probe():
     assert due(new(restarts=1), SIBLING).step is MoveStep.EVICT
-    step, reason, _, is_lasting = due(new(is_probed=False, restarts=1), SIBLING)
-    assert (step, "new has restarted" in reason, is_lasting) == (MoveStep.UNDO, True, True)
+    step, reason, setback = due(new(is_probed=False, restarts=1), SIBLING)
+    assert (step, "new has restarted" in reason, setback) == (MoveStep.UNDO, True, Setback.CRASH)
 
 
 def test_crash_loop_undoes_a_move_only_if_the_replacement_has_it():
-    step, reason, _, is_lasting = due(new(ready=False, crash_loops=True), SIBLING)
-    assert (step, "CrashLoopBackOff" in reason, is_lasting) == (MoveStep.UNDO, True, True)
+    step, reason, setback = due(new(ready=False, crash_loops=True), SIBLING)
+    assert (step, "CrashLoopBackOff" in reason, setback) == (MoveStep.UNDO, True, Setback.CRASH)
     assert due(new(), replace(SIBLING, ready=False, crash_loops=True)).step is MoveStep.EVICT
 
 
@@ -89,7 +90,7 @@ def test_further_replica_that_is_held_undoes_a_move(fields, lacks_quota):
     after = durations.MOVE_GATE_WAIT + 1
     assert due(new(), SIBLING, new("further", "", ready=False), after=after).step is MoveStep.EVICT
     found = due(new(), SIBLING, new("further", "", ready=False, **fields), after=after)
-    assert (found.step, found.lacks_quota) == (MoveStep.UNDO, lacks_quota)
+    assert (found.step, found.setback is Setback.QUOTA) == (MoveStep.UNDO, lacks_quota)
 
 
 def test_unready_sibling_holds_only_an_eviction_with_downtime():
