@@ -281,6 +281,8 @@ def pod(name, ask, created, uid):
         "nodeSelector": {ZONE: ask.zone} if ask.zone else {},
         "volumes": v.mounts(ask.volume) if ask.volume else [],
     }
+    if ask.warmup:
+        spec["containers"][0]["readinessProbe"] = {"tcpSocket": {"port": 8000}}
     if ask.disk:
         iscsi = {"targetPortal": "portal", "iqn": f"iqn.2026-01.com.example:{ask.disk}", "lun": 0}
         spec["volumes"].append({"name": ask.disk, "iscsi": iscsi})
