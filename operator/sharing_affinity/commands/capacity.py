@@ -123,7 +123,7 @@ def _served_by_operator(shortages: Iterable[Refused]) -> JSON:
 def _paused_moves(simulation: Simulation, shortages: Iterable[Refused]) -> JSON:
     waiting: dict[str, list[JSON]] = {}
     for pod in by_importance(pod for one in shortages if not one.is_served for pod in one.pods):
-        if pause := simulation.engine.take_back.pause_of(pod.key):
+        if pause := simulation.engine.take_back.pauses.of(pod.key):
             waiting.setdefault(str(pause), []).append(pod_fields(pod.key))
     found = [{"for": pods, "reason": reason} for reason, pods in waiting.items()]
     return {"pausedMoves": found} if found else {}

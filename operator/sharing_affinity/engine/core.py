@@ -211,7 +211,7 @@ class Engine:
                 if moves := self.take_back.advice(pod):
                     return replace(decision, advice=moves, stall=None)
                 stall = stalls.judge(self.state.pods[pod], now)
-                is_paused = self.take_back.pause_of(pod) is not None
+                is_paused = self.take_back.pauses.of(pod) is not None
                 setting = admission.attempt(pod, now, partial(advice, admission, is_paused=is_paused))
                 if stall is None:
                     return replace(decision, advice=setting)

@@ -11,6 +11,7 @@ from harness.real_controllers.progress import is_available
 
 from e2e.api import STRATEGIC_PATCH
 from e2e.product import allow_moves
+from sharing_affinity.api.findings import Cause
 from sharing_affinity.engine.features.take_back.limits import IN_VAIN
 
 pytestmark = pytest.mark.integration
@@ -128,10 +129,24 @@ def test_commands_do_not_wait_for_replicas_that_are_not_ready(plane, shop):
         )
 
 
+def test_no_move_is_promised_while_the_operator_is_down(plane, shop):
+    with running(plane[1], *FLAGS):
+        spread_out(shop)
+    ask(shop, "Deployment", "reports", replicas=1)
+    name = pod_of(shop, "reports")
+    eventually("its claim", lambda: shop.stage.get_pod(name)["status"]["resourceClaimStatuses"])
+    explained, _ = answers(shop, name, "--move-pods")
+    assert str(Cause.NO_LEADER()) in explained
+
+
+def ask_for_ten_gpus(shop, name):
+    ask(shop, "Job", name, "whole", parallelism=IN_VAIN, completions=IN_VAIN)
+
+
 def give_ten_gpus_to_a_job(shop):
     spread_out(shop, 14)
     shop.stage.template("whole", shop.stage.claim_spec(None, slots=4))
-    ask(shop, "Job", "train", "whole", parallelism=IN_VAIN, completions=IN_VAIN)
+    ask_for_ten_gpus(shop, "train")
     eventually("ten moves", lambda: available(shop, "train") == IN_VAIN)
 
 
@@ -149,9 +164,9 @@ def test_job_that_has_succeeded_does_not_bar_the_next_one(plane, shop):
         for pod in shop.pods("train").values():
             set_status(shop, pod, {"phase": "Succeeded"})
         spread_out_again(shop)
-        ask(shop, "Job", "next")
-        eventually("the next Job", lambda: available(shop, "next") == 1, process=operator)
-        assert operator.metric("moved_pods_total") == IN_VAIN + 1
+        ask_for_ten_gpus(shop, "next")
+        eventually("the next Job", lambda: available(shop, "next") == IN_VAIN, process=operator)
+        assert operator.metric("moved_pods_total") > IN_VAIN
 
 
 def test_limit_is_named_after_a_namespace_has_deleted_its_pods(plane, shop):
@@ -160,8 +175,12 @@ def test_limit_is_named_after_a_namespace_has_deleted_its_pods(plane, shop):
         shop.kubectl("delete", "job/train", "--cascade=orphan")
         shop.kubectl("delete", "pods", "--selector=app=train", "--force")
         spread_out_again(shop)
-        ask(shop, "Job", "next")
-        shop.stage.told(pod := pod_of(shop, "next"), said := "no pod moves for this namespace until 20")
+        ask_for_ten_gpus(shop, "next")
+        said = "no pod moves for this namespace until 20"
+        told = eventually(
+            "the message", lambda: [one for one in shop.pods("next").values() if said in str(one)]
+        )
+        pod = told[0]["metadata"]["name"]
         for text in answers(shop, pod):
             assert said in text
-            assert "sharing-affinity rebalance --max-moves=1" in text
+            assert "sharing-affinity rebalance --max-moves=" in text

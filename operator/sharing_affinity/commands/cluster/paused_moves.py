@@ -25,6 +25,9 @@ async def of_cluster(client: Client, simulation: Simulation) -> None:
     """Take the operator's messages over, and read the Events of failed moves if a message speaks of one."""
     if not simulation.engine.take_back.is_active:
         return
+    if simulation.outage:
+        simulation.engine.take_back.pauses.take_over(dict.fromkeys(simulation.pods, simulation.outage))
+        return
     await reported.read(client, simulation, (pod for pod in simulation.pods.values() if pod.claims))
     conditions = ((key, one.get(CLAIMS_ALLOCATED)) for key, one in simulation.conditions.items())
     if _take_over(simulation, ((key, one.get("message") or "") for key, one in conditions if one)):
@@ -57,7 +60,7 @@ def _take_over(simulation: Simulation, messages: Iterable[tuple[PodKey, str]]) -
         pause = pauses.read(message, now)
         # With other flags, other pods may move. The limits would hold all the same.
         told[key] = None if pause and simulation.what_if and pause.variant not in pauses.TIMED else pause
-    simulation.engine.take_back.take_over(told)
+    simulation.engine.take_back.pauses.take_over(told)
     simulation.after_failed_move = {
         key for key, one in told.items() if one and one.variant is Variant.MOVE_FAILED
     }

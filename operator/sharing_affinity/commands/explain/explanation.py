@@ -214,7 +214,7 @@ def _decided(simulation: Simulation, pod: Pod, content: dict[str, Any], brief: b
         if decision.diagnosis.cordon is not None:
             content["cordon"] = finding_fields(decision.diagnosis.cordon)
         plan = None
-        if decision.outlook is not None:
+        if decision.outlook is not None and decision.outlook != simulation.outage:
             # There is no plan if unbound pods give way.
             if plan := next(
                 (plan for plan in simulation.engine.preemption.described() if plan.pod == key), None

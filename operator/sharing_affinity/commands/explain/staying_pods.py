@@ -17,6 +17,7 @@ from sharing_affinity.engine import PodKey
 from sharing_affinity.engine.evaluations import at_once, final_answer
 from sharing_affinity.engine.features.moves import overlap, reasons
 from sharing_affinity.engine.features.moves.movers import Movers
+from sharing_affinity.engine.features.room_planner.planner import may_get_moves
 from sharing_affinity.engine.features.room_planner.policy import Policy
 from sharing_affinity.engine.features.room_planner.survey import Room, Source, survey_steps
 from sharing_affinity.engine.features.take_back.pauses import usable_devices
@@ -49,12 +50,13 @@ class StayingPods:
         ``remedy`` is the run of ``rebalance`` that serves the pod. If that needs no consent, only the pods
         are of interest that the operator would have to move.
         """
-        pause = self._simulation.engine.take_back.pause_of(key)
+        take_back = self._simulation.engine.take_back
+        pause = take_back.pauses.of(key)
         is_solved = remedy is not None and not remedy.deletes_empty_dirs
-        is_explained = (
-            pause.variant is Variant.MOVE_LIMIT if pause else not self._simulation.engine.take_back.is_active
-        )
-        if not self._can_tell or (is_solved and is_explained):
+        is_explained = pause.variant is Variant.MOVE_LIMIT if pause else not take_back.is_active
+        if (is_solved and is_explained) or not (
+            self._can_tell and may_get_moves(self._state, self._state.pods[key])
+        ):
             return []
         found = final_answer(partial(self._in_the_way, key), self._simulation.engine.extract)
         return [{**pod_fields(pod.key), "reason": reason} for pod, reason in found]
@@ -66,22 +68,10 @@ class StayingPods:
             return {}
 
         def why() -> str:
-            if reason := self._why_stays(pod):
-                return reason
-            return (
-                ""
-                if self._has_place(pod, overlaps=True)
-                else self._why_no_place(pod, overlaps=True) or _NO_ROOM
-            )
+            return self._why_stays(pod) or self._why_no_place(pod, overlaps=True, otherwise=_NO_ROOM)
 
         reason = final_answer(why, self._simulation.engine.extract)
         return {"move": {"possible": not reason, "reason": reason}}
-
-    def _is_moved_by_operator(self, driver: str) -> bool:
-        state = self._state
-        return self._simulation.engine.take_back.is_active and (
-            state.options.repack or driver in state.spreading
-        )
 
     def _in_the_way(self, key: PodKey) -> list[tuple[Pod, str]]:
         state, waiting = self._state, self._state.pods[key]
@@ -93,10 +83,7 @@ class StayingPods:
         stays = [[(pod, why) for pod in pods if (why := self._why_for(pod, waiting))] for pods in holders]
         free = [pod for pods, staying in zip(holders, stays, strict=True) if not staying for pod in pods]
         for pod in free[:_SEARCHES]:
-            overlaps = not overlap.downtime(state, pod)
-            if not self._has_place(pod, overlaps=overlaps) and (
-                why := self._why_no_place(pod, overlaps=overlaps)
-            ):
+            if why := self._why_no_place(pod, overlaps=not overlap.downtime(state, pod)):
                 stays.append([(pod, why)])
         # A failed move comes first, and then the device on which the fewest pods stay.
         stays.sort(key=lambda found: (not any(self._failure(pod, waiting) for pod, _ in found), len(found)))
@@ -149,15 +136,17 @@ class StayingPods:
         return reasons.of_budgets(state, pod, starts_first=False)
 
     def _why_stays(self, pod: Pod) -> str:
-        is_operator = any(self._is_moved_by_operator(device[0]) for device in self._state.devices_of(pod))
-        return reasons.why_stays(self._state, self._movers, pod, is_operator=is_operator)
+        state = self._state
+        is_lent = any(device[0] in state.spreading for device in state.devices_of(pod))
+        is_operator = self._simulation.engine.take_back.is_active and (is_lent or state.options.repack)
+        return reasons.why_stays(state, self._movers, pod, is_operator=is_operator)
 
-    def _has_place(self, pod: Pod, *, overlaps: bool) -> bool:
+    def _why_no_place(self, pod: Pod, *, overlaps: bool, otherwise: str = "") -> str:
+        """Say why a pod has no other place, or ``otherwise`` if it only lacks room. Empty: it has one."""
         destinations, own = self._policy.destinations(pod), self._state.devices_of(pod)
-        return bool(destinations.fullest(own, ()) if overlaps else destinations.after_eviction(own))
-
-    def _why_no_place(self, pod: Pod, *, overlaps: bool) -> str:
-        return reasons.why_no_place(self._policy.destinations(pod), overlaps)
+        if destinations.fullest(own, ()) if overlaps else destinations.after_eviction(own):
+            return ""
+        return reasons.why_no_place(destinations, overlaps) or otherwise
 
 
 def _one_for_each_workload(stays: Iterable[tuple[Pod, str]]) -> list[tuple[Pod, str]]:

@@ -64,7 +64,8 @@ def test_explain_says_that_holders_in_a_pod_group_are_not_evicted(cli):
 
 def test_explain_says_that_holders_in_a_pod_group_are_not_moved(cli):
     raws = [*replicas(3, **MEMBER), gang(3), *pending_pod()]
-    assert "stays because it is in PodGroup default/train" in suggestion(cli, raws, REPACK)["reason"]
+    (stay,) = cli.answer("explain", "pod", "waiter", "-f", cli.file(*raws), REPACK, code=1)["stays"]
+    assert "it is in PodGroup default/train" in stay["reason"]
 
 
 @pytest.mark.parametrize("flags", [[], ["--lock-preemption=close"]])

@@ -223,7 +223,7 @@ def test_explain_names_what_keeps_a_pod_besides_its_empty_dir(cli):
     recreate = {one: {"strategy": {"type": "Recreate"}} for one in "AB"}
     file = cli.file(*spread("A", "B", pods=dict.fromkeys("AB", CACHE), specs=recreate), *pending())
     said = " ".join(cli.run("explain", "pod", "late", "-f", file)[1].split())
-    assert "stays because its Deployment has the strategy Recreate, and its data in an emptyDir" in said
+    assert "online-a-0: its Deployment has the strategy Recreate. Also, its data in emptyDir" in said
 
 
 def test_only_the_pods_that_rebalance_leaves_waiting_get_a_drain_or_a_node(cli):

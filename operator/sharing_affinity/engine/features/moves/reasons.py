@@ -54,6 +54,8 @@ def of_objection(state: Handle, pod: Pod, objection: Stay) -> str:
         volumes = pod.replica.local_data.empty_dirs
         consent = f"that needs --delete-emptydir-data, or {_annotation(volumes)}"
         return f"its data in emptyDir {some(volumes)} would be deleted; {consent}"
+    if objection is Stay.GROUP and pod.group:
+        return f"it is in PodGroup {pod.meta.namespace}/{pod.group}, and {objection}"
     if objection is Stay.SERVICE:
         services = some([one.meta.name for one in services_losing(state, pod)])
         return f"Service {services} would not select its replacement; put the labels into the pod template"

@@ -10,8 +10,8 @@ Moves come before preemption. A pod causes no preemption and no new node until a
 and none while pods move for it. It also waits a little for workloads that start or scale.
 """
 
-from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from functools import partial
@@ -38,7 +38,7 @@ from sharing_affinity.engine.features.room_planner.survey import Survey, survey_
 from sharing_affinity.engine.features.take_back.emptying import Emptying
 from sharing_affinity.engine.features.take_back.lent_devices import LentDevices
 from sharing_affinity.engine.features.take_back.limits import Limits
-from sharing_affinity.engine.features.take_back.pauses import TIMED, lack_quota, pause_for
+from sharing_affinity.engine.features.take_back.pauses import Pauses, lack_quota
 from sharing_affinity.engine.features.take_back.planner import TakeBackPlan, TakeBackPlanner
 from sharing_affinity.engine.features.take_back.policy import OperatorPolicy
 from sharing_affinity.engine.handle import Handle
@@ -48,8 +48,6 @@ from sharing_affinity.engine.types import Changes, LockPreemption, PodKey, Reaso
 _GROUPS: Final = 64
 """The most groups of equal pending pods in one plan. If that finds no move, the next groups follow."""
 _SURVEY_STEP: Final = 100
-_PAUSED_GROUPS: Final = 256
-"""The most groups that are told which limit is in their way."""
 
 
 class _Outlook(Enum):
@@ -83,13 +81,9 @@ class TakeBack(Feature):
     def __init__(self, state: Handle, repack: RepackAdmission) -> None:
         self._repack = repack
         self._state, self.lent, self.limits = state, LentDevices(state), Limits(state)
-        self.unfinished = UnfinishedMoves(state)
+        self.unfinished, self.pauses = UnfinishedMoves(state), Pauses(state, self.limits)
         self._outlooks: dict[Hashable, _Outlook] = {}
         self._unsteady_since: dict[Hashable, float] = {}
-        self._pauses: dict[Hashable, Finding] = {}
-        """The groups for which a limit or a failed move keeps pods from moving."""
-        self._told: Mapping[PodKey, Finding | None] | None = None
-        """Only in a command: the pods that the operator has answered, with its word that nothing moves."""
         self._pinned: set[str] = set()
         """The drivers with a device that could be emptied, if its pods could move."""
         self._emptyings: list[Emptying] = []
@@ -172,8 +166,8 @@ class TakeBack(Feature):
         outlook = self._outlooks.get(like)
         if outlook in (_Outlook.MOVES, _Outlook.POSTPONED):
             return Cause.PODS_MOVE()
-        if like in self._pauses and (refusal.outlook is None or refusal.outlook.lasting):
-            return self._pauses[like]
+        if like in self.pauses.found and (refusal.outlook is None or refusal.outlook.lasting):
+            return self.pauses.found[like]
         may_evict = self._state.options.lock_preemption == LockPreemption.EVICT
         if outlook is not _Outlook.NO_MOVES or may_evict or refusal.outlook or not refusal.needs_clean_device:
             return None
@@ -194,11 +188,6 @@ class TakeBack(Feature):
     @override
     def is_at_work_for(self, pods: Sequence[Pod], is_new: bool, now: float) -> bool:
         return any(self.help_for(pod.key) for pod in pods)
-
-    def pause_of(self, key: PodKey) -> Finding | None:
-        """Return the limit or the failed move because of which no pod moves for a pending pod."""
-        pause = self._pauses.get(self._state.likeness(key))
-        return pause if pause and pause.variant in TIMED else None
 
     def advice(self, key: PodKey) -> Finding | None:
         """Name the pods that move for a pending pod and its equals. Only commands may show other tenants."""
@@ -228,10 +217,6 @@ class TakeBack(Feature):
     @override
     def is_busy(self) -> bool:
         return self._planning is not None or _Outlook.NOT_PLANNED in self._outlooks.values()
-
-    def take_over(self, told: Mapping[PodKey, Finding | None]) -> None:
-        """Let a command follow what the operator has told pending pods (:mod:`pauses`)."""
-        self._told = told
 
     def plan_again(self) -> None:
         """Make the next plan without a pause. For simulations, in which time stands still."""
@@ -302,23 +287,8 @@ class TakeBack(Feature):
             group
             for group in (*groups[start:], *groups[:start])
             if group.like not in skipped and group.pods[0].meta.namespace not in exhausted
-            if not self._told_pause(group)
+            if not self.pauses.told_to(group)
         ]
-
-    def _told_pause(self, group: Group) -> Finding | None:
-        """Return the operator's word that nothing moves for a group. Its first pod has the latest message."""
-        told = self._told or {}
-        return next((told[pod.key] for pod in group.pods if pod.key in told), None) if told else None
-
-    def _find_pauses(self, survey: Survey, groups: Sequence[Group]) -> dict[Hashable, Finding]:
-        """Find the groups, among those without moves, that the limits keep waiting."""
-        found = {group.like: self._told_pause(group) for group in groups}
-        if self.limits.failures(self._now) or self.limits.exhausted_namespaces():
-            for like, pods in groups[:_PAUSED_GROUPS]:
-                found[like] = self._pauses.get(like)
-                with suppress(NotReady):
-                    found[like] = pause_for(self._state, self.limits, survey, pods[0], self._now)
-        return {like: pause for like, pause in found.items() if pause}
 
     def _groups(self) -> list[Group]:
         """List the groups of equal pods that no node has room for, in the order of the queue."""
@@ -432,21 +402,21 @@ class TakeBack(Feature):
         self._pinned = survey.pinned | plan.obstacles.pinned
         self._offset += _GROUPS
         unserved = [one for one in groups if outlooks[one.like] in (_Outlook.NO_MOVES, _Outlook.UNSTEADY)]
-        self._end_plan(outlooks, self._find_pauses(survey, unserved))
+        self._end_plan(outlooks, self.pauses.find(survey, unserved, self._now))
 
     def _awaits_steady_workloads(self, like: Hashable) -> bool:
         """Check whether a group still waits for workloads that may move soon. A command cannot wait."""
         until = self._unsteady_since.get(like, -inf) + durations.TAKE_BACK_PATIENCE
-        return self._state.workload_objects.on_demand and self._told is None and self._now < until
+        return self._state.workload_objects.on_demand and not self.pauses.is_imitated and self._now < until
 
     def _end_plan(self, outlooks: dict[Hashable, _Outlook], pauses: dict[Hashable, Finding]) -> None:
         """Store the outlooks of a plan, and requeue the pods whose outlook has changed."""
         changed = [
             like
             for like, outlook in outlooks.items()
-            if (self._outlooks.get(like), self._pauses.get(like)) != (outlook, pauses.get(like))
+            if (self._outlooks.get(like), self.pauses.found.get(like)) != (outlook, pauses.get(like))
         ]
-        self._outlooks, self._pauses, self._planned_at = outlooks, pauses, self._now
+        self._outlooks, self.pauses.found, self._planned_at = outlooks, pauses, self._now
         self._due_at = self._now + (durations.TAKE_BACK_PAUSE if self.has_work else durations.TAKE_BACK_RETRY)
         self._state.note(Changes(frozenset(map(hints.moves_planned, changed))))
 

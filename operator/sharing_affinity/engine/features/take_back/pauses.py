@@ -7,7 +7,7 @@ of the pending pods, and plans no move for a pod of which the operator has said 
 """
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from math import ceil
 from typing import Final
@@ -20,13 +20,18 @@ from sharing_affinity.api.findings import Cause, Finding, Variant
 from sharing_affinity.api.parsing.reader import format_time, parse_time
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.moves import quotas
+from sharing_affinity.engine.features.room_planner.planner import Group
 from sharing_affinity.engine.features.room_planner.survey import Survey
 from sharing_affinity.engine.features.take_back.limits import IN_VAIN, Limits
 from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.placement.filters.attempt import Attempt
+from sharing_affinity.engine.state.devices.device_index import NotReady
+from sharing_affinity.engine.types import PodKey
 
 TIMED: Final = (Variant.MOVE_LIMIT, Variant.MOVE_FAILED)
 """The findings that follow from the operator's memory, and name the time of their end."""
+_GROUPS: Final = 256
+"""The most groups that are told which limit is in their way."""
 _QUOTA_CHECKS: Final = 8
 _REFUSALS: Final = 8
 """The most nodes on which a pending pod is tried in vain as if they were empty."""
@@ -34,20 +39,56 @@ _OUTDATED_AFTER: Final = 3 * durations.TAKE_BACK_RETRY
 """The seconds from the end of a pause until the operator has planned again, and has written the result."""
 
 
-def pause_for(state: Handle, limits: Limits, survey: Survey, pod: Pod, now: float) -> Finding | None:
-    """Return the limit that is in the way of a pending pod for which no move was found. Raises `NotReady`."""
+class Pauses:
+    def __init__(self, state: Handle, limits: Limits) -> None:
+        self._state, self._limits = state, limits
+        self.found: dict[Hashable, Finding] = {}
+        """By group of equal pending pods, the result of the last plan."""
+        self._told: Mapping[PodKey, Finding | None] = {}
+        self.is_imitated = False
+        """Whether the engine is that of a command."""
 
-    def could_use(devices: Iterable[tuple[str, DeviceId]]) -> bool:
-        return bool(state.placer.attempt(pod.key, now, lambda one: any(usable_devices(state, devices, one))))
+    def take_over(self, told: Mapping[PodKey, Finding | None]) -> None:
+        """Let a command follow the operator. ``told`` has the pause of each pod that it has answered."""
+        self._told, self.is_imitated = told, True
 
-    if (until := limits.exhausted_namespaces().get(pod.meta.namespace)) is not None:
-        is_in_the_way = could_use((source.node, source.id) for source in survey.sources)
-        return Variant.MOVE_LIMIT(moves=IN_VAIN, until=format_time(ceil(until))) if is_in_the_way else None
-    for workload, failure in limits.failures(now):
-        holders = state.workload_objects.pods_of(workload)
-        if could_use((one.node_name, device) for one in holders for device in state.devices_of(one)):
-            return Variant.MOVE_FAILED(setback=failure.setback, until=format_time(ceil(failure.until)))
-    return None
+    def told_to(self, group: Group) -> Finding | None:
+        """Return the operator's word that nothing moves for a group. Its first pod has the latest message."""
+        told = self._told
+        return next((told[pod.key] for pod in group.pods if pod.key in told), None) if told else None
+
+    def of(self, key: PodKey) -> Finding | None:
+        """Return the limit or the failed move because of which no pod moves for a pending pod."""
+        pause = self.found.get(self._state.likeness(key))
+        return pause if pause and pause.variant in TIMED else None
+
+    def find(self, survey: Survey, groups: Sequence[Group], now: float) -> dict[Hashable, Finding]:
+        """Find the groups, among these without moves, that the limits keep waiting."""
+        found = {group.like: self.told_to(group) for group in groups}
+        exhausted = self._limits.exhausted_namespaces()
+        if exhausted or self._limits.failures(now):
+            for like, (pod, *_) in groups[:_GROUPS]:
+                found[like] = self.found.get(like)
+                with suppress(NotReady):
+                    found[like] = self._in_the_way(survey, pod, exhausted.get(pod.meta.namespace), now)
+        return {like: pause for like, pause in found.items() if pause}
+
+    def _in_the_way(self, survey: Survey, pod: Pod, barred_until: float | None, now: float) -> Finding | None:
+        state = self._state
+
+        def could_use(devices: Iterable[tuple[str, DeviceId]]) -> bool:
+            return bool(
+                state.placer.attempt(pod.key, now, lambda one: any(usable_devices(state, devices, one)))
+            )
+
+        if barred_until is not None:
+            limit = Variant.MOVE_LIMIT(moves=IN_VAIN, until=format_time(ceil(barred_until)))
+            return limit if could_use((source.node, source.id) for source in survey.sources) else None
+        for workload, failure in self._limits.failures(now):
+            holders = state.workload_objects.pods_of(workload)
+            if could_use((one.node_name, device) for one in holders for device in state.devices_of(one)):
+                return Variant.MOVE_FAILED(setback=failure.setback, until=format_time(ceil(failure.until)))
+        return None
 
 
 def lack_quota(state: Handle, devices: Iterable[DeviceId]) -> bool:
