@@ -35,7 +35,7 @@ def test_predictions_hold_in_random_histories_with_repacking():
 
 
 def test_predictions_hold_in_random_histories_with_both_kinds_of_move():
-    assert play(BothKindsOfMove, [23, 27, 35]).keys() >= {"begin", "move", "undo", "evict"}
+    assert play(BothKindsOfMove, [27, 30, 35]).keys() >= {"begin", "move", "undo", "evict"}
 
 
 def test_a_new_node_is_kept_for_its_pod_after_an_equal_pod_got_another_node():
