@@ -51,8 +51,8 @@ from sharing_affinity.kube.kinds import (
 from sharing_affinity.kube.outcome import WriteOutcome
 from sharing_affinity.process.pacing import Pacer
 from sharing_affinity.runtime.leader import lease
-from sharing_affinity.runtime.moves import executor
 from sharing_affinity.runtime.moves.owner import Owner
+from sharing_affinity.runtime.moves.undo import undo
 from sharing_affinity.runtime.writes.writer import Writer
 from sharing_affinity.simulator.workloads.workload import valid
 
@@ -314,7 +314,7 @@ class Remover:
             case Action.KEEP:
                 return leftover.obstacle
             case Action.RESTORE:
-                await executor.undo(Owner.of(self._client, parse_pod(leftover.raw)))
+                await undo(Owner.of(self._client, parse_pod(leftover.raw)))
                 return ""
             case Action.UNANNOTATE:
                 await self._unannotate(meta["namespace"], meta["name"])

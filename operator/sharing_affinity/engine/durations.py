@@ -150,7 +150,7 @@ RUNNING_WORKLOAD_MEMORY: Final = 900.0
 
 # Moves whose new pod starts first
 MOVE_GATE_WAIT: Final = 10.0
-"""A scheduling gate or a missing claim that holds a new pod this long counts as a full quota."""
+"""A move is undone when a gate, a missing claim or admission has held a new pod this long."""
 MOVE_TRIAL: Final = 60.0
 """A new pod whose readiness proves nothing has to be ready this long, without a restart."""
 MOVE_EVICTION_WAIT: Final = 60.0

@@ -126,6 +126,15 @@ def test_move_is_undone_when_the_new_pod_never_becomes_ready(shop):
     assert ("Warning", "MoveFailed") in shop.events("deployment", "reports")
 
 
+@pytest.mark.long
+def test_move_is_undone_when_admission_refuses_the_new_pod(shop):
+    shop.fill()
+    shop.kubectl("label", "namespace", shop.stage.namespace, "pod-security.kubernetes.io/enforce=restricted")
+    (failed,) = shop.rebalance()["failed"]
+    assert ("cannot be created" in failed["reason"], "PodSecurity" in failed["reason"]) == (True, True)
+    assert shop.is_as_before()
+
+
 def test_move_is_undone_when_the_kubelet_refuses_the_new_pod(shop):
     shop.fill()
     shop.stage.starting = False

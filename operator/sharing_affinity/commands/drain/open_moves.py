@@ -23,7 +23,7 @@ from sharing_affinity.engine.features.moves import steps
 from sharing_affinity.engine.features.moves.side_by_side import AT_ONCE, Move
 from sharing_affinity.kube.client import AccessError, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
-from sharing_affinity.runtime.moves.executor import Executor, ask_guards, undo, until_placed, whole
+from sharing_affinity.runtime.moves.executor import Executor, ask_guards, until_placed, whole
 from sharing_affinity.runtime.moves.owner import (
     ChangedError,
     FailedError,
@@ -31,6 +31,7 @@ from sharing_affinity.runtime.moves.owner import (
     OverQuotaError,
     Owner,
 )
+from sharing_affinity.runtime.moves.undo import undo
 
 _ATTEMPTS: Final = 3
 """A pod stays if the cluster has changed this many times between its plan and its move."""

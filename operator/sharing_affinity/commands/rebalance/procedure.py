@@ -31,7 +31,7 @@ from sharing_affinity.commands.rebalance import old_pod_first, planning
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.moves import steps
 from sharing_affinity.engine.features.moves.side_by_side import AT_ONCE, Move
-from sharing_affinity.engine.features.moves.steps import MoveStep
+from sharing_affinity.engine.features.moves.steps import MoveStep, among
 from sharing_affinity.engine.features.rebalancing.devices import Counts
 from sharing_affinity.engine.features.rebalancing.planner import RebalancePlan
 from sharing_affinity.engine.features.rebalancing.scope import Scope
@@ -42,7 +42,7 @@ from sharing_affinity.kube.client import AccessError, Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.kinds import DRIVERS
 from sharing_affinity.process.command_errors import FINDINGS, CommandError
-from sharing_affinity.runtime.moves.executor import Executor, among, undo, until_placed, whole
+from sharing_affinity.runtime.moves.executor import Executor, until_placed, whole
 from sharing_affinity.runtime.moves.owner import (
     SCHEDULING,
     ChangedError,
@@ -53,6 +53,7 @@ from sharing_affinity.runtime.moves.owner import (
     refusal,
     released_pods,
 )
+from sharing_affinity.runtime.moves.undo import undo
 from sharing_affinity.simulator.simulation import Simulation
 
 _PATIENCE: Final = 30.0

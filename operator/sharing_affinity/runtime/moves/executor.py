@@ -6,7 +6,7 @@ and `drain` each subclass `Executor`. They differ in how they learn that a step 
 
 import asyncio
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import cached_property
 from math import ceil, inf
@@ -14,16 +14,14 @@ from typing import Final
 
 from sharing_affinity.api import Pod, parse_pod
 from sharing_affinity.api.apps.controllers import TEMPLATE_HASH
-from sharing_affinity.api.core.replicas import DELETION_COST
 from sharing_affinity.api.stored import moves
 from sharing_affinity.api.stored.moves import Destination, OpenMove
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.moves import steps
 from sharing_affinity.engine.features.moves.setbacks import Setback
 from sharing_affinity.engine.features.moves.side_by_side import Move
-from sharing_affinity.engine.features.moves.steps import MoveStep, NextStep, move_of
+from sharing_affinity.engine.features.moves.steps import MoveStep, NextStep, among, move_of
 from sharing_affinity.engine.workloads.reader import Replicas
-from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import THROTTLED, ApiError, NoAnswerError
 from sharing_affinity.kube.evictions import is_by_budget
 from sharing_affinity.runtime.moves.owner import (
@@ -38,13 +36,10 @@ from sharing_affinity.runtime.moves.owner import (
     Status,
     polls,
     refusal,
-    released_pods,
 )
+from sharing_affinity.runtime.moves.undo import undo, unmark_finished
 
 _UNDONE: Final = "another run has undone the move"
-_LOWEST_COST: Final = -(1 << 31)
-_SCALE_DOWN: Final = 15.0
-"""Seconds to wait for a ReplicaSet to delete a surplus pod."""
 
 
 class Executor(ABC):
@@ -254,9 +249,9 @@ def _error_of(due: NextStep, status: Status) -> FailedError:
 async def until_placed(owner: Owner, old: Pod) -> Pod:
     """Wait until the replacement of the released pod ``old`` is bound with the planned devices. Return it.
 
-    Raises `FailedError` if it gets other devices, exceeds a quota, or gets no node in time.
+    Raises `FailedError` if it gets other devices, is refused, or gets no node in time.
     """
-    move, problem = move_of(old), ""
+    move, refused_since = move_of(old), inf
     assert move.destination is not None
     async for _ in polls(SCHEDULING):
         status = await owner.status()
@@ -271,76 +266,7 @@ async def until_placed(owner: Owner, old: Pod) -> Pod:
         if await owner.claims_lack_quota(steps.new_pods(move, status.replicas)):
             raise OverQuotaError("a ResourceQuota allows no further pod")
         await _next_step(owner, [old], status, inf)
-        problem = status.failure
-    raise FailedError(problem or f"its replacement got no node in {SCHEDULING:.0f}s")
-
-
-async def unmark_finished(client: Client, namespace: str) -> None:
-    """Give the released pods that have failed or succeeded back. A ReplicaSet does not count such pods."""
-    for pod in await released_pods(client, namespace, finished=True):
-        with suppress(ApiError):  # its marks do no harm
-            await _restore(Owner.of(client, pod), pod)
-
-
-async def _restore(owner: Owner, pod: Pod) -> None:
-    if raw := await owner.read_pod(pod):
-        unchanged = {**raw["metadata"], "resourceVersion": pod.meta.resource_version}
-        await owner.patch(pod, moves.restoring({"metadata": unchanged}, move_of(pod)))
-
-
-async def undo(owner: Owner, only: Collection[Pod] | None = None) -> list[Pod]:
-    """Undo open moves: give the released pods, or ``only`` these, back to their ReplicaSet.
-
-    Their replacements get the lowest deletion cost, so that the ReplicaSet deletes them. Returns the new pods
-    that it has deleted. Raises `ApiError`.
-    """
-    marked: dict[str, Pod] = {}
-    async for _ in polls(_SCALE_DOWN):
-        status = await owner.status()
-        olds = status.released if only is None else among(status.released, only)
-        if not olds:
-            break
-        try:
-            for pod in steps.replacement_of_each(olds, status.replicas).values():
-                marked.setdefault(pod.meta.uid, pod)
-                await _set_cost(owner, pod, _LOWEST_COST)
-            for pod in olds:
-                await _restore(owner, pod)
-        except ApiError as error:
-            if error.status not in STALE:
-                await _reset_costs(owner, marked.values())
-                raise
-    if not marked:
-        return []
-    async for _ in polls(_SCALE_DOWN):
-        replicas = (await owner.status()).replicas
-        if len(replicas.live) <= replicas.wanted:
-            break
-    kept = among(list(marked.values()), replicas.live)
-    await _reset_costs(owner, kept)
-    return [pod for pod in marked.values() if pod not in kept]
-
-
-async def _reset_costs(owner: Owner, pods: Collection[Pod]) -> None:
-    """Give the new pods that survive an undo the deletion cost that they had before the undo lowered it.
-
-    If a pod already had the lowest cost, its annotation is removed, because another run may have set it.
-    """
-    for pod in pods:
-        try:
-            await _set_cost(owner, pod, None if pod.replica.cost == _LOWEST_COST else pod.replica.cost)
-        except ApiError as error:
-            if error.status not in STALE:
-                raise
-
-
-async def _set_cost(owner: Owner, pod: Pod, cost: int | None) -> None:
-    await owner.patch(
-        pod, {"metadata": {"annotations": {DELETION_COST: None if cost is None else str(cost)}}}
-    )
-
-
-def among(pods: Sequence[Pod], others: Collection[Pod]) -> list[Pod]:
-    """Select the ``pods`` that are among ``others``, in whichever version."""
-    uids = {pod.meta.uid for pod in others}
-    return [pod for pod in pods if pod.meta.uid in uids]
+        refused_since = min(refused_since, owner.now) if status.failure else inf
+        if owner.now > refused_since + durations.MOVE_GATE_WAIT:
+            raise FailedError(f"its replacement cannot be created: {status.failure}", Setback.REFUSAL)
+    raise FailedError(f"its replacement got no node in {SCHEDULING:.0f}s")

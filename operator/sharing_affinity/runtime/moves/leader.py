@@ -17,6 +17,7 @@ from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.engine import Engine, durations
 from sharing_affinity.engine.features.moves.chains import chains_of
 from sharing_affinity.engine.features.moves.side_by_side import Move
+from sharing_affinity.engine.features.moves.steps import among
 from sharing_affinity.engine.features.moves.unfinished import DueStep
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
@@ -24,7 +25,7 @@ from sharing_affinity.kube.kinds import PODS
 from sharing_affinity.process.revisions import UNSEEN, Topic
 from sharing_affinity.runtime.controller import Controller
 from sharing_affinity.runtime.leader.take_over import Lead
-from sharing_affinity.runtime.moves.executor import Executor, among, unmark_finished
+from sharing_affinity.runtime.moves.executor import Executor
 from sharing_affinity.runtime.moves.owner import (
     ChangedError,
     FailedError,
@@ -32,6 +33,7 @@ from sharing_affinity.runtime.moves.owner import (
     Owner,
     refusal,
 )
+from sharing_affinity.runtime.moves.undo import unmark_finished
 from sharing_affinity.runtime.reporting.metrics import Metrics, PlannerLabel
 
 INTERVAL: Final = 0.5

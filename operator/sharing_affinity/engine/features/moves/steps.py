@@ -12,7 +12,7 @@ The moves of one ReplicaSet end together, because each was judged as if the earl
 follows from the objects. So any process can take it, and two processes agree on it.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from enum import Enum, auto
 from math import inf
 from typing import NamedTuple
@@ -151,6 +151,12 @@ def earliest_deadline(moves: Collection[OpenMove], latest: float) -> float:
 def move_of(released: Pod) -> OpenMove:
     assert released.move is not None
     return released.move
+
+
+def among(pods: Sequence[Pod], others: Collection[Pod]) -> list[Pod]:
+    """Select the ``pods`` that are among ``others``, in whichever version."""
+    uids = {pod.meta.uid for pod in others}
+    return [pod for pod in pods if pod.meta.uid in uids]
 
 
 def lacks_claim(pod: Pod) -> bool:
