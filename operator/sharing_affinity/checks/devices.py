@@ -111,7 +111,7 @@ def tainted(snapshot: Snapshot) -> Iterator[CheckResult]:
     """Find the devices that a driver or an administrator has tainted. Those in use come first."""
     uses = [use for use in _with_taints(snapshot) if any(one.key != CORDON.key for one in use.taints)]
     uses.sort(key=lambda use: not use.occupancy.holds)
-    remedy = "repair the device, or delete its DeviceTaintRule; `sharing-affinity drain` evicts its pods"
+    remedy = "repair the device, or delete its DeviceTaintRule; `sharing-affinity drain` empties it"
     for row in unusable_devices.rows(snapshot.engine.reports, uses[:_LISTED]):
         yield CheckResult("taints", WARNING, f"driver {row['driver']}: {unusable_devices.line(row)}", remedy)
     if rest := len(uses[_LISTED:]):

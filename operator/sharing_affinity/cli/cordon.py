@@ -24,7 +24,7 @@ def add_parser(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) 
         "cordon",
         help="keep new claims off a device",
         description="Create a DeviceTaintRule that keeps new claims off a device. Its pods keep running; "
-        "drain evicts them. Needs ClusterRole sharing-affinity-drain.",
+        "drain moves them. Needs ClusterRole sharing-affinity-drain.",
         epilog=_EPILOG,
     )
     _device.add_arguments(parser)

@@ -12,7 +12,18 @@ import pytest
 from harness.builders import apps
 from harness.cli.health import doctor
 from harness.control_plane import extended as x
-from harness.control_plane.operator import FINALIZER, MERGE, RBAC, SUBNET, Site, answer, command, eventually
+from harness.control_plane.operator import (
+    FINALIZER,
+    MERGE,
+    RBAC,
+    SUBNET,
+    Site,
+    answer,
+    command,
+    eventually,
+    install,
+    running,
+)
 from harness.driver.nic import allocate
 
 from e2e import local
@@ -480,6 +491,20 @@ def test_nothing_changes_without_device_taint_rules(control_plane_1_36, namespac
             assert (done.returncode, done.stdout) == (3, "")
             assert "does not serve DeviceTaintRules" in done.stderr
         assert not site.gone("a")
+    finally:
+        site.close()
+
+
+def test_node_is_drained_without_device_taint_rules(control_plane_1_36, namespace):
+    site = Site(control_plane_1_36, namespace)
+    try:
+        site.publish(node := site.node("n1"), ["eth1"])
+        with running(install(site.cluster), *FLAGS):
+            site.run("a")
+            site.until_bound("a")
+            done = command(site.caller("d", role="sharing-affinity-drain"), "drain", "node", node, "--force")
+        assert (done.returncode, site.gone("a")) == (0, True), done.stderr
+        assert site.cluster.request("GET", f"/api/v1/nodes/{node}")["spec"]["unschedulable"]
     finally:
         site.close()
 

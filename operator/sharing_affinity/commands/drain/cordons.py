@@ -30,7 +30,7 @@ class Rules:
         if not await snapshot.serves(client, kind):
             raise CommandError(
                 "the API server does not serve DeviceTaintRules, so devices cannot be cordoned; nothing was "
-                "changed. Upgrade to Kubernetes 1.37, or use kubectl drain and kubectl uncordon on the node",
+                "changed. Upgrade to Kubernetes 1.37, or use `sharing-affinity drain node`",
                 NO_ACCESS,
             )
         return cls(client, kind, tuple(map(parse_taint_rule, await snapshot.read(client, [kind]))))

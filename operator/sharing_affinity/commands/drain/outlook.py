@@ -73,7 +73,7 @@ async def read(
     objects = simulation.engine.workload_objects
     answers = await workloads.read(client, {ref for pod in pods for ref in references(pod)})
     objects.note(answers, inf)
-    stalled = [ref for ref, raw in answers.found.items() if _is_stalled(raw)]
+    stalled = [ref for ref, raw in answers.found.items() if _fails_to_create(raw)]
     target.simulate_cordon(simulation)
     foresight.check_stored(simulation)
     offline.settle(simulation)
@@ -98,8 +98,6 @@ def _without_move(user: User, reason: str) -> Forecast:
     return Forecast(Fate.DOWN, reason) if user.ready else Forecast(Fate.UNREADY)
 
 
-def _is_stalled(controller: JSON) -> bool:
-    """Check whether a Deployment reports that it has passed its deadline, or cannot create a pod."""
+def _fails_to_create(controller: JSON) -> bool:
     conditions = (controller.get("status") or {}).get("conditions") or ()
-    found = {(one.get("type"), one.get("status")) for one in conditions}
-    return not found.isdisjoint({("Progressing", "False"), ("ReplicaFailure", "True")})
+    return any((one.get("type"), one.get("status")) == ("ReplicaFailure", "True") for one in conditions)

@@ -65,7 +65,7 @@ class DrainPlanner:
     """Plans a drain in a simulation that has its cordon, and has placed the pending pods that fit.
 
     The pods have to leave the ``closed`` devices, and the ``node`` if one is named. ``stalled`` are
-    Deployments that make no progress.
+    Deployments that cannot create pods.
     """
 
     def __init__(
@@ -150,7 +150,8 @@ class DrainPlanner:
     def _is_progressing(self, pod: Pod) -> bool:
         """Check that each pod of a pod's Deployment that is starting or ending can be expected to finish."""
         state, workload = self._state, workload_of(pod)
-        if workload is None or workload in self._stalled or not (top := overlap.deployment_of(state, pod)):
+        top = overlap.deployment_of(state, pod)
+        if workload is None or top is None or workload in self._stalled or top.is_past_deadline:
             return False
 
         def is_stuck(one: Pod) -> bool:

@@ -159,7 +159,7 @@ def test_pods_wait_for_an_open_move_unless_they_have_opted_out():
     assert ("do-not-move" in drain.said["online-a-2"][1], drain.startable) == (True, [])
 
 
-@pytest.mark.parametrize("trouble", ["none", "deadline", "crash loop"])
+@pytest.mark.parametrize("trouble", ["none", "refused pod", "crash loop"])
 def test_rollout_is_waited_for_only_while_it_progresses(trouble):
     objects = cluster("A", "A")
     find(objects, "Deployment", "online-a")["spec"]["replicas"] = 1
@@ -169,7 +169,7 @@ def test_rollout_is_waited_for_only_while_it_progresses(trouble):
             "conditions": NOT_READY,
             "containerStatuses": [container],
         }
-    drain = Drain(objects, stalled=[Ref("Deployment", "default", "online-a")] * (trouble == "deadline"))
+    drain = Drain(objects, stalled=[Ref("Deployment", "default", "online-a")] * (trouble == "refused pod"))
     forecast = drain.forecasts["online-a-0"]
     assert forecast.fate is (Fate.WAITS if trouble == "none" else Fate.DOWN)
     assert (forecast.reason, drain.startable) == ("its workload is rolling out or scaling", [])
