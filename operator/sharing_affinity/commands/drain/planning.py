@@ -30,7 +30,7 @@ from sharing_affinity.engine.scenario import Scenario
 from sharing_affinity.engine.workloads.reader import Stay
 from sharing_affinity.simulator.simulation import Simulation
 
-_UNREST: Final = (Stay.LACKING, Stay.CHANGING, Stay.ENDING, Stay.UNREADY)
+_UNREST: Final = (Stay.LACKING, Stay.CHANGING, Stay.ENDING)
 _NO_ROOM: Final = "no other device has room for its replacement"
 _NOT_ADOPTED: Final = "the operator does not allocate its devices"
 
@@ -142,27 +142,30 @@ class DrainPlanner:
         if downtime := self._candidates.downtime(pod):
             return Forecast(Fate.DOWN, downtime)
         stay = self._movers.objection_to(pod, lambda _: True)
-        if stay is Stay.OPEN_MOVE or (stay in _UNREST and self._is_progressing(pod)):
+        if stay is Stay.UNREADY:
+            return Forecast(Fate.WAITS, "it has not been ready for its minReadySeconds yet")
+        if stay is Stay.OPEN_MOVE or (stay in _UNREST and self._will_pass(pod, stay)):
             return Forecast(Fate.WAITS, str(stay))
         objection = self._candidates.objection(pod)
         return Forecast(Fate.DOWN, objection) if objection else None
 
-    def _is_progressing(self, pod: Pod) -> bool:
-        """Check that each pod of a pod's Deployment that is starting or ending can be expected to finish."""
+    def _will_pass(self, pod: Pod, unrest: Stay) -> bool:
+        """Check that the pods which cause the unrest of a Deployment can be expected to start or end."""
         state, workload = self._state, workload_of(pod)
-        top = overlap.deployment_of(state, pod)
-        if workload is None or top is None or workload in self._stalled or top.is_past_deadline:
+        top, is_rolling = overlap.deployment_of(state, pod), unrest is Stay.CHANGING
+        if workload is None or top is None or workload in self._stalled:
             return False
 
         def is_stuck(one: Pod) -> bool:
             if one.meta.deleting:
                 return state.faults.is_stuck(one, self._now)
-            if not one.node_name and one.told and not state.is_served(one):
-                return True
             is_late = (parse_time(one.meta.created) or -inf) + top.start_limit < self._now
-            return not (one.ready and one.node_name) and (one.crash_loops or is_late)
+            if not one.node_name:
+                return is_late or (one.told and not state.is_served(one))
+            return is_rolling and not one.ready and (one.crash_loops or is_late)
 
-        return not any(map(is_stuck, state.workload_objects.pods_of(workload)))
+        pods = state.workload_objects.pods_of(workload)
+        return not ((is_rolling and top.is_past_deadline) or any(map(is_stuck, pods)))
 
     def _place(self, pod: Pod, announced: Destination | None, *, packs: bool) -> Arrival | None:
         """Find the place of a replacement that starts first."""

@@ -2,7 +2,7 @@
 
 import pytest
 from harness.builders import objects as o
-from harness.builders.running import TIER, dump, find, release
+from harness.builders.running import HASH, TIER, dump, find, release
 
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
@@ -16,6 +16,10 @@ from sharing_affinity.simulator.files.documents import Document
 
 GPU0 = DeviceName(o.DRIVER, "n0", "gpu0")
 NOT_READY = [{"type": "Ready", "status": "False"}]
+CRASHING = {
+    "conditions": NOT_READY,
+    "containerStatuses": [{"name": "main", "state": {"waiting": {"reason": "CrashLoopBackOff"}}}],
+}
 
 
 def cluster(*gpus, **options):
@@ -148,6 +152,15 @@ def test_unready_pod_is_evicted_and_does_not_hold_its_sibling():
     assert Drain(objects).said == {"online-a-0": (Fate.UNREADY, ""), "online-a-1": (Fate.MOVES, "n0/gpu1")}
 
 
+def test_pod_waits_for_an_ending_sibling_although_another_one_crashes():
+    objects = cluster("A", "AA")
+    for kind, name in (("Deployment", "online-a"), ("ReplicaSet", f"online-a-{HASH}")):
+        find(objects, kind, name)["spec"]["replicas"] = 2
+    find(objects, "Pod", "online-a-1")["metadata"]["deletionTimestamp"] = "2999-01-01T00:00:00Z"
+    find(objects, "Pod", "online-a-2")["status"] |= CRASHING
+    assert Drain(objects).said == {"online-a-0": (Fate.WAITS, "n0/gpu1")}
+
+
 def test_pods_wait_for_an_open_move_unless_they_have_opted_out():
     objects = cluster("AAA", "")
     release(objects, "online-a-0", "n0", "gpu1")
@@ -164,11 +177,7 @@ def test_rollout_is_waited_for_only_while_it_progresses(trouble):
     objects = cluster("A", "A")
     find(objects, "Deployment", "online-a")["spec"]["replicas"] = 1
     if trouble == "crash loop":
-        container = {"name": "main", "state": {"waiting": {"reason": "CrashLoopBackOff"}}}
-        find(objects, "Pod", "online-a-1")["status"] |= {
-            "conditions": NOT_READY,
-            "containerStatuses": [container],
-        }
+        find(objects, "Pod", "online-a-1")["status"] |= CRASHING
     drain = Drain(objects, stalled=[Ref("Deployment", "default", "online-a")] * (trouble == "refused pod"))
     forecast = drain.forecasts["online-a-0"]
     assert forecast.fate is (Fate.WAITS if trouble == "none" else Fate.DOWN)
