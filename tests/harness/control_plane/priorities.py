@@ -3,6 +3,7 @@
 import os
 import tempfile
 import threading
+import time
 from contextlib import ExitStack, contextmanager, suppress
 
 import pytest
@@ -91,7 +92,9 @@ class Contest(Stage):
             if self.ending:
                 self._delete(self.path("pod", name), gracePeriodSeconds=0, preconditions={"uid": uid})
         elif self.starting and pod["spec"].get("nodeName") and pod["status"]["phase"] == "Pending":
-            status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
+            now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())  # minReadySeconds count from it
+            ready = {"type": "Ready", "status": "True", "lastTransitionTime": now}
+            status = {"phase": "Running", "conditions": [ready]}
             body = {"metadata": {"uid": uid}, "status": status}
             self.cluster.request(
                 "PATCH", self.path("pod", name, "status"), body, content_type=STRATEGIC_PATCH

@@ -285,14 +285,8 @@ class TestWithAnOperator:
     def test_pod_without_a_probe_is_named_and_moves(self, repair):
         repair.run("single", pod={"containers": [{"name": "main", "image": "none"}]})
         repair.add_node()
-        with repair.draining("single") as (drain, replacement):
-            now = repair.stage.get_pod(replacement)["metadata"]["creationTimestamp"]
-            ready = {
-                "phase": "Running",
-                "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": now}],
-            }
-            path = repair.stage.path("pod", replacement, "status")
-            repair.cluster.request("PATCH", path, {"status": ready}, content_type=STRATEGIC_PATCH)
+        with repair.draining("single") as (drain, _):
+            repair.stage.starting = True
             code, said = outcome_of(drain)
         assert (code, "it has no readiness probe, so the drain waits a minute" in said) == (0, True), said
         assert "runs until its replacement works" in said
