@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from harness.manual.transcripts import GAP
+from harness.manual.transcripts import GAP, File, steps
 
 from affinity_driver.claims.status import REFUSALS
 from e2e.revisions import RELEASES
@@ -148,6 +148,15 @@ def test_the_config_in_concepts_is_that_of_the_file_that_it_names() -> None:
     objects = filter(None, yaml.safe_load_all((ROOT / "examples/nvidia-time-slicing.yaml").read_text()))
     (template,) = (one for one in objects if one["metadata"]["name"] == "short")
     assert yaml.safe_load(shown)["config"] == template["spec"]["spec"]["devices"]["config"]
+
+
+def test_the_start_page_and_the_nvidia_page_have_the_same_class() -> None:
+    texts = ((ROOT / f"docs/tasks/{name}.md").read_text() for name in ("your-cluster", "nvidia"))
+    start, nvidia = (
+        next(one for one in steps(text) if isinstance(one, File) and one.name == "class.yaml")
+        for text in texts
+    )
+    assert start == nvidia
 
 
 def test_reference_pages_follow_the_code() -> None:
