@@ -249,7 +249,9 @@ def test_pages_for_newcomers_do_not_use_the_words_of_the_design(page: Path) -> N
 def test_only_pages_about_versions_name_old_releases() -> None:
     table = (ROOT / "CONTRIBUTING.md").read_text()
     versions = set(re.findall(r"^\| (\d+\.\d+\.\d+)", table, re.MULTILINE)) - {__version__}
-    foreign = re.compile(r"NVIDIA(?:'s(?: DRA)? driver)? v?[\d.]+|https://github.com/kubernetes-sigs/\S+")
+    foreign = re.compile(
+        r"(?:NVIDIA(?:'s(?: DRA)? driver)?|cel-python) v?[\d.]+|https://github.com/kubernetes-sigs/\S+"
+    )
     texts = {page: foreign.sub("", FENCED.sub("", page.read_text())) for page in ALL_PAGES}
     found = {
         str(page.relative_to(ROOT))
@@ -266,9 +268,10 @@ def test_only_the_table_of_releases_names_commits() -> None:
     found = {
         str(page.relative_to(ROOT)): commit.findall(others.sub("", page.read_text())) for page in ALL_PAGES
     }
-    assert {page: commits for page, commits in found.items() if commits} == {
-        "CONTRIBUTING.md": list(RELEASES)
-    }
+    stored = (ROOT / "tests/compatibility/stored/README.md").read_text()
+    releases = commit.findall(stored.partition("The commits of the releases are")[2].partition("\n")[0])
+    assert {page: commits for page, commits in found.items() if commits} == {"CONTRIBUTING.md": releases}
+    assert releases[-len(RELEASES) :] == list(RELEASES)
 
 
 def test_rules_are_called_by_name() -> None:
