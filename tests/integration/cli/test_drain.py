@@ -495,7 +495,7 @@ def test_nothing_changes_without_device_taint_rules(control_plane_1_36, namespac
         site.close()
 
 
-def test_node_is_drained_without_device_taint_rules(control_plane_1_36, namespace):
+def test_node_is_drained_on_1_36_without_device_taint_rules(control_plane_1_36, namespace):
     site = Site(control_plane_1_36, namespace)
     try:
         site.publish(node := site.node("n1"), ["eth1"])

@@ -270,8 +270,7 @@ class TestWithAnOperator:
         first, second = repair.run("pair", 2)
         repair.add_node()
         with repair.draining("pair") as (drain, _):
-            repair.stage.starting = True
-            repair.stage.ending = False
+            repair.stage.ending, repair.stage.starting = False, True
             repair.run("rival", 3)
             repair.stage.ending = True
             code, said = outcome_of(drain)
