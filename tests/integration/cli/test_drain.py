@@ -498,8 +498,8 @@ def test_nothing_changes_without_device_taint_rules(control_plane_1_36, namespac
 def test_node_is_drained_on_1_36_without_device_taint_rules(control_plane_1_36, namespace):
     site = Site(control_plane_1_36, namespace)
     try:
-        site.publish(node := site.node("n1"), ["eth1"])
         with running(install(site.cluster), *FLAGS):
+            site.publish(node := site.node("n1"), ["eth1"])
             site.run("a")
             site.until_bound("a")
             done = command(site.caller("d", role="sharing-affinity-drain"), "drain", "node", node, "--force")
