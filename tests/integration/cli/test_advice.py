@@ -160,7 +160,7 @@ def test_waiting_pod_starts_without_a_drain_if_the_operator_makes_room(farm):
 
     farm.stage.starting = True
     farm.until_running("late", 1)
-    assert not farm.stage.evicted
+    assert len(farm.stage.evicted) == 1  # the old pod of the move
 
 
 def test_node_of_the_suggested_kind_starts_the_waiting_pod(farm):

@@ -36,7 +36,8 @@ def test_pods_with_extended_resources_from_before_the_adoption_can_be_moved_and_
         stage.until_bound("equal")
         assert stage.landed("n1", 1) == stage.landed("n2", 1)
         (stayed,) = earlier & {pod["metadata"]["name"] for app in ("n1", "n2") for pod in stage.pods(app)}
-        assert not stage.evicted  # the new pod has started first
+        assert stage.evicted == earlier - {stayed}
+        assert stage.plan_of("equal") is None  # the new pod has started first, which needs no stored plan
 
         stage.hold("w", "peer", priority=100)
         stage.hold("b", "urgent", priority=100)

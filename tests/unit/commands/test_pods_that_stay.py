@@ -1,4 +1,4 @@
-"""A new pod starts first only if all that it uses is known to allow that, and devices are lent by that rule."""
+"""A new pod starts first only if all that it uses is known to allow that. Devices are lent by that rule."""
 
 import json
 

@@ -170,7 +170,8 @@ class LentDevices(Lender):
             self._changed.discard(workload)
             self._awaited_until.pop(workload, None)
         elif before is None and objects.on_demand and state.spreading and not either.node_name:
-            if self._read(either, now) and workload not in self._deployments:
+            is_awaited = self._read(either, now)
+            if is_awaited and workload not in self._deployments:
                 self._awaited_until.setdefault(workload, now + durations.READ_PATIENCE)
 
     @override
