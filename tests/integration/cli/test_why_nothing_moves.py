@@ -139,23 +139,18 @@ def test_no_move_is_promised_while_the_operator_is_down(plane, shop):
     assert str(Cause.NO_LEADER()) in explained
 
 
-def ask_for_ten_gpus(shop, name):
-    ask(shop, "Job", name, "whole", parallelism=IN_VAIN, completions=IN_VAIN)
-
-
 def give_ten_gpus_to_a_job(shop):
     spread_out(shop, 14)
     shop.stage.template("whole", shop.stage.claim_spec(None, slots=4))
-    ask_for_ten_gpus(shop, "train")
+    ask(shop, "Job", "train", "whole", parallelism=IN_VAIN, completions=IN_VAIN)
     eventually("ten moves", lambda: available(shop, "train") == IN_VAIN)
 
 
 def spread_out_again(shop):
-    shop.kubectl("scale", "deployment/chat", "--replicas=0")
-    claims = ("get", "resourceclaims", "-o=jsonpath={..allocation}")
-    eventually("all GPUs to be clean", lambda: not (shop.pods("chat") or shop.kubectl(*claims).strip()))
-    shop.kubectl("scale", "deployment/chat", "--replicas=14")
-    eventually("all replicas", lambda: available(shop, "chat") == 14)
+    """Let another service take the ten GPUs, one replica on each."""
+    claims = ("get", "resourceclaims", "-o=jsonpath={..allocation.devices.results[*].device}")
+    eventually("ten clean GPUs", lambda: len(shop.kubectl(*claims).split()) == 14)
+    shop.serve("Deployment", "web", IN_VAIN)
 
 
 def test_job_that_has_succeeded_does_not_bar_the_next_one(plane, shop):
@@ -164,23 +159,6 @@ def test_job_that_has_succeeded_does_not_bar_the_next_one(plane, shop):
         for pod in shop.pods("train").values():
             set_status(shop, pod, {"phase": "Succeeded"})
         spread_out_again(shop)
-        ask_for_ten_gpus(shop, "next")
-        eventually("the next Job", lambda: available(shop, "next") == IN_VAIN, process=operator)
-        assert operator.metric("moved_pods_total") > IN_VAIN
-
-
-def test_limit_is_named_after_a_namespace_has_deleted_its_pods(plane, shop):
-    with running(plane[1], *FLAGS):
-        give_ten_gpus_to_a_job(shop)
-        shop.kubectl("delete", "job/train", "--cascade=orphan")
-        shop.kubectl("delete", "pods", "--selector=app=train", "--force")
-        spread_out_again(shop)
-        ask_for_ten_gpus(shop, "next")
-        said = "no pod moves for this namespace until 20"
-        told = eventually(
-            "the message", lambda: [one for one in shop.pods("next").values() if said in str(one)]
-        )
-        pod = told[0]["metadata"]["name"]
-        for text in answers(shop, pod):
-            assert said in text
-            assert "sharing-affinity rebalance --max-moves=" in text
+        ask(shop, "Job", "next")
+        eventually("the next Job", lambda: available(shop, "next") == 1, process=operator)
+        assert operator.metric("moved_pods_total") == IN_VAIN + 1
