@@ -1,5 +1,7 @@
 """A waiting pod, `explain` and `capacity` say why the operator moves no pod, and promise no move then."""
 
+from copy import copy
+
 import pytest
 from harness.builders import apps
 from harness.builders.running import LABEL, TIER
@@ -139,26 +141,66 @@ def test_no_move_is_promised_while_the_operator_is_down(plane, shop):
     assert str(Cause.NO_LEADER()) in explained
 
 
-def give_ten_gpus_to_a_job(shop):
+def give_ten_gpus_to(shop, kind, **spec):
     spread_out(shop, 14)
     shop.stage.template("whole", shop.stage.claim_spec(None, slots=4))
-    ask(shop, "Job", "train", "whole", parallelism=IN_VAIN, completions=IN_VAIN)
+    ask(shop, kind, "train", "whole", **spec)
     eventually("ten moves", lambda: available(shop, "train") == IN_VAIN)
 
 
-def spread_out_again(shop):
-    """Let another service take the ten GPUs, one replica on each."""
+@pytest.fixture
+def other_team(plane, shop):
+    with contest(plane[0]) as stage:
+        stage.template("gpu", shop.stage.claim_spec(None))
+        team = copy(shop)
+        team.stage = stage
+        yield team
+
+
+def spread_out_again(shop, other_team):
+    """Let a service of another namespace take the ten GPUs, one replica on each."""
     claims = ("get", "resourceclaims", "-o=jsonpath={..allocation.devices.results[*].device}")
     eventually("ten clean GPUs", lambda: len(shop.kubectl(*claims).split()) == 14)
-    shop.serve("Deployment", "web", IN_VAIN)
+    other_team.serve("Deployment", "web", IN_VAIN)
 
 
-def test_job_that_has_succeeded_does_not_bar_the_next_one(plane, shop):
+def test_job_that_has_succeeded_does_not_bar_the_next_one(plane, shop, other_team):
     with running(plane[1], *FLAGS) as operator:
-        give_ten_gpus_to_a_job(shop)
+        give_ten_gpus_to(shop, "Job", parallelism=IN_VAIN, completions=IN_VAIN)
         for pod in shop.pods("train").values():
             set_status(shop, pod, {"phase": "Succeeded"})
-        spread_out_again(shop)
+        spread_out_again(shop, other_team)
         ask(shop, "Job", "next")
         eventually("the next Job", lambda: available(shop, "next") == 1, process=operator)
         assert operator.metric("moved_pods_total") == IN_VAIN + 1
+
+
+@pytest.mark.long
+def test_limit_is_named_after_a_namespace_has_deleted_its_pods(plane, shop, other_team):
+    with running(plane[1], *FLAGS):
+        give_ten_gpus_to(shop, "Deployment", replicas=IN_VAIN)
+        shop.kubectl("delete", "deployment/train")
+        spread_out_again(shop, other_team)
+        ask(shop, "Job", "next")
+        shop.stage.told(pod := pod_of(shop, "next"), said := "no pod moves for this namespace until 20")
+        for text in answers(shop, pod):
+            assert said in text
+            assert "sharing-affinity rebalance --max-moves=" in text
+
+
+@pytest.mark.long
+def test_deployment_that_returns_from_zero_gets_all_gpus_and_gives_one_back(plane, shop):
+    def used():
+        found = "{range ..allocation.devices.results[*]}{.pool}/{.device} {end}"
+        return len(set(shop.kubectl("get", "resourceclaims", f"-o=jsonpath={found}").split()))
+
+    with running(plane[1], *FLAGS) as operator:
+        spread_out(shop, 14)
+        shop.kubectl("scale", "deployment/chat", "--replicas=0")
+        eventually("the end of its pods", lambda: not shop.pods("chat") and not used())
+        shop.kubectl("scale", "deployment/chat", "--replicas=14")
+        eventually("its pods", lambda: available(shop, "chat") == 14)
+        assert used() == 14
+        ask(shop, "Deployment", "reports", replicas=1)
+        eventually("the later tier", lambda: available(shop, "reports") == 1, process=operator)
+        assert "cannot be moved" not in str(shop.stage.events(pod_of(shop, "reports")))

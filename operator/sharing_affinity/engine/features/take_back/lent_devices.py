@@ -76,8 +76,14 @@ class LentDevices(Lender):
     def _read(self, pod: Pod, now: float) -> bool:
         """Ask for the controllers and templates of a pod. Returns whether a read has to be awaited."""
         objects, since = self._state.workload_objects, now - durations.WORKLOAD_READ_EXPIRY / 2
+        if not pod.node_name and self._was_read_without_replicas(pod):
+            since = now  # the new pod shows that its workload has scaled up from zero
         awaited = [ref for ref in references(pod) if objects.ask(ref, since)]
         return bool(awaited)
+
+    def _was_read_without_replicas(self, pod: Pod) -> bool:
+        controllers = self._state.workload_objects.maker_of(pod), overlap.deployment_of(self._state, pod)
+        return any(one is not None and not one.replicas for one in controllers)
 
     @override
     def can_move(self, pod: Pod) -> bool:
@@ -111,7 +117,7 @@ class LentDevices(Lender):
     def _judge(self, pod: Pod) -> _Verdict:
         state, movers = self._state, Movers(self._state, -inf)
         objection = movers.lasting_objection(pod)
-        if movers.workloads.awaited:
+        if movers.workloads.awaited or self._was_read_without_replicas(pod):
             return _Verdict.UNREAD
         if objection or overlap.downtime(state, pod) or self._is_guarded(pod):
             return _Verdict.STAYS
@@ -170,8 +176,8 @@ class LentDevices(Lender):
             self._changed.discard(workload)
             self._awaited_until.pop(workload, None)
         elif before is None and objects.on_demand and state.spreading and not either.node_name:
-            is_awaited = self._read(either, now)
-            if is_awaited and workload not in self._deployments:
+            is_judged = workload in self._deployments and self._deployments[workload].verdicts
+            if self._read(either, now) and not is_judged:
                 self._awaited_until.setdefault(workload, now + durations.READ_PATIENCE)
 
     @override
