@@ -950,6 +950,12 @@ class Variant(Enum):
         "run `{command}`",
         Actor.ADMINISTRATOR,
     )
+    COULD_REBALANCE_WITH_LOSS = (
+        Cause.COULD_REPACK,
+        "moving {victims} running pod(s) would start {served} waiting pod(s), including this one",
+        "run `{command}`; that deletes the emptyDir data of these pods, so list them first with --dry-run",
+        Actor.ADMINISTRATOR,
+    )
     # Commands read these three texts, and that of their cause, from the conditions of pods.
     MOVES_LACK_QUOTA = (
         Cause.PODS_CANNOT_MOVE,

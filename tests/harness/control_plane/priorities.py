@@ -115,6 +115,7 @@ class Contest(Stage):
     def serve(self, plural, app, replicas, subnet):
         """Start a Deployment or StatefulSet of low priority."""
         template = {"metadata": {"labels": {"app": app}}, "spec": self.spec_of(subnet, 1)}
+        template["spec"]["containers"][0]["readinessProbe"] = {"tcpSocket": {"port": 8000}}
         spec = {"replicas": replicas, "selector": {"matchLabels": {"app": app}}, "template": template}
         self.create("apps/v1", plural, app, spec=spec)
         self.landed(app, replicas)

@@ -183,7 +183,10 @@ class TestWithAnOperator:
         assert code == 1, said
         assert f"{replacement} is in CrashLoopBackOff" in said
         for name in (*crashing, guarded):
-            assert f"kubectl delete pod -n {repair.stage.namespace} {name}`" in said
+            assert (
+                f"kubectl annotate pod -n {repair.stage.namespace} {name} sharingaffinity.dev/do-not-move"
+                in said
+            )
         assert [*repair.nodes("sound").values()] == [new]
         eventually("the undo", lambda: repair.is_whole("crashing", crashing))
         assert repair.is_whole("guarded", [guarded])
@@ -265,6 +268,28 @@ class TestWithAnOperator:
         repair.stage.starting = True
         assert (outcome_of(process)[0], repair.stage.evicted) == (0, set())
 
+    def test_pod_that_becomes_ready_before_its_eviction_moves_instead(self, repair):
+        def set_ready(status):
+            body = {"status": {"conditions": [{"type": "Ready", "status": status}]}}
+            path = repair.stage.path("pod", name, "status")
+            repair.cluster.request("PATCH", path, body, content_type=STRATEGIC_PATCH)
+
+        (name,) = repair.run("single")
+        repair.guard("single")  # it delays the eviction
+        set_ready("False")
+        repair.kubectl("wait", "pdb/single", "--for=jsonpath={.status.currentHealthy}=0")
+        new = repair.add_node()
+        process = forks.start(
+            ["drain", *repair.device, "--settle=0", "--timeout=2m", f"--kubeconfig={repair.kubeconfig}"]
+        )
+        for text in (f"{name} is not ready, and will be evicted", "cannot evict"):
+            assert any(text in line for line in process.stdout)
+        set_ready("True")
+        code, said = outcome_of(process)
+        assert (code, f"{name} will move" in said, [*repair.nodes("single").values()]) == (0, True, [new]), (
+            said
+        )
+
     @pytest.mark.long
     def test_pod_stays_if_its_announced_room_is_gone(self, repair):
         first, second = repair.run("pair", 2)
@@ -288,7 +313,7 @@ class TestWithAnOperator:
             repair.stage.starting = True
             code, said = outcome_of(drain)
         assert (code, "it has no readiness probe, so the drain waits a minute" in said) == (0, True), said
-        assert "runs until its replacement works" in said
+        assert "runs until its replacement single-" in said
 
 
 @pytest.mark.long

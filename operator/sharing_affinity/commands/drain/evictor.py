@@ -30,7 +30,10 @@ class Evictor:
         """By pod UID, the reason why the pod cannot be evicted. These evictions are not retried."""
 
     async def evict(self, user: User, *, dry_run: bool = False) -> None:
-        """Try to evict the pod, unless an earlier attempt was final or the next retry is not due yet."""
+        """Try to evict the pod, unless an earlier attempt was final or the next retry is not due yet.
+
+        A pod that was not ready is evicted only if it has not changed, because it may be serving by now.
+        """
         if time.monotonic() < self._next_attempt.get(user.uid, -math.inf):
             return
         if user.uid not in self._next_attempt:
@@ -39,6 +42,8 @@ class Evictor:
         self._next_attempt[user.uid] = math.inf
         before = self.refused.pop(user.uid, "")
         path, body = eviction(user.namespace, user.name, user.uid)
+        if not user.ready and user.resource_version:
+            body["deleteOptions"]["preconditions"]["resourceVersion"] = user.resource_version
         if self._grace_period >= 0:
             body["deleteOptions"]["gracePeriodSeconds"] = self._grace_period
         try:

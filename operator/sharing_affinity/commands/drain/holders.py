@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, override
 
 from sharing_affinity.api import Claim, names, parse_pod
@@ -38,6 +38,7 @@ class User:
     node: str = ""
     ready: bool = False
     tolerates_node_cordon: bool = False
+    resource_version: str = field(default="", compare=False)
 
     @property
     def owner(self) -> Ref:
@@ -177,4 +178,5 @@ def parse_user(pod: Raw) -> User:
         node=spec.text("nodeName"),
         ready=any((one["type"], one["status"]) == ("Ready", "True") for one in conditions),
         tolerates_node_cordon=any(one.tolerates(UNSCHEDULABLE_TAINT) for one in read_tolerations(spec)),
+        resource_version=meta.get("resourceVersion", ""),
     )

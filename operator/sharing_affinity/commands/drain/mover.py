@@ -11,6 +11,7 @@ import time
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import Final
 
+from sharing_affinity.api.names import DO_NOT_MOVE_ANNOTATION
 from sharing_affinity.api.shell_words import word
 from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.commands.drain.announcement import line, tell
@@ -47,8 +48,8 @@ class Mover:
         return self._moves.any_is_open
 
     async def foresee(self, users: Collection[User], *, awaits_operator: bool) -> list[str]:
-        """Decide on the pods that are new to the drain. Returns the lines that the caller has to print."""
-        if not (new := {user.uid: user for user in users if user.uid not in self._announced}):
+        """Decide on the pods that are new, or have become ready. Returns the lines for the caller to print."""
+        if not (new := {user.uid: user for user in users if not self._is_announced(user)}):
             return []
         outlook = await self._planning(new.values(), {})
         if outlook.lacks_operator and awaits_operator:
@@ -69,22 +70,28 @@ class Mover:
         if not self._is_moving(user):
             return ""
         if self._moves.is_open(user):
-            return f"{user} runs until its replacement works"
+            return f"{user} runs until {self._moves.replacement(user)} works"
         return f"{user} has yet to move: {self._reasons.get(user.uid) or 'other pods move first'}"
 
     def failure(self, user: User) -> str:
         """Say why a pod stays although it was to move, and what the user can do. Else return ""."""
         if not (self._was_to_move(user) and (reason := self._moves.failure(user))):
             return ""
-        by_hand = f"kubectl delete pod -n {word(user.namespace)} {word(user.name)}"
+        by_hand = (
+            f"kubectl annotate pod -n {word(user.namespace)} {word(user.name)} {DO_NOT_MOVE_ANNOTATION}=true"
+        )
         return (
-            f"{user} was not moved, and not evicted: {reason}. Remove the cause and drain again, or accept "
-            f"the downtime with `{by_hand}`"
+            f"{user} was not moved, and not evicted: {reason}. Remove the cause and drain again. To have "
+            f"it evicted, with downtime, first run `{by_hand}`"
         )
 
     def allows_eviction(self, user: User) -> bool:
-        is_announced = user.uid in self._announced and not self._was_to_move(user)
+        is_announced = self._is_announced(user) and not self._was_to_move(user)
         return is_announced and not (self._holds_evictions or self._moves.is_open_beside(user))
+
+    def _is_announced(self, user: User) -> bool:
+        forecast = self._announced.get(user.uid)
+        return forecast is not None and not (forecast.fate is Fate.UNREADY and user.ready)
 
     async def advance(self, users: Collection[User]) -> None:
         """Begin the moves that can begin now. ``users`` are the pods that have yet to leave."""

@@ -32,7 +32,7 @@ def of_pod(user: User, way_back: str, consent: Consent, *, newcomer: bool) -> It
     if not user.controller and not consent.force:
         yield f"{user} has no controller, so nothing would replace it; add --force to evict it"
     if user.local_data.empty_dirs and not consent.delete_emptydir_data:
-        yield f"{user} would lose the data in its emptyDir; add --delete-emptydir-data to evict it"
+        yield f"{user} would lose the data in its emptyDir; add --delete-emptydir-data to accept that"
     if user.controller and way_back:
         remedy = f"stop the pods of {user.controller}"
         if newcomer:

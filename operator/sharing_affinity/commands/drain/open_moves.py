@@ -59,6 +59,8 @@ class OpenMoves(Executor):
         self._attempts: Counter[str] = Counter()
         self._failed: dict[str | Ref, str] = {}
         """The reasons of failed moves, by pod UID. If the other replicas would fail too, by ReplicaSet."""
+        self._replacements: dict[str, Pod] = {}
+        """By the UID of an old pod."""
         self._short_of_quota: set[str] = set()
         """The namespaces in which only one pod moves at a time."""
 
@@ -72,6 +74,10 @@ class OpenMoves(Executor):
 
     def is_open_beside(self, user: User) -> bool:
         return any(owner.controller == user.owner for owner in self._batches)
+
+    def replacement(self, user: User) -> str:
+        new = self._replacements.get(user.uid)
+        return f"its replacement {new.meta.name}" if new else "its replacement"
 
     def failure(self, user: User) -> str:
         return self._failed.get(user.uid) or self._failed.get(user.owner, "")
@@ -211,6 +217,7 @@ class OpenMoves(Executor):
 
     @override
     async def note_placed(self, owner: Owner, move: Move, new: Pod) -> None:
+        self._replacements[move.pod.meta.uid] = new
         note = f"drain replaces pod {move.pod.meta.name} by this pod, {self._why}"
         await self._record(owner, NoticeReason.REPLACES_POD, note, new)
 

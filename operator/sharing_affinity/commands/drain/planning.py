@@ -20,6 +20,7 @@ from sharing_affinity.api.apps.controllers import Ref, workload_of
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.engine.features.moves import overlap, reasons
+from sharing_affinity.engine.features.moves.baseline import Loss
 from sharing_affinity.engine.features.moves.destinations import Arrival
 from sharing_affinity.engine.features.moves.movers import Movers, most_important_first
 from sharing_affinity.engine.features.moves.side_by_side import Move, startable
@@ -32,6 +33,7 @@ from sharing_affinity.simulator.simulation import Simulation
 
 _UNREST: Final = (Stay.LACKING, Stay.CHANGING, Stay.ENDING)
 _NO_ROOM: Final = "no other device has room for its replacement"
+_SMALLER: Final = "only a device with less memory has room; its replacement gets that one, and may crash"
 _NOT_ADOPTED: Final = "the operator does not allocate its devices"
 
 
@@ -137,6 +139,8 @@ class DrainPlanner:
             return Forecast(Fate.UNREADY)
         if not self._devices.held_by(pod):
             return Forecast(Fate.DOWN, _NOT_ADOPTED)
+        if (maker := self._state.workload_objects.maker_of(pod)) and pod.owner_uid and not maker.replicas:
+            return Forecast(Fate.WAITS, "its controller is about to delete it")
         if lasting := self._movers.lasting_objection(pod):
             return Forecast(Fate.DOWN, reasons.of_objection(self._state, pod, lasting))
         if downtime := self._candidates.downtime(pod):
@@ -146,6 +150,8 @@ class DrainPlanner:
             return Forecast(Fate.WAITS, "it has not been ready for its minReadySeconds yet")
         if stay is Stay.OPEN_MOVE or (stay in _UNREST and self._will_pass(pod, stay)):
             return Forecast(Fate.WAITS, str(stay))
+        if budget := reasons.of_budgets(self._state, pod, starts_first=True):
+            return Forecast(Fate.DOWN, f"{budget}; the drain waits until you change that, and then evicts it")
         objection = self._candidates.objection(pod)
         return Forecast(Fate.DOWN, objection) if objection else None
 
@@ -190,9 +196,8 @@ class DrainPlanner:
             reason = f"{forecast.reason}; also, {_NO_ROOM}" if forecast.reason else _NO_ROOM
             return forecast._replace(reason=reason, lacks_room=True)
         if forecast.fate is Fate.DOWN and not forecast.reason:
-            forecast = forecast._replace(
-                reason=reasons.why_no_place(destinations, True) or reasons.NO_OVERLAP
-            )
+            reason = reasons.why_no_place(destinations, True) or reasons.NO_OVERLAP
+            forecast = forecast._replace(reason=_SMALLER if reason == Loss.MEMORY else reason)
         arrival.finish(world)
         return forecast
 

@@ -110,7 +110,8 @@ def _add_moves(simulation: Simulation, pod: Pod, content: dict[str, Any], remedi
 def _advise_only(remedy: Remedy, content: dict[str, Any]) -> None:
     """Suggest ``rebalance`` in an answer, and drop the advice to wait, to add devices or to evict pods."""
     served = len(remedy.served)
-    finding = Variant.COULD_REBALANCE(victims=remedy.total_moves, served=served, command=remedy.command)
+    variant = Variant.COULD_REBALANCE_WITH_LOSS if remedy.deletes_empty_dirs else Variant.COULD_REBALANCE
+    finding = variant(victims=remedy.total_moves, served=served, command=remedy.command)
     content["suggestion"] = finding_fields(finding)
     devices = (device for node in content["nodes"] for device in node["devices"])
     for entry in (*content["nodes"], *devices, *content["rest"]):

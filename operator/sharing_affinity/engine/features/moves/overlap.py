@@ -81,7 +81,11 @@ def _of_quotas(state: Handle, pod: Pod, deployment: Controller) -> str:
     replicas = state.workload_objects.pods_of(Ref(deployment.kind, *deployment.meta.key))
     missing = max(0, deployment.replicas - len(replicas))
     quota = quotas.refusing(state, pod, 1 + missing)
-    return f"ResourceQuota {quota.meta.namespace}/{quota.meta.name} allows no further pod" if quota else ""
+    return (
+        f"ResourceQuota {quota.meta.namespace}/{quota.meta.name} allows no further pod unless you raise it"
+        if quota
+        else ""
+    )
 
 
 def _needs_template_hash(state: Handle, pod: Pod) -> bool:
