@@ -22,6 +22,11 @@ def replicas(count, tier="late", **spec):
     return [raw for number in range(count) for raw in pending(f"{tier}-{number}", tier, **spec)]
 
 
+def advice_to_run(command):
+    loss = "; that deletes the emptyDir data of these pods, so list them first with --dry-run"
+    return f"run `{command}`{loss if '--delete-emptydir-data' in command else ''}"
+
+
 def names(pods):
     return [pod["name"] for pod in pods]
 
@@ -174,7 +179,7 @@ def test_command_that_explain_and_capacity_print_serves_the_pod(cli, pods, comma
     advice = cli.run("explain", "pod", "late", "-f", file)[1].partition("What to do:\n")[2]
     assert " ".join(advice.split()) == (
         "- moving 1 running pod(s) would start 1 waiting pod(s), including this one: "
-        f"run `{command}` (cluster administrator)"
+        f"{advice_to_run(command)} (cluster administrator)"
     )
     report = cli.run("capacity", "-f", file)[1]
     assert f"1 pod(s): default/late.\nEach new pod starts before the old one stops:\n  {command}\n" in report
@@ -190,8 +195,8 @@ def advice_for(cli, objects):
     (driver,) = cli.answer("capacity", "-f", file)["drivers"]
     assert (driver["drains"], driver["scaleUp"]["nodes"]) == ([], 0)
     command = driver["rebalance"]["command"]
-    assert (
-        cli.answer("explain", "pod", "late", "-f", file, code=1)["suggestion"]["advice"] == f"run `{command}`"
+    assert cli.answer("explain", "pod", "late", "-f", file, code=1)["suggestion"]["advice"] == advice_to_run(
+        command
     )
     return command
 
