@@ -959,20 +959,19 @@ class Variant(Enum):
     # Commands read these three texts, and that of their cause, from the conditions of pods.
     MOVES_LACK_QUOTA = (
         Cause.PODS_CANNOT_MOVE,
-        Cause.PODS_CANNOT_MOVE.text + "; a ResourceQuota has no room for their new pods",
-        Cause.PODS_CANNOT_MOVE.advice,
+        "other pods cannot be moved, because a ResourceQuota has no room for their new pods",
+        "raise the quota that `sharing-affinity capacity` names",
         Actor.ADMINISTRATOR,
     )
     MOVE_LIMIT = (
         Cause.PODS_CANNOT_MOVE,
-        "no pod moves for this namespace until {until}, because it gave up the devices of {moves} moves "
-        "within an hour",
+        "no pod moves for this namespace until {until}, because {moves} moves were in vain",
         _UNTIL_THEN,
         Actor.ADMINISTRATOR,
     )
     MOVE_FAILED = (
         Cause.PODS_CANNOT_MOVE,
-        "a move that could free a device has failed ({setback}), and is not tried again until {until}",
+        "a move that could free a device has failed ({setback}), and pauses until {until}",
         _UNTIL_THEN,
         Actor.ADMINISTRATOR,
     )

@@ -133,7 +133,7 @@ def test_pod_is_not_moved_unless_its_replacement_is_known_to_be_equal(cli, kind,
     assert dump.outcome(cli) == (1, 1)
     change(dump)
     assert dump.outcome(cli) == (0, 0)
-    assert stay in cli.answer("explain", "pod", "waiter", "-f", dump.file, code=1)["suggestion"]["reason"]
+    assert stay in cli.answer("explain", "pod", "waiter", "-f", dump.file, code=1)["stays"][0]["reason"]
 
 
 @pytest.mark.parametrize(

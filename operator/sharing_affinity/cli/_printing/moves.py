@@ -8,7 +8,7 @@ from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api.keys import some
 from sharing_affinity.cli._printing import formats
 from sharing_affinity.commands.rebalance.procedure import names_of
-from sharing_affinity.engine.durations import MOVE_TRIAL
+from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.moves.side_by_side import Move
 from sharing_affinity.engine.features.rebalancing import density
 from sharing_affinity.engine.features.rebalancing.planner import RebalancePlan
@@ -59,8 +59,9 @@ def show(plan: RebalancePlan, scope: Scope, form: str, *, dry_run: bool) -> None
 def _show_unproven(pods: Sequence[str]) -> None:
     subject = f"Each of {len(pods)} pods ({some(pods)})" if pods[1:] else f"Pod {pods[0]}"
     text = (
-        f"{subject} has no readiness probe. It ends when its new pod has run for {MOVE_TRIAL:.0f} seconds "
-        "without a restart. If a new pod needs longer to serve, first add a probe or minReadySeconds."
+        f"{subject} has no readiness probe. It ends when its new pod has run for "
+        f"{durations.MOVE_TRIAL:.0f} seconds without a restart. "
+        "If a new pod needs longer to serve, first add a probe or minReadySeconds."
     )
     print(terminal.wrap(text, "  ", ""), end="\n\n")
 
@@ -114,7 +115,7 @@ def _as_json(plan: RebalancePlan, scope: Scope, *, dry_run: bool) -> dict[str, A
                 "reason": "Waiting" if move.serves else "Mixed" if move.separates else "Crowded",
                 **({"for": pod_fields(move.serves)} if move.serves else {}),
                 "downtime": not move.overlaps,
-                **({"trialSeconds": int(MOVE_TRIAL)} if move.pod.key in unproven else {}),
+                **({"trialSeconds": int(durations.MOVE_TRIAL)} if move.pod.key in unproven else {}),
             }
             for move in plan.moves
         ],

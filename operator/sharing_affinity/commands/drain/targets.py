@@ -161,14 +161,14 @@ class NodeTarget(Target):
     drained = "drained of pods with shared devices"
 
     def __init__(self, client: Client, name: str, simulation: Simulation) -> None:
-        state = simulation.engine.handle
-        if name not in state.nodes:
-            raise CommandError(f'node "{name}" not found{suggestion(name, list(state.nodes))}')
+        nodes, pools = simulation.engine.reports.nodes, simulation.engine.reports.pools.values()
+        if name not in nodes:
+            raise CommandError(f'node "{name}" not found{suggestion(name, list(nodes))}')
         self._client, self.node, self._path = client, name, NODES.item("", quote(name, safe=""))
-        self._shared = {key for key, pool in state.pools.items() if pool.affinity}
-        self._local = {key for key, pool in state.pools.items() if pool.node_name == name}
+        self._shared = {pool.id for pool in pools if pool.affinity}
+        self._local = {pool.id for pool in pools if pool.node_name == name}
         self._pods: set[str] = set()
-        self.was_cordoned = state.nodes[name].unschedulable
+        self.was_cordoned = nodes[name].unschedulable
         self.uncordon_command = f"kubectl uncordon {word(name)}"
         self.next_step = f"to evict its other pods, run `kubectl drain {word(name)} --ignore-daemonsets`"
 
@@ -188,7 +188,7 @@ class NodeTarget(Target):
 
     @override
     def simulate_cordon(self, simulation: Simulation) -> None:
-        if node := simulation.engine.handle.nodes.get(self.node):
+        if node := simulation.engine.reports.nodes.get(self.node):
             simulation.engine.take("Node", replace(node, unschedulable=True), simulation.now)
 
     @override

@@ -35,8 +35,8 @@ _GROUPS: Final = 256
 _QUOTA_CHECKS: Final = 8
 _REFUSALS: Final = 8
 """The most nodes on which a pending pod is tried in vain as if they were empty."""
-_OUTDATED_AFTER: Final = 3 * durations.TAKE_BACK_RETRY
-"""The seconds from the end of a pause until the operator has planned again, and has written the result."""
+_OUTDATED_AFTER: Final = 3
+"""Within so many retries after the end of a pause, the operator has planned again and written the result."""
 
 
 class Pauses:
@@ -133,5 +133,6 @@ def read(message: str, now: float) -> Finding | None:
         pattern = re.sub(r"\\\{(\w+)\\\}", r"(?P<\1>.+?)", re.escape(kind.text))
         if found := re.match(pattern + r"\. ", message):
             until = parse_time(found.groupdict().get("until", ""))
-            return kind(**found.groupdict()) if until is None or now < until + _OUTDATED_AFTER else None
+            is_outdated = until is not None and now >= until + _OUTDATED_AFTER * durations.TAKE_BACK_RETRY
+            return None if is_outdated else kind(**found.groupdict())
     return None

@@ -95,7 +95,7 @@ def test_pod_is_told_of_a_failed_move_at_once_and_without_names(failure, text, p
     until = format_time(world.now + pause + 0.75)
     assert world.moves(after=0) == []
     told = message(world, namespace="tenant")
-    assert f"has failed ({text}), and is not tried again until {until}. " in told
+    assert f"has failed ({text}), and pauses until {until}. " in told
     assert "online-a" not in told
     assert world.moves(after=pause)
     assert "has failed" not in message(world, namespace="tenant")
