@@ -110,7 +110,7 @@ def fill(scene, subnet, slots):
 @pytest.mark.parametrize(("strategy", "evicted"), [("Recreate", 2), ("RollingUpdate", 0)])
 def test_a_pod_of_equal_priority_gets_a_nic_by_repacking(scene, strategy, evicted):
     fill(scene, "a", "14")
-    serve(scene, "a", 4, strategy={"type": strategy})
+    serve(scene, "a", 4, strategy={"type": strategy}, minReadySeconds=1)  # the pods have no probe
     assert sorted(scene.place(name)[0] for name in replicas(scene, count=4)) == [
         "eth1",
         "eth1",

@@ -22,7 +22,14 @@ def workload(name, app, namespace, image, claim_template):
         "terminationGracePeriodSeconds": app.grace,
         "priorityClassName": f"p{app.priority}",
         "nodeSelector": {HISTORY: namespace},
-        "containers": [{"name": "main", "image": image, "resources": {"requests": {"cpu": app.cpu}}}],
+        "containers": [
+            {
+                "name": "main",
+                "image": image,
+                "resources": {"requests": {"cpu": app.cpu}},
+                "readinessProbe": {"tcpSocket": {"port": 8000}},
+            }
+        ],
         "resourceClaims": [{"name": key, "resourceClaimTemplateName": one} for key, one in claims.items()],
         **app.pod,
     }
