@@ -83,7 +83,7 @@ def test_command_that_explain_and_capacity_name_starts_the_waiting_pods(shop):
     report = capacity(shop)
     assert (len(report["rebalance"]["for"]), report["drains"], report["scaleUp"]["nodes"]) == (8, [], 0)
     advice = ask(shop, "explain", "pod", waiting[0], "-n", shop.stage.namespace)["suggestion"]["advice"]
-    assert advice == f"run `{report['rebalance']['command']}`"
+    assert advice.startswith(f"run `{report['rebalance']['command']}`; that deletes the emptyDir data")
     assert not shop.rebalance()["moves"]
 
     flags = report["rebalance"]["command"].split()[2:]
@@ -154,13 +154,13 @@ def test_run_ends_if_the_new_pod_never_becomes_ready(shop):
     assert shop.is_as_before()
 
 
-def test_run_fails_if_a_quota_stops_the_move_for_a_waiting_pod(shop):
+def test_no_move_begins_for_a_waiting_pod_if_a_quota_would_stop_it(shop):
     use_all_gpus(shop, 3)
-    let_wait(shop, "late", 1)
+    (waiting,) = let_wait(shop, "late", 1)
     shop.kubectl("create", "quota", "full", "--hard=pods=4")
     eventually("the quota", lambda: "4" in shop.kubectl("get", "quota/full", "-o=jsonpath={.status.used}"))
     done = shop.rebalance()
-    (failed,) = done["failed"]
-    assert (failed["name"], done["served"]) == ("reports", [])
-    assert "ResourceQuota" in failed["reason"]
+    assert (done["moves"], done["failed"], done["served"]) == ([], [], [])
+    (stay,) = ask(shop, "explain", "pod", waiting, "-n", shop.stage.namespace)["stays"]
+    assert f"ResourceQuota {shop.stage.namespace}/full" in stay["reason"]
     assert shop.is_as_before()
