@@ -48,7 +48,7 @@ class Mover:
         return self._moves.any_is_open
 
     async def foresee(self, users: Collection[User], *, awaits_operator: bool) -> list[str]:
-        """Decide on the pods that are new, or have become ready. Returns the lines for the caller to print."""
+        """Decide on the pods that are new, or have become ready. Returns the lines to print."""
         if not (new := {user.uid: user for user in users if not self._is_announced(user)}):
             return []
         outlook = await self._planning(new.values(), {})
