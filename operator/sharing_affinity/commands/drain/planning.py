@@ -22,7 +22,7 @@ from sharing_affinity.api.stored.moves import Destination
 from sharing_affinity.engine.features.moves import overlap, reasons
 from sharing_affinity.engine.features.moves.baseline import Loss
 from sharing_affinity.engine.features.moves.destinations import Arrival
-from sharing_affinity.engine.features.moves.movers import Movers, most_important_first
+from sharing_affinity.engine.features.moves.movers import UNREST, Movers, most_important_first
 from sharing_affinity.engine.features.moves.side_by_side import Move, startable
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
 from sharing_affinity.engine.features.rebalancing.devices import Devices
@@ -31,8 +31,6 @@ from sharing_affinity.engine.scenario import Scenario
 from sharing_affinity.engine.workloads.reader import Stay
 from sharing_affinity.simulator.simulation import Simulation
 
-_UNREST: Final = (Stay.LACKING, Stay.CHANGING, Stay.ENDING)
-_NO_ROOM: Final = "no other device has room for its replacement"
 _SMALLER: Final = "only a device with less memory has room; its replacement gets that one, and may crash"
 _NOT_ADOPTED: Final = "the operator does not allocate its devices"
 
@@ -148,7 +146,7 @@ class DrainPlanner:
         stay = self._movers.objection_to(pod, lambda _: True)
         if stay is Stay.UNREADY:
             return Forecast(Fate.WAITS, "it has not been ready for its minReadySeconds yet")
-        if stay is Stay.OPEN_MOVE or (stay in _UNREST and self._will_pass(pod, stay)):
+        if stay is Stay.OPEN_MOVE or (stay in UNREST and self._will_pass(pod, stay)):
             return Forecast(Fate.WAITS, str(stay))
         if budget := reasons.of_budgets(self._state, pod, starts_first=True):
             return Forecast(Fate.DOWN, f"{budget}; the drain waits until you change that, and then evicts it")
@@ -193,7 +191,7 @@ class DrainPlanner:
             return forecast
         destinations = self._candidates.destinations(pod)
         if (arrival := destinations.without_baseline()) is None:
-            reason = f"{forecast.reason}; also, {_NO_ROOM}" if forecast.reason else _NO_ROOM
+            reason = f"{forecast.reason}; also, {reasons.NO_ROOM}" if forecast.reason else reasons.NO_ROOM
             return forecast._replace(reason=reason, lacks_room=True)
         if forecast.fate is Fate.DOWN and not forecast.reason:
             reason = reasons.why_no_place(destinations, True) or reasons.NO_OVERLAP

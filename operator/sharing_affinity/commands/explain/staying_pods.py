@@ -29,7 +29,6 @@ from sharing_affinity.simulator.simulation import Simulation
 
 LISTED: Final = 3
 """The most workloads that are named for one pending pod."""
-_NO_ROOM: Final = "no other device has room for its replacement"
 _DEVICES: Final = 64
 _SEARCHES: Final = 8
 """The limits for one pending pod: devices to examine, and pods for which a place is searched."""
@@ -68,7 +67,7 @@ class StayingPods:
             return {}
 
         def why() -> str:
-            return self._why_stays(pod) or self._why_no_place(pod, overlaps=True, otherwise=_NO_ROOM)
+            return self._why_stays(pod) or self._why_no_place(pod, overlaps=True, otherwise=reasons.NO_ROOM)
 
         reason = final_answer(why, self._simulation.engine.extract)
         return {"move": {"possible": not reason, "reason": reason}}

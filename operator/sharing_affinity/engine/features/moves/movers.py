@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 from functools import cached_property
 from math import inf
+from typing import Final
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Claim, Pod
@@ -23,6 +24,9 @@ from sharing_affinity.engine.reservations.view import View
 from sharing_affinity.engine.workloads.reader import Stay
 from sharing_affinity.nodes import static_reason
 from sharing_affinity.nodes.volumes.inventory import Inventory
+
+UNREST: Final = (Stay.LACKING, Stay.CHANGING, Stay.ENDING)
+"""The objections that follow from the other pods of a workload."""
 
 
 def is_doomed(state: Handle, pod: Pod) -> bool:
@@ -130,7 +134,7 @@ class Movers:
         That depends on the pod's Deployment, so the caller cannot know it before this has asked for it.
         """
         objection = self.objection([pod])
-        if objection in (Stay.LACKING, Stay.CHANGING, Stay.ENDING) and starts_first(pod):
+        if objection in UNREST and starts_first(pod):
             return unrest_for_overlap(self._state, pod, self.now) or self._of_namespace(pod)
         return objection
 

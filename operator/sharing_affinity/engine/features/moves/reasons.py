@@ -16,6 +16,7 @@ from sharing_affinity.engine.handle import Handle
 from sharing_affinity.engine.workloads.reader import Stay
 
 NO_OVERLAP: Final = "its replacement does not fit beside it"
+NO_ROOM: Final = "no other device has room for its replacement"
 UNPROVEN: Final = (
     "it has no readiness probe, so the operator cannot know that a new pod works; "
     "add a probe or minReadySeconds, or run `sharing-affinity rebalance`"
