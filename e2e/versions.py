@@ -66,9 +66,9 @@ def _kubernetes(version: str) -> Component:
 
 
 KUBERNETES = {
-    "1.37": _kubernetes("1.37.3"),
-    "1.36": _kubernetes("1.36.3"),
-    "1.38": _kubernetes("1.38.0-rc.0"),
+    "1.37": _kubernetes("1.37.4"),
+    "1.36": _kubernetes("1.36.8"),
+    "1.38": _kubernetes("1.38.0"),
 }
 # Only real nodes need these. test-driver is upstream's DRA driver for tests.
 NODE_PROGRAMS = {

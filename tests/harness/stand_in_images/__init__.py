@@ -5,7 +5,7 @@ The list below says how they differ from the originals. Keep it complete.
 
 In place of each of these, the tests have:
 
-* `kindest/node:v1.37.0`: Debian 13 with kind's own files. Kubernetes 1.37.3 with kubeadm, etcd, containerd
+* `kindest/node:v1.37.0`: Debian 13 with kind's own files. Kubernetes 1.37.4 with kubeadm, etcd, containerd
   and the CNI plugins are built from source. runc is Debian's. The versions of the last three differ from
   kind's.
 * a node that needs cgroup v2: `failCgroupV1: false` for the kubelet. systemd gets
