@@ -79,14 +79,14 @@ NODE_PROGRAMS = {
 CONTAINERD = Component(
     "containerd",
     GO_MODULES / "containerd",
-    "2.4.2",
-    stamps=(("github.com/containerd/containerd/v2/version.Version", "2.4.2"),),
+    "2.4.4",
+    stamps=(("github.com/containerd/containerd/v2/version.Version", "2.4.4"),),
     tags=("no_btrfs", "no_devmapper", "no_rdt", "no_tracing", "no_zfs"),
 )
 CNI = Component("cni", GO_MODULES / "cni", "1.10.0")
 # etcdctl and etcdutl, for tests that restore a backup.
 ETCD_TOOLS = Component("etcd-tools", GO_MODULES / "etcd-tools", "3.7.0")
-HELM = Component("helm", GO_MODULES / "helm", "4.3.2")
+HELM = Component("helm", GO_MODULES / "helm", "4.3.3")
 # Server and promtool, without service discovery, which is most of Prometheus: tests name their targets.
 PROMETHEUS = Component("prometheus", GO_MODULES / "prometheus", "0.313.1", tags=("remove_all_sd",))
 # What a release is pushed with, and the registry and plugin manager that its test installs from.
@@ -95,7 +95,7 @@ TOOLS = (HELM, PROMETHEUS, RELEASE)
 # Karpenter with its kwok provider, which makes Node objects instead of machines. Only long tests need it.
 KARPENTER = Component("karpenter", GO_MODULES / "karpenter", "1.14.1", rename=(("kwok", "karpenter"),))
 # A DRA driver for network interfaces. Start it only through `harness.dranet`, which keeps it off cloud APIs.
-DRANET = Component("dranet", GO_MODULES / "dranet", "1.5.0")
+DRANET = Component("dranet", GO_MODULES / "dranet", "1.6.0")
 # Only long tests need Kueue. It does not compile with the libraries of 1.37, so it has those of 1.36.
 KUEUE = Component("kueue", GO_MODULES / "kueue", "0.17.8")
 # Only long tests need Argo Rollouts. It has the libraries of 1.36, so that it shares Go's cache with them.
