@@ -39,10 +39,10 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0 # upgrades are tested from the revision before
-      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
         with:
           python-version-file: .python-version
-      - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      - uses: actions/cache/restore@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
         with:
           path: ~/.cache/dra-sharing-affinity
           key: ${{ needs.build.outputs.key }}
@@ -55,7 +55,7 @@ jobs:
           sudo install "$RUNNER_TEMP/conda/bin/micromamba" /usr/local/bin
       - name: long tests, with real nodes
         run: sudo --preserve-env=CI,HOME,PATH CLUSTER=local make test-long STAGES=${{ matrix.group }}
-      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         if: failure()
         with:
           name: results-long-${{ matrix.group }}

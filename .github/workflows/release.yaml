@@ -65,7 +65,7 @@ jobs:
       - run: syft version # without it, the release would have no SBOM
       - run: make release VERSION="$VERSION" REGISTRY="ghcr.io/${GITHUB_REPOSITORY,,}" PUSH=1
       - name: sign the provenance of the files, which name the images by digest
-        uses: actions/attest@59d89421af93a897026c735860bf21b6eb4f7b26 # v4.1.0
+        uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
         with:
           subject-checksums: dist/release/SHA256SUMS
       - name: find the digests of the images
@@ -77,14 +77,14 @@ jobs:
             echo "$name=sha256:${digest%% *}" >> "$GITHUB_OUTPUT"
           done
       - name: sign the provenance of the operator's image
-        uses: actions/attest@59d89421af93a897026c735860bf21b6eb4f7b26 # v4.1.0
+        uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
         with:
           subject-name: ${{ steps.images.outputs.registry }}/operator
           subject-digest: ${{ steps.images.outputs.operator }}
           push-to-registry: true
           create-storage-record: false
       - name: sign the provenance of the driver's image
-        uses: actions/attest@59d89421af93a897026c735860bf21b6eb4f7b26 # v4.1.0
+        uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
         with:
           subject-name: ${{ steps.images.outputs.registry }}/driver
           subject-digest: ${{ steps.images.outputs.driver }}
