@@ -187,7 +187,7 @@ def _notes(version: str, registry: str, references: Mapping[str, str], target: P
         for title in sections
         if wanted in title
     )
-    found = sections.get(next(titles, ""), "")
+    found = sections.get(next(titles, ""), "").replace("](#", "](CHANGELOG.md#")
     lines = [
         # The page of a release is outside of the repository's tree.
         re.sub(r"\]\((?!https?:)", f"]({_home(registry)}/blob/v{version}/", found.strip()),

@@ -79,6 +79,7 @@ def test_release_notes_link_to_the_manual_of_their_tag(monkeypatch, tmp_path):
     notes = release._notes(__version__, "ghcr.io/team/name", {}, tmp_path)
     assert f"](https://github.com/team/name/blob/v{__version__}/docs/tasks/upgrade.md" in notes
     assert "](docs/" not in notes
+    assert f"/v{__version__}/#" not in notes
 
 
 def test_the_plugin_and_the_release_notes_name_the_python_of_the_project(monkeypatch, tmp_path):
