@@ -185,7 +185,7 @@ def test_preflight_exits_with_2_for_invalid_manifests(
 
 
 @pytest.mark.parametrize(
-    ("version", "named"), [("", "0.1.0"), ("0.5.0", "0.5.0"), ("0.6.0", None), (__version__, None)]
+    ("version", "named"), [("", "0.1.0"), ("0.7.0", "0.7.0"), ("0.8.0", None), (__version__, None)]
 )
 @pytest.mark.parametrize("holder", ["one", ""], ids=["running", "stopped"])
 def test_preflight_reports_an_operator_that_is_too_old_to_upgrade(
@@ -203,7 +203,7 @@ def test_preflight_reports_an_operator_that_is_too_old_to_upgrade(
         }
     )
     refusal = (
-        f"the operator has version {named}, and an upgrade needs 0.6.0 or newer; "
-        "upgrade to 0.7.0 first, with the manual and the command line of that version"
+        f"the operator has version {named}, and an upgrade needs 0.8.0 or newer; "
+        "upgrade to 0.8.0 first, with the manual and the command line of that version"
     )
     assert wrong(control_plane, "version", f"--lease={namespace}/operator") == ([refusal] if named else [])

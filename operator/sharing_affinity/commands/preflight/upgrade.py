@@ -18,7 +18,7 @@ from sharing_affinity.kube.kinds import CLASSES, FOR_LOCKS, LEASES, TEMPLATES
 from sharing_affinity.runtime.leader import leader_report
 from sharing_affinity.runtime.moves.owner import released_pods
 
-_TOO_OLD: Final = frozenset({"", "0.1.0.dev0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"})
+_TOO_OLD: Final = frozenset({"", "0.1.0.dev0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"})
 """The operator versions that cannot be upgraded directly. The first releases reported no version."""
 
 
@@ -34,8 +34,8 @@ async def operator_version(client: Client, lease: str | None) -> AsyncIterator[C
         yield CheckResult(
             "version",
             WRONG,
-            f"the operator has version {leader.version or '0.1.0'}, and an upgrade needs 0.6.0 or newer",
-            "upgrade to 0.7.0 first, with the manual and the command line of that version",
+            f"the operator has version {leader.version or '0.1.0'}, and an upgrade needs 0.8.0 or newer",
+            "upgrade to 0.8.0 first, with the manual and the command line of that version",
         )
 
 
