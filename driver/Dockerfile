@@ -1,5 +1,5 @@
 # The driver's image, for the NIC and the FPGA profile: docker build -f driver/Dockerfile
-# -t localhost/sharing-affinity/driver:0.8.0 .   Root, since it binds sockets in the kubelet's folders.
+# -t localhost/sharing-affinity/driver:0.9.0 .   Root, since it binds sockets in the kubelet's folders.
 # Without Docker: make images (e2e/images/archives.py makes the same from Debian's packages).
 ARG BASE=python:3.15-slim-trixie
 

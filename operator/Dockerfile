@@ -1,4 +1,4 @@
-# The operator's image: docker build -f operator/Dockerfile -t localhost/sharing-affinity/operator:0.8.0 .
+# The operator's image: docker build -f operator/Dockerfile -t localhost/sharing-affinity/operator:0.9.0 .
 # Without Docker: make images (e2e/images/archives.py makes the same from Debian's packages).
 ARG BASE=python:3.15-slim-trixie
 

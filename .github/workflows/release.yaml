@@ -1,4 +1,4 @@
-# A tag such as v0.8.0 publishes images and chart under this repository's name, and a release with the files.
+# A tag such as v0.9.0 publishes images and chart under this repository's name, and a release with the files.
 # All tests have to pass first. Started by hand, this publishes a pre-release, which needs only the workflow `ci`.
 name: release
 on:

@@ -30,7 +30,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: driver
-          image: localhost/sharing-affinity/driver:0.8.0
+          image: localhost/sharing-affinity/driver:0.9.0
           imagePullPolicy: IfNotPresent
           # The empty address stands for all addresses, IPv4 and IPv6.
           args: [run, --log-format=json, --metrics-address=, --metrics-port=8080]

@@ -36,7 +36,7 @@ spec:
               app.kubernetes.io/name: sharing-affinity-operator
       containers:
         - name: operator
-          image: localhost/sharing-affinity/operator:0.8.0
+          image: localhost/sharing-affinity/operator:0.9.0
           imagePullPolicy: IfNotPresent
           args: [run]
           ports:

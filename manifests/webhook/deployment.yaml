@@ -34,7 +34,7 @@ spec:
               app.kubernetes.io/name: sharing-affinity-webhook
       containers:
         - name: webhook
-          image: localhost/sharing-affinity/operator:0.8.0
+          image: localhost/sharing-affinity/operator:0.9.0
           imagePullPolicy: IfNotPresent
           args: [webhook]
           ports:

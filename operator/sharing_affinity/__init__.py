@@ -119,4 +119,4 @@ The code uses these words, besides those of docs/concepts.md.
 * block pod: a placeholder pod that keeps ask pods off an existing node
 """
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"

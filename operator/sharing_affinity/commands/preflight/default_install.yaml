@@ -38,7 +38,7 @@ spec:
     spec:
       containers:
       - args: [run]
-        image: localhost/sharing-affinity/operator:0.8.0
+        image: localhost/sharing-affinity/operator:0.9.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
@@ -102,7 +102,7 @@ spec:
     spec:
       containers:
       - args: [webhook]
-        image: localhost/sharing-affinity/operator:0.8.0
+        image: localhost/sharing-affinity/operator:0.9.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
