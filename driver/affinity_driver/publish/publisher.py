@@ -3,12 +3,9 @@
 Devices that were open to kube-scheduler are fenced first. Their extractors follow after the settle time,
 when all schedulers have seen the fence: until then kube-scheduler may still allocate a device.
 
-An old custom resource definition drops ``keepsSetting``. The pool is then published without it, with the
-Event ``DroppedFields``. The field is sent again after `RESEND_SECONDS`, until the API server stores it.
-
-An old definition also drops ``default``, which would make an optional key required, and close all devices in
-use. A dry run finds that out first. The pool is then published without its optional keys, with the same
-Event. The driver still compares them when it prepares a claim.
+The custom resource definition of 0.8.0 drops ``default``, which would make an optional key required, and
+close all devices in use. A dry run finds that out first. The pool is then published without its optional
+keys, with the Event ``DroppedFields``. The driver still compares them when it prepares a claim.
 """
 
 import time
@@ -24,7 +21,6 @@ from affinity_driver.kube import ApiError, KubeClient
 from affinity_driver.metrics import Metrics
 from sharing_affinity.api import Extractor
 from sharing_affinity.api.parsing.reader import format_time, parse_time
-from sharing_affinity.api.sharing.last_settings import KEEPS_SETTING
 from sharing_affinity.api.sharing.rollout import Rollout, published, rolled_out, with_rollout
 
 from .compare import differences, gates_of
@@ -36,8 +32,6 @@ MAX_MESSAGE = 4096
 MANY_FAILURES = 5
 CALM_RENEWALS, CALM_WINDOW, CALM_SECONDS = 6, 60.0, 15.0
 """After six renewals within a minute, wait 15 seconds before the next: every scheduler reads each of them."""
-RESEND_SECONDS = 60.0
-"""Seconds until a dropped ``keepsSetting`` is sent again, since the definition may have been upgraded."""
 
 
 @dataclass(eq=False)
@@ -64,7 +58,7 @@ class Publisher:
         self._settled_at: float | None = None
         self._rollout: Rollout | None = None
         self._extractors: tuple[Extractor, ...] | None = None
-        self._as_stored: dict[tuple[str, str], tuple[JsonObject, JsonObject, float]] = {}
+        self._as_stored: dict[tuple[str, str], tuple[JsonObject, JsonObject]] = {}
         self._dropped: dict[tuple[str, str], str] = {}
         self._left_out = ""
         self._renewals: deque[float] = deque(maxlen=CALM_RENEWALS)
@@ -184,11 +178,9 @@ class Publisher:
 
     def _as_accepted(self, member: Member) -> Member:
         """The slice without the fields that the API server drops, to compare it with what is stored."""
-        sent, stored, when = self._as_stored.get((member.collection, member.name), (None, None, 0.0))
+        sent, stored = self._as_stored.get((member.collection, member.name), (None, None))
         if sent is None or stored is None or sent != member.body["spec"]:
             return member
-        if KEEPS_SETTING in sent and time.monotonic() - when >= RESEND_SECONDS:
-            stored = {**stored, KEEPS_SETTING: sent[KEEPS_SETTING]}
         return replace(member, body={**member.body, "spec": stored})
 
     def _list(self, collection: str, pool: Pool) -> list[JsonObject]:
@@ -219,12 +211,10 @@ class Publisher:
         dropped = list(differences(body["spec"], stored.get("spec"), "spec"))
         if dropped:
             kept = {name: value for name, value in stored["spec"]["pool"].items() if name != "generation"}
-            self._as_stored[key] = (wanted.body["spec"], {**stored["spec"], "pool": kept}, time.monotonic())
+            self._as_stored[key] = (wanted.body["spec"], {**stored["spec"], "pool": kept})
             self.metrics.dropped_fields(write.collection, len(dropped))
             gates = gates_of(dropped)
             because = f"; feature gate {', '.join(gates)} seems to be off" if gates else ""
-            if f"spec.{KEEPS_SETTING}" in dropped:
-                because = "; upgrade the operator and its custom resource definitions"
             self._dropped[key] = (
                 f"{write.body['kind']} {write.name}: the API server dropped {', '.join(dropped[:5])}{because}"
             )

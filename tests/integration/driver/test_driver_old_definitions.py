@@ -1,4 +1,4 @@
-"""A driver that sets newer fields runs while the custom resource definitions are upgraded and restored."""
+"""A driver with an optional key runs while the custom resource definitions are upgraded and restored."""
 
 import yaml
 from harness.driver.nic import driver_options, pool_objects, publish_again, running
@@ -7,64 +7,8 @@ from affinity_driver.publish import publisher
 from e2e.cluster import wait_for
 from e2e.product import DRIVER_NAMESPACES, ROOT, Product
 
-FPGA = "fpga.sharingaffinity.dev"
 NODE = "node-a"
 DEFINITION = ROOT / "crds/sharingaffinity.dev_sharingaffinityslices.yaml"
-
-
-def test_the_field_follows_the_definition_within_one_generation(own_control_plane, root, monkeypatch):
-    cluster, old = own_control_plane, yaml.safe_load(DEFINITION.read_text())
-    del old["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"][
-        "keepsSetting"
-    ]
-    cluster.kubectl("delete", "-f", str(DEFINITION))
-    cluster.apply(old)
-    Product(cluster).install("driver-fpga")
-    cluster.add_node(NODE)
-    kubeconfig = cluster.service_account_kubeconfig(DRIVER_NAMESPACES["fpga"], "affinity-driver-fpga", NODE)
-    monkeypatch.setattr(publisher, "RESEND_SECONDS", float("inf"))
-    monkeypatch.setattr(publisher, "CALM_WINDOW", 0.0)
-
-    def published():
-        (devices,), (metadata,) = pool_objects(cluster, NODE, FPGA)
-        assert devices["spec"]["pool"]["generation"] == metadata["spec"]["pool"]["generation"] == 1
-        (condition,) = metadata["status"]["conditions"]
-        return metadata["spec"].get("keepsSetting"), condition["reason"]
-
-    def after_a_pass():
-        publish_again(made.driver)
-        return published()
-
-    def is_quiet():
-        publish_again(made.driver)
-        writes = ("affinity_driver_slice_writes_total", {"driver": FPGA})
-        before = made.driver.metrics.registry.get_sample_value(*writes)
-        publish_again(made.driver)
-        return made.driver.metrics.registry.get_sample_value(*writes) == before
-
-    with running(driver_options(root, NODE, profile="fpga"), kubeconfig) as made:
-        wait_for("the pool", lambda: all(pool_objects(cluster, NODE, FPGA)))
-        assert after_a_pass() == (None, "DroppedFields")
-        assert is_quiet()
-        events = cluster.kubectl("get", "events", "--field-selector=reason=DroppedFields")
-        assert "dropped spec.keepsSetting; upgrade the operator" in events
-
-        # Neither a restart nor another attempt changes an object, so no watch wakes the driver.
-        before = pool_objects(cluster, NODE, FPGA)
-        made.restart()
-        assert is_quiet()
-        monkeypatch.setattr(publisher, "RESEND_SECONDS", 0.0)
-        assert not is_quiet()
-        assert pool_objects(cluster, NODE, FPGA) == before
-
-        cluster.apply(DEFINITION)
-        wait_for("the field", lambda: after_a_pass() == (True, "AsWanted"))
-        monkeypatch.setattr(publisher, "RESEND_SECONDS", float("inf"))
-        assert is_quiet()
-
-        cluster.apply(old)
-        wait_for("the report", lambda: after_a_pass() == (None, "DroppedFields"))
-        assert is_quiet()
 
 
 def test_an_optional_key_is_never_published_without_its_default(own_control_plane, root, monkeypatch):
