@@ -183,7 +183,6 @@ spec:
                   format: int32
                   minimum: -2147483648
                   maximum: 2147483647
-                # No default: 0.5.0 asks for no node for a group with a field that it does not know.
                 consolidate:
                   description: |-
                     Lets Cluster Autoscaler remove a node whose holders have room on the group's other nodes in use, one

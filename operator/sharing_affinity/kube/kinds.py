@@ -65,7 +65,7 @@ DRIVERS: Final = Kind(
     "SharingAffinityDriver",
     "sharingaffinity.dev/v1alpha1",
     "sharingaffinitydrivers",
-    # The operator may be upgraded before its custom resource definitions.
+    # Commands also run before the custom resource definitions are installed.
     optional=True,
 )
 POOL_VIEWS: Final = Kind("SharingAffinityPool", "sharingaffinity.dev/v1alpha1", "sharingaffinitypools")

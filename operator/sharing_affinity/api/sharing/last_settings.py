@@ -29,8 +29,8 @@ _MAX_RETENTION: Final = 1e9
 class LastSetting(NamedTuple):
     """Of two clean devices, the one with the lower ``retention`` changes its setting first.
 
-    ``keys`` is empty if the setting is not known. ``shown`` has the whole last lock but its namespace. That
-    form is stored, because 0.5.0 restores no setting that lacks a key."""
+    ``keys`` is empty if the setting is not known. ``shown`` has the whole last lock but its namespace. A
+    SharingAffinityPool stores that form."""
 
     retention: float = 0.0
     keys: KeyMap = ()

@@ -34,7 +34,7 @@ class Leader:
     """The report in the operator's Lease: who holds or last held it, and with which version and settings.
 
     ``leads`` says that the holder was seen to be alive. ``obstacles`` are the reasons why it does not
-    allocate. Older versions report neither ``version`` nor ``options``.
+    allocate. Of a report that lacks settings, only the ``version`` is read, so that `preflight` can name it.
     """
 
     identity: str = ""
@@ -90,10 +90,12 @@ def encode(
 def decode(raw: Mapping[str, Any]) -> Leader:
     """Return the leader's report from a Lease. The result does not show whether the holder still leads."""
     holder = raw["spec"].get("holderIdentity") or ""
+    version = ""
     try:
         report = Reader.document_of(json.loads(raw["metadata"]["annotations"][ANNOTATION]), "Lease")
         if holder not in ("", report.text("identity")):
-            return Leader(holder)  # an older version has taken over, and left the annotation as it was
+            return Leader(holder)  # the report is that of another process
+        version = report.text("version")
         options = Options(
             sharing_affinity=report.flag("sharingAffinity"),
             scoring=report.flag("scoring"),
@@ -102,38 +104,25 @@ def decode(raw: Mapping[str, Any]) -> Leader:
             withhold_failing=report.flag("withholdFailing"),
             fence_settle=float(report.data["fenceSettleSeconds"]),
             cool_down=float(report.data["coolDownSeconds"]),
-        )
-        if report.has("packing"):
-            options = replace(
-                options, packing=report.flag("packing"), clean_reserve=float(report.data["cleanReserve"])
-            )
-        if report.has("lockPreemption"):
-            options = replace(
-                options,
-                lock_preemption=LockPreemption(report.text("lockPreemption")),
-                close_after=float(report.data["closeAfterSeconds"]),
-                closed_share=float(report.data["closedShare"]),
-            )
-        # A version that does not report one of these settings does not have it.
-        options = replace(
-            options,
+            grace=float(report.data["graceSeconds"]),
+            packing=report.flag("packing"),
+            clean_reserve=float(report.data["cleanReserve"]),
+            scoring_strategy=_scoring_strategy(report),
+            lock_preemption=LockPreemption(report.text("lockPreemption")),
+            close_after=float(report.data["closeAfterSeconds"]),
+            reopen_after=float(report.data["reopenAfterSeconds"]),
+            closed_share=float(report.data["closedShare"]),
             spread_devices=report.integer("spreadDevices"),
             move_pods=report.flag("movePods"),
             repack=report.flag("repack"),
             delete_emptydir_data=report.flag("deleteEmptyDirData"),
-            scoring_strategy=_scoring_strategy(report),
-        )
-        options = replace(options, repack_moves=report.integer("repackMoves", options.repack_moves))
-        options = replace(
-            options,
-            grace=float(report.data.get("graceSeconds", options.grace)),
-            reopen_after=float(report.data.get("reopenAfterSeconds", options.reopen_after)),
+            repack_moves=report.integer("repackMoves"),
         )
         repacked = report.integer("repackedDevices"), report.integer("movedPods")
         obstacles, missing = report.texts("obstacles"), report.texts("missingPermissions")
-        return Leader(holder, False, report.text("version"), options, obstacles, missing, repacked)
+        return Leader(holder, False, version, options, obstacles, missing, repacked)
     except BadObject, KeyError, TypeError, ValueError:
-        return Leader(holder)
+        return Leader(holder, version=version)
 
 
 def _scoring_strategy(report: Reader) -> ScoringStrategy:

@@ -53,9 +53,13 @@ def test_leader_report_in_the_lease_is_ignored_if_damaged_or_from_another_proces
     assert decode(lease("one", written)) == Leader("one")
 
 
-@pytest.mark.parametrize("repack", [False, True])
-def test_leader_that_reports_no_setting_for_moves_makes_none(repack):
-    report = json.loads(encode("one", Options(repack=repack), [])[ANNOTATION])
-    del report["movePods"]
-    found = decode(lease("one", {ANNOTATION: json.dumps(report)}))
-    assert found.options == Options(move_pods=False, repack=repack)
+def test_leader_that_reports_no_setting_for_local_data_deletes_none():
+    """0.8.0 does not have the setting."""
+    report = json.loads(encode("one", replace(OPTIONS, delete_emptydir_data=True), [])[ANNOTATION])
+    del report["deleteEmptyDirData"]
+    assert decode(lease("one", {ANNOTATION: json.dumps(report)})).options == OPTIONS
+
+
+def test_report_without_settings_still_names_the_version():
+    written = {ANNOTATION: json.dumps({"identity": "one", "version": "0.2.0"})}
+    assert decode(lease("one", written)) == Leader("one", version="0.2.0")
