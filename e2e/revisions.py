@@ -11,7 +11,7 @@ from e2e.product import ROOT
 #: The installed files, and the sources of the images.
 PARTS = ("operator", "driver", "crds", "manifests", "e2e/images", "uv.lock")
 #: The releases from which a running operator can be upgraded, oldest first: see CONTRIBUTING.md.
-RELEASES = ("2948ed99", "728fac32", "5143859c")
+RELEASES = ("5143859c",)
 
 
 def previous() -> str:

@@ -69,14 +69,11 @@ def emptied(two_nodes: Cluster) -> Iterator[Cluster]:
     two_nodes.apply(*sorted(CRDS.glob("sharingaffinity.dev_*.yaml")))
 
 
-@pytest.mark.parametrize(
-    "release", [revisions.RELEASES[-1], pytest.param(revisions.RELEASES[0], marks=pytest.mark.long)]
-)
-def test_upgrade_then_uninstall(emptied: Cluster, namespace: str, release: str, tmp_path: Path) -> None:
-    cluster = emptied
+def test_upgrade_then_uninstall(emptied: Cluster, namespace: str, tmp_path: Path) -> None:
+    cluster, release = emptied, revisions.RELEASES[-1]
     node = cluster.nodes()[0]
     pods = Pods(cluster, namespace)
-    # Several releases have the same version, so the commit is the tag of their images.
+    # The release can have this checkout's version, so its commit is the tag of its images.
     old = AsPods(cluster, node, revisions.extract(release, tmp_path), release, with_kubectl=True)
     try:
         old.driver(SETTLE)

@@ -143,8 +143,6 @@ class Laptop:
     def _provide_images(self) -> None:
         """Load the files that the variables name. Stand-ins replace other images that cannot be pulled."""
         offline = not docker_hub_answers()
-        if offline:
-            self._import(python.old_image(), python.OLD_NAME)
         if BASE_IMAGE:
             self._load(BASE_IMAGE)
         elif offline:

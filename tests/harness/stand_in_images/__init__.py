@@ -21,6 +21,5 @@ In place of each of these, the tests have:
 * `registry.k8s.io/pause`: a test program, which the node already has.
 * `python:3.15-slim-trixie`: Debian 13 with conda-forge's Python 3.15. It trusts the host's certificate
   authorities.
-* `python:3.13-slim-trixie`, the base of the old releases: the same, with Debian's own Python 3.13.
 * the released kind and kubectl: kind 0.33.0 built from source, and the node's kubectl.
 """

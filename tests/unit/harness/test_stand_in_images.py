@@ -20,4 +20,4 @@ def test_the_base_of_this_revision_has_a_stand_in():
 
 @pytest.mark.parametrize("release", revisions.RELEASES)
 def test_the_base_of_each_release_has_a_stand_in(release, tmp_path):
-    assert set(bases(revisions.extract(release, tmp_path))) <= {python.NAME, python.OLD_NAME}
+    assert bases(revisions.extract(release, tmp_path)) == [python.NAME, python.NAME]
