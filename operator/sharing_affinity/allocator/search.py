@@ -364,9 +364,10 @@ class Search:
             return False
         if self._is_repelled(leaf, candidate) or not self._satisfy_constraints(leaf, candidate) or full:
             return False
-        if device.allow_multiple:
-            if not admin:
-                self._tx.put(self._shares, candidate.id, _sum(before or _NOTHING, demand.amounts))
+        if admin:
+            self._note_watcher(leaf, candidate)
+        elif device.allow_multiple:
+            self._tx.put(self._shares, candidate.id, _sum(before or _NOTHING, demand.amounts))
         else:
             self._tx.put(self._taken, candidate.id, taken | {leaf.claim})
         consumed = demand.amounts if device.allow_multiple else _NOTHING
@@ -375,15 +376,18 @@ class Search:
         return True
 
     def _watch(self, leaf: Leaf, candidate: Candidate) -> bool:
-        """Choose a device for admin access as 1.38 does: without counters or a share, and open to the pod's
-        other claims."""
+        """Choose a device for admin access as 1.38 does: without counters or a share."""
         if self._is_repelled(leaf, candidate) or not self._satisfy_constraints(leaf, candidate):
             return False
+        self._note_watcher(leaf, candidate)
+        self._tx.append(self._results[leaf.claim], Chosen(leaf, candidate, False, _NOTHING, ()))
+        return True
+
+    def _note_watcher(self, leaf: Leaf, candidate: Candidate) -> None:
+        """Close an exclusive device to the claim that has admin access. The pod's other claims may use it."""
         if not candidate.entry.device.allow_multiple:
             claims = self._watched.get(candidate.id, frozenset())
             self._tx.put(self._watched, candidate.id, claims | {leaf.claim})
-        self._tx.append(self._results[leaf.claim], Chosen(leaf, candidate, False, _NOTHING, ()))
-        return True
 
     def _demand(self, leaf: Leaf, candidate: Candidate) -> Demand:
         key = (id(leaf.spec), id(candidate.entry.device.capacity))

@@ -192,6 +192,20 @@ def test_since_1_38_admin_access_ignores_the_policy_but_not_the_size(version, am
     assert len(results(w.try_place("pod", requests=asking({LONG: amount}, adminAccess=True)))) == found
 
 
+@on_both
+@pytest.mark.parametrize("admin_first", [True, False])
+def test_admin_access_closes_an_exclusive_device_only_to_its_own_claim(version, admin_first):
+    def placed(*claims):
+        w = nics(devices=[o.device(slots=None, allowMultipleAllocations=False)], kubernetes_version=version)
+        made = {f"claim-{i}": requests for i, requests in enumerate(claims)}
+        w.show(*(o.claim(name, "A", requests=made[name]) for name in made), o.pod("pod", list(made)))
+        return [result["device"] for result in results(w.decide("pod"))]
+
+    requests = [o.request("watch", adminAccess=True), o.request()][:: 1 if admin_first else -1]
+    assert placed(requests[:1], requests[1:]) == ["eth1", "eth1"]
+    assert placed(requests) == []
+
+
 def with_counters(version, used):
     uses = [{"counterSet": "card", "counters": {"lanes": {"value": used}}}]
     devices = [o.device(name, consumesCounters=uses) for name in ("eth1", "eth2")]
