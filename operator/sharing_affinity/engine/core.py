@@ -31,7 +31,7 @@ from sharing_affinity.engine.features.rollouts.feature import Rollouts
 from sharing_affinity.engine.features.take_back.feature import TakeBack
 from sharing_affinity.engine.follow_ups import FollowUps
 from sharing_affinity.engine.handle import AutoscalingHandle, Handle
-from sharing_affinity.engine.placement.placer import Placer
+from sharing_affinity.engine.placement.placer import BRIEF, Placer
 from sharing_affinity.engine.queue.extraction_queue import ExtractionQueue
 from sharing_affinity.engine.queue.pending_pods import Turn
 from sharing_affinity.engine.reports import lock_table
@@ -164,12 +164,16 @@ class Engine:
             debts.end_decision()
         return tuple(decided)
 
-    def run_until_settled(self, now: float, new_uuid: Callable[[], str]) -> Iterator[Decided]:
+    def run_until_settled(
+        self, now: float, new_uuid: Callable[[], str], *, explains: bool = True
+    ) -> Iterator[Decided]:
         """Decide on pending pods until nothing changes, and yield each decision.
 
-        Time does not advance, so back-offs are skipped.
+        Time does not advance, so back-offs are skipped. Without ``explains``, a refusal lacks the reasons of
+        most nodes, which are most of its cost.
         """
         pending = self.state.pending
+        decide = self.decide if explains else partial(self._cycle.decide, detail=BRIEF)
 
         def make_plans(*, of_moves: bool) -> None:
             self._giving_way.spare_time(now, lambda: True)
@@ -187,7 +191,7 @@ class Engine:
         self.placer.read_pending_pods(self.extract)
         # Moves are planned once for all refused pods, and not after each.
         while turn := next_turn(of_moves=False) or next_turn(of_moves=True):
-            yield from self._cycle.take(turn, now, new_uuid, self.decide)
+            yield from self._cycle.take(turn, now, new_uuid, decide)
 
     def decide(self, pod: PodKey, now: float, new_uuid: Callable[[], str]) -> Decision:
         """Decide where the claims of a pod go. Changes nothing but the queue of :meth:`extract`.

@@ -167,7 +167,7 @@ def settle(simulation: Simulation) -> None:
     arrived, simulation.arrived = simulation.arrived, []
     has_news = schedule(simulation, {*arrived, *simulation.misfits})
     while True:
-        for decided in engine.run_until_settled(now, _no_uuid):
+        for decided in engine.run_until_settled(now, _no_uuid, explains=not simulation.retries_later):
             if isinstance(decision := decided.decision, Placed):
                 decisions[decided.pod], has_news = decision, True
                 simulation.starts.update(warm=decision.warm, cold=decision.cold)

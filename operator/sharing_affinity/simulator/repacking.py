@@ -26,7 +26,7 @@ from sharing_affinity.simulator.simulation import Simulation
 
 def play(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:
     """Repack until no plan can take a step. ``settle`` decides on pending pods. Returns whether any moved."""
-    engine, before, changed = simulation.engine, len(simulation.moves), False
+    engine, before = simulation.engine, len(simulation.moves)
     if not (engine.state.options.repack or (engine.take_back.is_active and _has_refused_pod(simulation))):
         return False
     _end_victims(simulation)
@@ -34,12 +34,12 @@ def play(simulation: Simulation, settle: Callable[[Simulation], None]) -> bool:
         _recover_budgets(simulation)
         settle(simulation)
         if start_pods(simulation):
-            changed = True
+            simulation.retries_later = True
             engine.take_back.plan_again()
         elif not (_take_back(simulation, settle) or _review(simulation)):
-            if not changed:
+            if not simulation.retries_later:
                 break
-            changed = False
+            simulation.retries_later = False
             engine.state.pending.renew()  # the operator tries its refused pods again after a while
     return len(simulation.moves) > before
 
@@ -72,6 +72,7 @@ def _take_back(simulation: Simulation, settle: Callable[[Simulation], None]) -> 
     """Carry out the moves of the last plan to take devices back. Returns whether there were any."""
     take_back = simulation.engine.take_back
     moves = take_back.take_moves()
+    simulation.retries_later |= bool(moves)  # each emptied device wakes all refused pods
     for move, waiting in moves:
         take_back.note_begun(move, waiting, simulation.now)
         # The replacement has the name of the old pod, so it gets its destination as after an eviction.

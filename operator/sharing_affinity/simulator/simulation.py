@@ -105,6 +105,8 @@ class Simulation:
     """The PodDisruptionBudgets whose status is not that of a controller, but counted from the pods."""
     moves: list[JSON] = field(default_factory=list)
     """The moves that the operator would make."""
+    retries_later: bool = False
+    """Whether all refused pods will be tried again, so that the messages of refusals are not needed yet."""
     starts: Counter[str] = field(default_factory=Counter)
     """The warm and the cold starts of all decisions, also for pods that were moved later."""
     repacked: tuple[int, int] | None = None

@@ -5,8 +5,11 @@ from collections import Counter
 
 import pytest
 from harness.builders import apps
+from harness.builders.objects import cpu
 from harness.builders.running import LABEL, TIER, dump, find, pending, release
 from harness.engine.preempting import budget
+
+from sharing_affinity.engine.placement.filters import attempt
 
 FIRST_MODEL = {"nodeSelector": {"model": "first"}}
 MOVES = "--move-pods=true"
@@ -229,3 +232,27 @@ def test_later_tiers_start_as_many_pods_as_tight_packing_allows(cli, seed):
     moved, waiting = outcome(cli, [*spread(*gpus), *late])
     assert waiting == [f"late-{4 * free:02}"]
     assert len(moved) == len(set(moved))
+
+
+def kinds_of_pods(count):
+    """Pending pods of which each needs a whole GPU, and no two are equal."""
+    pods = (pending(f"late-{n:02}", slots="4", **cpu(f"{n + 1}m")) for n in range(count))
+    return [raw for pod in pods for raw in pod]
+
+
+def test_refused_pods_are_not_explained_again_after_each_move(cli, monkeypatch):
+    judged, judge = [], attempt.judge_node
+    monkeypatch.setattr(attempt, "judge_node", lambda *given: judged.append(1) or judge(*given))
+    nodes, pods = 30, 12
+    moved, waiting = outcome(cli, [*spread(*"A" * nodes, per_node=1), *kinds_of_pods(pods)])
+    assert (len(moved), waiting) == (pods, [])
+    # A pod examines all nodes before and after the plan, but only a few after a move.
+    assert len(judged) <= 2 * pods * nodes + 3 * pods * pods
+
+
+def test_pod_that_waits_after_the_moves_has_the_reasons_of_all_nodes(cli):
+    objects = [*spread("A", "A", "AAAA", "AAAA", "AAAA", per_node=1), *kinds_of_pods(2)]
+    answer = cli.answer("simulate", MOVES, "-f", cli.file(*objects))
+    (message,) = (pod["message"] for pod in answer["pods"] if not pod["node"])
+    assert len(answer["moves"]) == 1
+    assert "4 node(s): device is in use by pods with a different value" in message

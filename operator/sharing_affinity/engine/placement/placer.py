@@ -78,6 +78,8 @@ from sharing_affinity.nodes.node_fit import NodeFit
 
 DETAIL: Final = 32
 """Maximum number of further nodes whose devices are searched only to explain why a pod is refused."""
+BRIEF: Final = 1
+"""The detail of a refusal whose message is never shown. It has the same effect on other pods."""
 _PAUSED: Final = 4
 
 
@@ -406,7 +408,8 @@ class Placer:
         excluded = self._excluded(attempt.pod_claims)
         refused = Unplaced(Reason.NO_NODE, None, diagnosis, retry_at, excluded, hints=awaited)
         if detail and self._state.spreading:
-            return replace(refused, needs_clean_device=refusal.needs_clean_device(attempt, choice, diagnosis))
+            needs_clean = refusal.needs_clean_device(attempt, choice, diagnosis, further=DETAIL - detail)
+            return replace(refused, needs_clean_device=needs_clean)
         return refused
 
     def _take_place(

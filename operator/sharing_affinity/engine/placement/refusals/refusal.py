@@ -1,6 +1,7 @@
 """Builds the refusal for an unschedulable pod: the reason for each node, and the events that may help."""
 
-from collections.abc import Iterable
+import heapq
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from itertools import islice
@@ -8,6 +9,7 @@ from typing import Final
 
 from sharing_affinity.affinity.extraction import Extracted
 from sharing_affinity.allocator import Abort, NodeError
+from sharing_affinity.api import Node
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.engine import hints
 from sharing_affinity.engine.hints import Hint, Hints
@@ -16,7 +18,7 @@ from sharing_affinity.engine.placement.claims.pod_claims import Alternative
 from sharing_affinity.engine.placement.filters.attempt import Attempt
 from sharing_affinity.engine.placement.refusals import outages
 from sharing_affinity.engine.state.cluster_state import ClusterState
-from sharing_affinity.engine.types import Diagnosis, Reason, Unplaced
+from sharing_affinity.engine.types import Diagnosis, NodeVerdict, Reason, Unplaced
 from sharing_affinity.nodes import namespaces_around
 
 MANY_NODES: Final = 64
@@ -36,24 +38,11 @@ def diagnose(attempt: Attempt, choice: Choice, detail: int) -> Diagnosis:
     # The nominated node has been tried in any case.
     if only is not None and (excluded := sum(n not in only and n not in verdicts for n in nodes)):
         rest[choice.why] = excluded
-    withdrawing = _withdrawing(attempt.state, attempt.pod_claims.alternatives[0])
-    left = [
-        nodes[name]
-        for name in sorted(withdrawing.union(*choice.matching))
-        if name in nodes and name not in verdicts and (only is None or name in only)
-    ]
-    if choice.sieve is not None and len(left) > detail:
-        # The nodes where waiting can help decide the advice, so they are examined first.
-        emptied = choice.sieve.if_emptied()
-        hopeless = {node.name for node in left if not emptied[node.name]}
-        hopeless -= _withdrawing(attempt.state, attempt.pod_claims.holding())
-        left.sort(key=lambda node: node.name in hopeless)
-        if never := sum(node.name in hopeless for node in left[detail:]):
-            rest[Cause.NEVER_ENOUGH()] = never
-            del left[-never:]
+    left, never = _untried(attempt, choice, detail)
+    if never:
+        rest[Cause.NEVER_ENOUGH()] = never
     for node in left[:detail]:
-        if attempt.fits(node) or attempt.victims(node):
-            attempt.search(node)
+        _examine(attempt, node)
     if len(left) > detail:
         rest[_nothing_to_join(attempt) if choice.only_joins else Cause.CLOSED()] = len(left) - detail
     if detail and attempt.state.down_nodes:
@@ -68,6 +57,35 @@ def diagnose(attempt: Attempt, choice: Choice, detail: int) -> Diagnosis:
     return replace(diagnosis, thinly_used=is_thin)
 
 
+def _untried(attempt: Attempt, choice: Choice, detail: int) -> tuple[list[Node], int]:
+    """List the nodes that have matching devices, but no verdict yet.
+
+    Beyond the first ``detail``, nodes that have too few devices even if they are empty are only counted.
+    """
+    nodes, only = attempt.state.nodes, choice.only
+    withdrawing = _withdrawing(attempt.state, attempt.pod_claims.alternatives[0])
+    left = [
+        nodes[name]
+        for name in sorted(withdrawing.union(*choice.matching))
+        if name in nodes and name not in attempt.verdicts and (only is None or name in only)
+    ]
+    if choice.sieve is None or len(left) <= detail:
+        return left, 0
+    # The nodes where waiting can help decide the advice, so they are examined first.
+    emptied = choice.sieve.if_emptied()
+    hopeless = {node.name for node in left if not emptied[node.name]}
+    hopeless -= _withdrawing(attempt.state, attempt.pod_claims.holding())
+    left.sort(key=lambda node: node.name in hopeless)
+    never = sum(node.name in hopeless for node in left[detail:])
+    return left[: len(left) - never], never
+
+
+def _examine(attempt: Attempt, node: Node) -> NodeVerdict | None:
+    if attempt.fits(node) or attempt.victims(node):
+        attempt.search(node)
+    return attempt.verdicts.get(node.name)
+
+
 def _are_thinly_used(state: ClusterState, diagnosis: Diagnosis) -> bool:
     """Check whether a driver with `Spread` has devices in a refused pod's way, and uses more than it needs.
 
@@ -79,11 +97,19 @@ def _are_thinly_used(state: ClusterState, diagnosis: Diagnosis) -> bool:
     return any(state.model_usage.of_driver(one).total.extra > 0 for one in drivers if one in state.spreading)
 
 
-def needs_clean_device(attempt: Attempt, choice: Choice, diagnosis: Diagnosis) -> bool:
-    """Check whether a refused pod would start on some node, if no other pod held its devices."""
+def needs_clean_device(attempt: Attempt, choice: Choice, diagnosis: Diagnosis, further: int = 0) -> bool:
+    """Check whether a refused pod would start on some node, if no other pod held its devices.
+
+    Up to ``further`` nodes that the diagnosis has only counted are examined, until the answer is known.
+    """
     if choice.only_joins:
         return False
-    held = (one for one in diagnosis.nodes if any(device.reason.cause in _HELD for device in one.devices))
+    verdicts: Iterator[NodeVerdict] = iter(diagnosis.nodes)
+    if further > 0:
+        nodes = sorted(_untried(attempt, choice, further)[0][:further], key=lambda node: node.name)
+        examined = filter(None, (_examine(attempt, node) for node in nodes))
+        verdicts = heapq.merge(verdicts, examined, key=lambda verdict: verdict.node)
+    held = (one for one in verdicts if any(device.reason.cause in _HELD for device in one.devices))
     for verdict in islice(held, _EMPTIED_NODES):
         with suppress(Abort, NodeError):
             if attempt.fits_if_empty(attempt.state.nodes[verdict.node], search=True):

@@ -2,6 +2,8 @@
 
 from functools import partial
 
+import pytest
+from harness.builders.objects import cpu
 from harness.builders.running import TIER, dump, find, pending
 from harness.engine.worlds import World
 
@@ -86,3 +88,14 @@ def test_a_chain_is_found_although_its_workloads_are_read_only_after_the_first_o
         known.note(Answers({ref: stored[ref] for ref in known.wanted}, {}), world.now)
         moves += world.engine.take_back.take_moves()
     assert [move.pod.meta.name for move, _ in moves] == ["offline-d-0"]
+
+
+@pytest.mark.parametrize(("small_nodes", "needs_clean_device"), [(0, True), (8, True), (9, False)])
+def test_a_brief_refusal_still_says_that_a_clean_device_would_help(small_nodes, needs_clean_device):
+    objects = [*dump(*["AAAA"] * 9, per_node=1, policy="Spread", keys=[TIER]), *pending(**cpu("8"))]
+    for number in range(small_nodes):
+        find(objects, "Node", f"n{number}")["status"]["allocatable"]["cpu"] = "4"
+    for explains in (True, False):
+        world = world_of(objects)
+        *_, last = world.engine.run_until_settled(world.now, world.new_uuid, explains=explains)
+        assert last.decision.needs_clean_device == needs_clean_device
