@@ -19,7 +19,7 @@ lazy from sharing_affinity.cli._flags import _arguments
 lazy from sharing_affinity.commands.lint import warnings
 lazy from sharing_affinity.commands.lint.invalid_names import invalid_names
 lazy from sharing_affinity.commands.lint.native import native_findings
-lazy from sharing_affinity.commands.lint.slices import KINDS, lint, refusals
+lazy from sharing_affinity.commands.lint.slices import KINDS, lint, refusals, verdicts_of
 lazy from sharing_affinity.simulator.api_server import validation
 lazy from sharing_affinity.simulator.files import kinds
 lazy from sharing_affinity.simulator.files.documents import read, warn
@@ -94,11 +94,12 @@ def run(args: argparse.Namespace) -> int:
         )
     native = args.target == "native"
     findings = lint(documents, rule_fences=args.rule_fences, version=args.kubernetes_version, native=native)
-    findings += refusals(documents, args.kubernetes_version)
+    verdicts = verdicts_of(documents, args.kubernetes_version)
+    findings += refusals(verdicts)
     findings += list(invalid_names(documents, args.kubernetes_version, findings))
     if native:
         findings += native_findings(documents)
-    problems, found = warnings.check(documents, findings)
+    problems, found = warnings.check(documents, verdicts, findings)
     warn(map(str, found))
     findings += problems
     doubts += found

@@ -9,6 +9,7 @@ from harness.builders.running import TIER, dump, find, pending
 from sharing_affinity.api.apps.controllers import Ref
 from sharing_affinity.engine import Options
 from sharing_affinity.simulator import loading
+from sharing_affinity.simulator.api_server import validation
 
 REPORTS = [["explain", "pods"], ["capacity"], ["locks"]]
 
@@ -104,6 +105,13 @@ def test_capacity_counts_the_devices_of_a_dump_before_its_pending_pods_are_place
 def test_explain_lists_all_pods_of_manifests_also_if_moves_are_played(cli, flag):
     argv = "-A", "-f", str(Path(__file__).parents[3] / "examples/gpu-tiers.yaml"), "-o", "json"
     assert len(cli.json("explain", *argv, flag)["pods"]) == len(cli.json("explain", *argv)["pods"]) == 4
+
+
+def test_lint_validates_each_object_of_a_dump_once(cli, monkeypatch):
+    judged, judge, objects = [], validation.judge, dump("AA", "B")
+    monkeypatch.setattr(validation, "judge", lambda *given, **more: judged.append(1) or judge(*given, **more))
+    assert cli.run("lint", "-f", cli.file(*objects))[0] == 0
+    assert len(judged) == len(objects)
 
 
 def test_lint_checks_the_pods_of_a_dump(cli):

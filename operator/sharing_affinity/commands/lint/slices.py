@@ -33,6 +33,8 @@ _OF_ONE_OBJECT = "Manifest"
 KINDS = (names.SLICE_KIND, names.DRIVER_KIND, names.NODE_GROUP_KIND, "ResourceSlice")
 """The kinds that ``lint`` checks. The input must have at least one object of these kinds."""
 
+type Verdicts = Sequence[tuple[Document, validation.Verdict]]
+
 
 @dataclass(frozen=True, slots=True)
 class LintFinding:
@@ -218,10 +220,15 @@ def _described_only(
         yield finding(documents[id(current[-1])], "spec.pool.resourceSliceCount", "pool", message)
 
 
-def refusals(documents: Sequence[Document], version: KubernetesVersion | None) -> Iterator[LintFinding]:
-    """Yield the errors for which the API server would refuse built-in objects, such as claims."""
+def verdicts_of(documents: Sequence[Document], version: KubernetesVersion | None) -> Verdicts:
+    """Check built-in objects, such as claims, as the API server would."""
     version = version or kubernetes_version(documents, DEFAULT_VERSION)
     too_long = claim_rules.too_long([document.raw for document in documents])
-    for document in documents:
-        for problem in validation.judge(document, version, too_long=too_long).refusals:
+    return [(document, validation.judge(document, version, too_long=too_long)) for document in documents]
+
+
+def refusals(verdicts: Verdicts) -> Iterator[LintFinding]:
+    """Yield the errors for which the API server would refuse these objects."""
+    for document, verdict in verdicts:
+        for problem in verdict.refusals:
             yield finding(document, problem.path, "schema", problem.text)

@@ -4,22 +4,22 @@ from collections.abc import Sequence
 
 from sharing_affinity.checks.findings import WARNING, CheckResult
 from sharing_affinity.commands.lint import guards
-from sharing_affinity.commands.lint.slices import LintFinding
+from sharing_affinity.commands.lint.slices import LintFinding, Verdicts
 from sharing_affinity.simulator import findings
-from sharing_affinity.simulator.api_server import claim_rules, fields, quoting, typos, validation
+from sharing_affinity.simulator.api_server import quoting, typos
 from sharing_affinity.simulator.files.documents import Document
 from sharing_affinity.simulator.files.notes import Notes
 
 
 def check(
-    documents: Sequence[Document], refusals: Sequence[LintFinding]
+    documents: Sequence[Document], verdicts: Verdicts, refusals: Sequence[LintFinding]
 ) -> tuple[list[LintFinding], list[CheckResult]]:
     """Run the catalog of checks on the documents, and return further errors and the warnings.
 
     Findings that repeat one of the ``refusals`` are left out.
     """
     problems, reported = [], {(one.where, one.path) for one in refusals}
-    warnings = [of_spelling(line) for line in _spelling(documents, refusals)]
+    warnings = [of_spelling(line) for line in _spelling(documents, verdicts, refusals)]
     for one in findings.of_documents(documents):
         if (one.where, one.path) in reported:
             continue
@@ -40,16 +40,17 @@ def of_spelling(line: str) -> CheckResult:
     return CheckResult("manifest", WARNING, line)
 
 
-def _spelling(documents: Sequence[Document], refusals: Sequence[LintFinding]) -> list[str]:
+def _spelling(
+    documents: Sequence[Document], verdicts: Verdicts, refusals: Sequence[LintFinding]
+) -> list[str]:
     notes = Notes()
     for document in documents:
         found = list(typos.find(document.raw))
         if not any(f"unknown field {path};" in one.message for path, _ in found for one in refusals):
             for path, problem in found:
                 notes.add(document, path, problem)
-    too_long = claim_rules.too_long([document.raw for document in documents])
-    for document in (one for one in documents if one.is_dumped):
-        for doubt in validation.judge(document, fields.version(), too_long=too_long).doubts:
+    for document, verdict in verdicts:
+        for doubt in verdict.doubts:
             notes.add(document, doubt.path, doubt.text)
     for mismatch in quoting.unmatched_values(documents):
         notes.add(*mismatch)
