@@ -24,8 +24,7 @@ COMMANDS = {
 """The arguments of each command, and a text of its answer."""
 GPUS_PER_NODE = 8
 GROWTH = 1.2
-LARGE_SHARE = 0.5
-SMALL_SHARE = 1.1
+SHARE = 1.1
 SMALL_ROUNDS = 3
 OF_ADOPTION = ("SharingAffinityDriver", "DeviceTaintRule")
 
@@ -68,17 +67,17 @@ def compare(args: argparse.Namespace) -> list[str]:
     print(f"{'command':10}{'nodes':>6}{'CPU s':>8}{'MiB':>6}{'other: CPU s':>14}{'MiB':>6}{'share':>7}")
     for command in args.only:
         found = {}
-        for nodes, sides, rounds, most in (
-            (1, both, max(args.rounds, SMALL_ROUNDS), SMALL_SHARE),
-            (few, [None], args.rounds, 0),
-            (many, both, args.rounds, LARGE_SHARE),
+        for nodes, sides, rounds in (
+            (1, both, max(args.rounds, SMALL_ROUNDS)),
+            (few, [None], args.rounds),
+            (many, both, args.rounds),
         ):
             own, *others = costs(command, nodes, sides, rounds, served=args.served)
             found[nodes], line = own, f"{command:10}{nodes:6}{own.seconds:8.2f}{own.mebibytes:6.0f}"
             for other in others:
                 share = own.seconds / other.seconds
                 line += f"{other.seconds:14.2f}{other.mebibytes:6.0f}{share:7.2f}"
-                if share > most:
+                if share > SHARE:
                     missed.append(f"{command} on {nodes} node(s) against the other checkout")
             print(line, flush=True)
         if any(

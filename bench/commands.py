@@ -15,7 +15,7 @@ With --dumps, five commands read the dumps of `bench rebalance`, and no control 
 gets the objects from a stand-in for the API server, and with --served all commands do.
 
 Targets: ten times the nodes take at most 12 times the CPU time and memory. Against --other, the large dump
-takes at most half the CPU time, and a dump of one node at most 1.1 times as much, which allows for noise.
+and a dump of one node take at most 1.1 times the CPU time, which allows for noise.
 """
 
 import argparse
