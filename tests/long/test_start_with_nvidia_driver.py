@@ -99,6 +99,7 @@ def test_tier_that_asks_for_two_shares_has_two_pods_on_each_gpu(node, tmp_path):
 def test_gpu_is_taken_back_for_a_later_tier_while_a_service_keeps_its_endpoints(node, tmp_path):
     cluster, reader = node.cluster, Reader(node.cluster, "default", tmp_path)
     template, chat, reports = recipes.objects("gpu-tiers", "ResourceClaimTemplate", "Deployment")[:3]
+    chat["spec"]["minReadySeconds"] = 1  # the operator moves no pod whose readiness proves nothing
     reader.check("kubectl apply --server-side -k manifests/overlays/moves; sharing-affinity doctor --wait")
     cluster.apply(*recipes.objects("gpu-tiers", "SharingAffinityDriver"))
     reader.check("kubectl wait --for=condition=Ready sad --all --timeout=2m")
