@@ -246,8 +246,14 @@ def test_stateful_set_pod_moves_only_with_allow_downtime(shop):
     shop.fill("StatefulSet", "Spread")
     assert any("--allow-downtime" in pod["reason"] for pod in shop.rebalance()["stays"])
     assert not shop.stage.evicted
-    assert shop.rebalance("--allow-downtime")["mixedDevices"] == {"before": 1, "after": 0}
+    done = command(shop.kubeconfig, "rebalance", "--driver", shop.stage.driver, "--allow-downtime")
+    assert (done.returncode, "Mixed devices: 1, then 0." in done.stdout) == (0, True), done.stderr
     assert shop.stage.evicted == {"reports-0"}
+    pod = f"pod {shop.stage.namespace}/reports-0"
+    assert [line for line in done.stderr.splitlines() if " will be down" in line or "evicted" in line] == [
+        f"{pod} will be down: only a Deployment can start the new pod first",
+        f"evicted {pod}",
+    ]
 
 
 @pytest.mark.parametrize("resource", ["pods", "count/resourceclaims.resource.k8s.io"])

@@ -4,7 +4,8 @@
 2. The run waits for the open moves of other runs and of the operator, because two plans would compete for the
    same devices. It takes a move over, and counts it, only if the other process lets a step wait. A move that
    takes long holds up only its own devices.
-3. An eviction runs alone, and only while an operator leads. If its workload does not recover, the run ends.
+3. An eviction is announced as soon as a plan has it. It runs alone, and only while an operator leads. If its
+   workload does not recover, the run ends.
 4. A workload of which a move fails is left alone for the rest of the run.
 5. No device is reserved for a waiting pod. Instead, each plan gives it the devices that are being emptied.
    No further move begins until those for waiting pods have ended, because a plan would empty other devices
@@ -30,8 +31,10 @@ from sharing_affinity.api.reasons import READY, DriverReason, NoticeReason
 from sharing_affinity.commands.rebalance import old_pod_first, planning
 from sharing_affinity.engine import durations
 from sharing_affinity.engine.features.moves import steps
+from sharing_affinity.engine.features.moves.reasons import NO_OVERLAP
 from sharing_affinity.engine.features.moves.side_by_side import AT_ONCE, Move
 from sharing_affinity.engine.features.moves.steps import MoveStep, among
+from sharing_affinity.engine.features.rebalancing.candidates import Candidates
 from sharing_affinity.engine.features.rebalancing.devices import Counts
 from sharing_affinity.engine.features.rebalancing.planner import RebalancePlan
 from sharing_affinity.engine.features.rebalancing.scope import Scope
@@ -114,6 +117,8 @@ class Run(Executor):
         """The pending pods that a plan of this run has served, and whether each has got its node."""
         self._is_outdated = False
         """Whether the last plan has seen a move that this run does not follow."""
+        self._announced_down: set[str] = set()
+        """The UIDs of the pods whose downtime this run has announced."""
         self._is_down = False
         self._writes_events = True
 
@@ -208,6 +213,7 @@ class Run(Executor):
         await planning.read_workloads(self._client, simulation, self._scope)
         # Only the first plan is needed whole, for the number of moves.
         plan, moves = self._plans.make(simulation, min(most, 4 * AT_ONCE if self._expected else inf))
+        self._announce_downtime(simulation, plan.moves)
         self._before = self._before or plan.before
         self._expected = self._expected or len(self._done) + self._count_open() + len(plan.moves)
         pods = simulation.every_pod
@@ -400,6 +406,13 @@ class Run(Executor):
             self._tell(f"a move of {owner.workload} stays open: {error}; run the command again")
 
     # --- moves with downtime ---
+
+    def _announce_downtime(self, simulation: Simulation, moves: Iterable[Move]) -> None:
+        candidates = Candidates(simulation.engine.handle, simulation.now, self._scope)
+        for pod in (move.pod for move in moves if not move.overlaps):
+            if pod.meta.uid not in self._announced_down:
+                self._announced_down.add(pod.meta.uid)
+                self._tell(f"pod {_named(pod)} will be down: {candidates.downtime(pod) or NO_OVERLAP}")
 
     async def _evict(self, move: Move) -> None:
         if outage := await self._outage():
