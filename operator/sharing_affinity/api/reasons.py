@@ -69,7 +69,10 @@ class NoticeReason(StrEnum):
     MIXED_KEYS = "MixedKeys"
     """On a pod: its device also has holders with other keys."""
     EVICTED = "EvictedFromDevice"
-    """On a pod: it was evicted for a pod of higher priority, or to be moved."""
+    """On a pod: it was evicted for a pod of higher priority, or to be moved.
+
+    On a workload: a drain has evicted one of its pods.
+    """
     MOVING_POD = "MovingPod"
     """On a workload: one of its pods is replaced by a pod on another device."""
     REPLACES_POD = "ReplacesPod"

@@ -132,6 +132,19 @@ class TestWithAnOperator:
             f"drain replaces pod {single} by this pod, because device {repair.old}/gpu0 is drained" in notes
         )
 
+    def test_workload_of_an_evicted_pod_gets_an_event(self, repair):
+        repair.run("notebook", kind="StatefulSet")
+        (fixed,) = repair.run("fixed", annotations=STAYS)
+        repair.add_node()
+        assert repair.drain(*repair.device, "--dry-run").returncode == 0
+        done = repair.drain(*repair.device)
+        assert done.returncode == 0, done.stderr
+        for workload, pod in (("statefulset/notebook", "notebook-0"), ("deployment/fixed", fixed)):
+            uid = repair.kubectl("get", workload, "-o=jsonpath={.metadata.uid}")
+            selector = f"--field-selector=reason=EvictedFromDevice,involvedObject.uid={uid}"
+            notes = repair.kubectl("get", "events", selector, "-o=jsonpath={..message}")
+            assert notes == f"drain evicted pod {pod}, because device {repair.old}/gpu0 is drained"
+
     def test_drain_node_leaves_kubectl_drain_only_the_other_pods(self, repair):
         repair.run("single")
         repair.guard("single")

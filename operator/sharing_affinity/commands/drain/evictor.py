@@ -3,13 +3,17 @@
 import math
 import sys
 import time
+from contextlib import suppress
 from typing import Final
 
+from sharing_affinity.api import BadObject, parse_pod
+from sharing_affinity.api.reasons import NoticeReason
 from sharing_affinity.commands.drain.cordons import SERVER_DRY_RUN
 from sharing_affinity.commands.drain.holders import User
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.errors import ApiError, NoAnswerError
 from sharing_affinity.kube.evictions import eviction
+from sharing_affinity.runtime.moves.owner import Owner
 
 RETRY: Final = 5.0
 """Seconds between two attempts to evict a pod, as in kubectl."""
@@ -19,10 +23,11 @@ class Evictor:
     """Evicts pods, and remembers the refused evictions for a retry.
 
     ``client`` must not retry requests by itself, or one PodDisruptionBudget would delay all other pods.
+    ``subject`` names what is drained.
     """
 
-    def __init__(self, client: Client, grace_period: int) -> None:
-        self._client, self._grace_period = client, grace_period
+    def __init__(self, client: Client, subject: str, grace_period: int) -> None:
+        self._client, self._subject, self._grace_period = client, subject, grace_period
         self._next_attempt: dict[str, float] = {}
         self.refused: dict[str, str] = {}
         """By pod UID, the reason why the last eviction was refused. These evictions are retried."""
@@ -59,6 +64,16 @@ class Evictor:
             self.refused[user.uid] = problem
             if problem != before and not dry_run:
                 print(f"{problem}; retrying every {RETRY:.0f}s", file=sys.stderr)
+        else:
+            if not dry_run:
+                await self._record(user)
+
+    async def _record(self, user: User) -> None:
+        """Write an Event on the pod's workload, because `kubectl describe` cannot show a deleted pod."""
+        note = f"drain evicted pod {user.name}, because {self._subject} is drained"
+        with suppress(ApiError, NoAnswerError, BadObject):  # a drain must not depend on its Events
+            if (pod := parse_pod(user.raw)).controller:
+                await Owner.of(self._client, pod).record_event(NoticeReason.EVICTED, note, command="drain")
 
 
 def _has_two_budgets(error: Exception) -> bool:

@@ -39,6 +39,7 @@ class User:
     ready: bool = False
     tolerates_node_cordon: bool = False
     resource_version: str = field(default="", compare=False)
+    raw: Raw = field(default_factory=dict, compare=False, repr=False)
 
     @property
     def owner(self) -> Ref:
@@ -179,4 +180,5 @@ def parse_user(pod: Raw) -> User:
         ready=any((one["type"], one["status"]) == ("Ready", "True") for one in conditions),
         tolerates_node_cordon=any(one.tolerates(UNSCHEDULABLE_TAINT) for one in read_tolerations(spec)),
         resource_version=meta.get("resourceVersion", ""),
+        raw=pod,
     )

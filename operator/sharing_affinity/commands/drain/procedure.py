@@ -85,7 +85,8 @@ async def _drain(client: Client, load: Load, target: Target, present: list[Holde
     moves = OpenMoves(client, str(target), options.grace_period)
     mover = Mover(moves, partial(outlook.read, client, load, target, scope))
     async with Client(client.login) as without_retries:
-        run = _Drain(client, target, options, mover, Evictor(without_retries, options.grace_period), present)
+        evictor = Evictor(without_retries, str(target), options.grace_period)
+        run = _Drain(client, target, options, mover, evictor, present)
         await run.check()
         if not target.was_cordoned and options.dry_run != "client":
             await target.cordon(dry_run=options.dry_run == "server")

@@ -246,7 +246,7 @@ class Owner:
             "eventTime": micro_time(datetime.datetime.now(datetime.UTC)),
             "reportingController": f"{names.GROUP}/{command}",
             "reportingInstance": "sharing-affinity",
-            "action": "Move",
+            "action": "Evict" if reason is NoticeReason.EVICTED else "Move",
             "reason": reason,
             "type": "Warning" if reason is NoticeReason.MOVE_FAILED else "Normal",
             "note": events.fit(note, events.NOTE_LIMIT),
