@@ -2,8 +2,10 @@
 
 import sys
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final, NoReturn
 
+from sharing_affinity.api.keys import some
 from sharing_affinity.checks.findings import UNKNOWN, WARNING, WRONG, CheckResult
 from sharing_affinity.cli._printing import formats
 from sharing_affinity.process import tables, terminal
@@ -13,6 +15,9 @@ _OTHER_COLUMNS: Final = 50
 _LONG_ROW: Final = 200
 """In a pipe, a table whose texts take more characters side by side is wrapped."""
 _WRAPPED: Final = 120
+_MOST_EQUAL_ROWS: Final = 3
+"""If more workloads have the same problem, they share one row of the table."""
+_NAMES_IN_ROW: Final = 10
 _DRAFT: Final = """\
 ---
 # A draft. Turn autoscaling on first, and raise maxNodes. All nodes with these
@@ -33,7 +38,7 @@ def show(
     """
     healthy = finished and not any(finding.fails(strict=strict) for finding in findings)
     if output == "table":
-        _table(findings, wrap=wrap)
+        _table(_folded(findings), wrap=wrap)
     else:
         # Programs rely on three verdicts.
         rows = [
@@ -46,6 +51,25 @@ def show(
         ]
         sys.stdout.write(formats.as_text({"healthy": healthy, "findings": rows}, output))
     return GOOD if healthy else FINDINGS
+
+
+def _folded(findings: Sequence[CheckResult]) -> list[CheckResult]:
+    """Merge the findings of many workloads that have the same problem and remedy."""
+    groups: dict[int | CheckResult, list[CheckResult]] = {}
+    for index, one in enumerate(findings):
+        problem = one.found.partition(": ")[2]
+        is_of_workload = one.check == "workloads" and one.subject and problem
+        alike = replace(one, found=problem, subject=None) if is_of_workload else index
+        groups.setdefault(alike, []).append(one)
+    rows: list[CheckResult] = []
+    for alike, group in groups.items():
+        names = list(dict.fromkeys(str(one.subject) for one in group))
+        if isinstance(alike, int) or len(names) <= _MOST_EQUAL_ROWS:
+            rows += group
+            continue
+        listed = f"{some(names, _NAMES_IN_ROW)}; -o json has each"
+        rows.append(replace(alike, found=f"each of {len(names)} objects ({listed}): {alike.found}"))
+    return rows
 
 
 def _table(findings: Sequence[CheckResult], *, wrap: bool) -> None:

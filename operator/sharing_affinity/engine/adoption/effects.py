@@ -116,7 +116,12 @@ def extended_resource(device_class: str, resource: str, has_plugin: bool) -> Obs
     obstacle = of_finding(Cause.EXTENDED_RESOURCE(resource=resource, device_class=device_class))
     if has_plugin:
         return obstacle._replace(remedy=f"move the pod to a node of the device plugin; {OWN_RESOURCE}")
-    return obstacle
+    return obstacle._replace(
+        remedy="turn on its conversion (docs/tasks/extended-resources.md), or use a ResourceClaim of "
+        f"DeviceClass {device_class}. With the conversion, running pods need no restart; recreate only "
+        "pending pods. The label sharingaffinity.dev/extended-resources=keep on a pod or its namespace "
+        "prevents the conversion"
+    )
 
 
 def unconverted(device_class: str, resource: str, has_plugin: bool) -> str:

@@ -1,10 +1,13 @@
 """`preflight -f` tries the pod templates of workloads that have no pod now."""
 
+import json
+
 import pytest
 from harness.builders import objects as o
 from harness.builders.apps import template, workload
 from harness.control_plane import extended as x
 
+from sharing_affinity.cli._printing import check_results
 from sharing_affinity.commands.preflight.adoption import Proposal, findings
 from sharing_affinity.engine import Options
 
@@ -119,3 +122,23 @@ def test_summary_covers_only_the_workloads_that_could_be_read():
 
 def test_preflight_summary_counts_the_checked_objects():
     assert check(claims("a"))[0].startswith("ok no workload would wait; checked 1 object. ")
+
+
+def test_workloads_with_the_same_problem_share_a_row_that_asks_for_no_restart(capsys):
+    pods = [o.pod(f"web-{number:02}", nodeName="node-a", **ASKS) for number in range(12)]
+    other = idle("CronJob", {"schedulerName": "volcano"})
+    cluster = [o.node(), CLASS, o.device_slice([o.device(fence=False)]), *pods, other, claims("A")]
+    found = findings(cluster, Proposal((o.DRIVER,), (DRIVER,)), Options(), "default")
+
+    assert check_results.show(found, "table", wrap=True) == 1
+    table = " ".join(capsys.readouterr().out.split())
+    assert table.count("wrong workloads") == 2
+    assert "wrong workloads CronJob default/w: scheduler volcano" in table
+    assert "each of 12 objects (Pod default/web-00, " in table
+    assert "web-09 and 2 more; -o json has each): the pod requests extended resource" in table
+    assert "running pods need no restart" in table
+    assert "recreate the pod" not in table
+
+    check_results.show(found, "json")
+    rows = json.loads(capsys.readouterr().out)["findings"]
+    assert sum(row["verdict"] == "wrong" for row in rows) == 13
