@@ -145,6 +145,14 @@ class TestWithAnOperator:
             notes = repair.kubectl("get", "events", selector, "-o=jsonpath={..message}")
             assert notes == f"drain evicted pod {pod}, because device {repair.old}/gpu0 is drained"
 
+    def test_refused_dry_run_shows_the_plan_that_its_flag_would_give(self, repair):
+        repair.run("cache", pod={"volumes": [{"name": "scratch", "emptyDir": {}}]})
+        repair.add_node()
+        refused = repair.drain(*repair.device, "--dry-run")
+        assert (refused.returncode, "add --delete-emptydir-data" in refused.stderr) == (1, True)
+        (line,) = announced(repair.drain(*repair.device, "--dry-run", "--delete-emptydir-data"))
+        assert (refused.stdout.splitlines(), "will move" in line) == ([line], True)
+
     def test_drain_node_leaves_kubectl_drain_only_the_other_pods(self, repair):
         repair.run("single")
         repair.guard("single")

@@ -32,6 +32,7 @@ from sharing_affinity.engine.workloads.reader import Stay
 from sharing_affinity.simulator.simulation import Simulation
 
 _SMALLER: Final = "only a device with less memory has room; its replacement gets that one, and may crash"
+_LOSES_WORK: Final = "it is the pod of a Job or the like, so it cannot move, and loses its unsaved work"
 _NOT_ADOPTED: Final = "the operator does not allocate its devices"
 
 
@@ -139,6 +140,8 @@ class DrainPlanner:
             return Forecast(Fate.DOWN, _NOT_ADOPTED)
         if (maker := self._state.workload_objects.maker_of(pod)) and pod.owner_uid and not maker.replicas:
             return Forecast(Fate.WAITS, "its controller is about to delete it")
+        if pod.ends_by_itself:
+            return Forecast(Fate.DOWN, _LOSES_WORK)
         if lasting := self._movers.lasting_objection(pod):
             return Forecast(Fate.DOWN, reasons.of_objection(self._state, pod, lasting))
         if downtime := self._candidates.downtime(pod):

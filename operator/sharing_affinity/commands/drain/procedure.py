@@ -83,11 +83,13 @@ async def _drain(client: Client, load: Load, target: Target, present: list[Holde
             tell(f"warning: {user} of {user.controller} stays, as with kubectl drain --ignore-daemonsets")
     scope = Scope(deletes_empty_dirs=options.consent.delete_emptydir_data, must_leave=True)
     moves = OpenMoves(client, str(target), options.grace_period)
-    mover = Mover(moves, partial(outlook.read, client, load, target, scope))
+    planning = partial(outlook.read, client, load, target)
+    mover = Mover(moves, partial(planning, scope))
+    with_consent = Mover(moves, partial(planning, replace(scope, deletes_empty_dirs=True)))
     async with Client(client.login) as without_retries:
         evictor = Evictor(without_retries, str(target), options.grace_period)
         run = _Drain(client, target, options, mover, evictor, present)
-        await run.check()
+        await run.check(with_consent)
         if not target.was_cordoned and options.dry_run != "client":
             await target.cordon(dry_run=options.dry_run == "server")
         announce(target, "already cordoned" if target.was_cordoned else "cordoned", options.dry_run)
@@ -125,11 +127,16 @@ class _Drain:
         self._evicted: dict[str, User] = {}
         self.cordoned = True
 
-    async def check(self) -> None:
-        """Say what will happen to each pod. Raises `CommandError` if the target would not become empty."""
+    async def check(self, with_consent: Mover) -> None:
+        """Say what will happen to each pod. Raises `CommandError` if the target would not become empty.
+
+        A refused dry run still shows a plan: that of ``with_consent``, which may delete each emptyDir.
+        """
         lines = await self._mover.foresee(self._users(), awaits_operator=self._options.dry_run == "none")
         survey = self._survey()
         if survey.obstacles:
+            if self._options.dry_run != "none":
+                await self._show_refused_plan(with_consent)
             raise self._unfinished("cannot be drained, so nothing was changed", survey.obstacles)
         for line in lines:
             print(line, flush=True)
@@ -137,6 +144,13 @@ class _Drain:
             if user.controller.startswith("DaemonSet "):
                 tell(f"warning: the replacement of {user} needs another device on its node")
         for line in await job_warnings(self._client, survey.victims):
+            tell(f"warning: {line}")
+
+    async def _show_refused_plan(self, mover: Mover) -> None:
+        if lines := await mover.foresee(self._users(), awaits_operator=False):
+            tell("without the problems that are listed below, the drain would do this:")
+            print("\n".join(lines), flush=True)
+        for line in await job_warnings(self._client, self._users()):
             tell(f"warning: {line}")
 
     async def show_dry_run(self) -> None:

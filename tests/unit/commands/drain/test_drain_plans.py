@@ -126,6 +126,7 @@ def test_pod_leaves_a_device_whose_no_execute_taint_it_tolerates_for_a_while():
     ("options", "reason"),
     [
         ({"specs": {"A": {"strategy": {"type": "Recreate"}}}}, "strategy Recreate"),
+        ({"kinds": {"A": "Job"}}, "loses its unsaved work"),
         ({"pods": {"A": {"volumes": [{"name": "cache", "emptyDir": {}}]}}}, "--delete-emptydir-data"),
         ({"pods": {"A": {"volumes": [{"name": "disk", "hostPath": {"path": "/data"}}]}}}, "volume disk"),
     ],
