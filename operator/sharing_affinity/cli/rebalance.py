@@ -92,7 +92,7 @@ def _of_files(args: argparse.Namespace, scope: Scope, most: float) -> RebalanceP
     _check(simulation, scope)
     warn(missing_objects.volumes_of_running_pods(simulation))
     scope.idle_workloads = planning.idle_among((one.raw for one in simulation.objects), simulation)
-    return planning.planner_for(simulation, scope).plan(most)
+    return planning.whole_plan(simulation, scope, most)
 
 
 def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> RebalancePlan:
@@ -102,7 +102,7 @@ def _of_cluster(args: argparse.Namespace, scope: Scope, most: float) -> Rebalanc
         load = _Loader(client, args, scope).load
         if args.dry_run:
             await planning.read_workloads(client, simulation := await load(), scope)
-            return planning.planner_for(simulation, scope).plan(most)
+            return planning.whole_plan(simulation, scope, most)
 
         async def outage() -> Finding | None:
             return leadership.outage(await leadership.find(client, args.lease, quick=True))

@@ -1,12 +1,13 @@
 """Creates the planner of ``rebalance`` for a cluster or a dump, and reads the workloads that it needs."""
 
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from math import inf
 from typing import Any, Final
 
 from sharing_affinity.api import BadObject, Pod
 from sharing_affinity.commands.cluster.reader import ClusterReader
-from sharing_affinity.engine import Engine
+from sharing_affinity.engine import Engine, PodKey
 from sharing_affinity.engine.adoption import idle_workloads
 from sharing_affinity.engine.features.moves.side_by_side import AT_ONCE, Move
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
@@ -38,6 +39,28 @@ def planner_of(engine: Engine, now: float, scope: Scope) -> RebalancePlanner:
     return RebalancePlanner(engine.handle, Candidates(engine.handle, now, scope), waiting)
 
 
+def whole_plan(simulation: Simulation, scope: Scope, most: float) -> RebalancePlan:
+    """Return the plan of a dry run."""
+    return _with_further_reasons(planner_for(simulation, scope).plan(most), simulation, scope)
+
+
+def _with_further_reasons(plan: RebalancePlan, simulation: Simulation, scope: Scope) -> RebalancePlan:
+    """For each pod that stays for its emptyDir, add why it would also stay with ``--delete-emptydir-data``.
+
+    So one run names all flags that a pod needs.
+    """
+    pods = simulation.engine.handle.pods
+    with_data = [key for key in plan.stays if key in pods and pods[key].replica.local_data.empty_dirs]
+    if scope.deletes_empty_dirs or not with_data:
+        return plan
+    other = planner_of(simulation.engine, simulation.now, replace(scope, deletes_empty_dirs=True)).plan()
+    stays, moved = dict(plan.stays), {move.pod.key for move in other.moves}
+    for key in with_data:
+        if key not in moved and (further := other.stays.get(key, stays[key])) != stays[key]:
+            stays[key] += f". Also, {further}"
+    return plan._replace(stays=stays)
+
+
 class Plans:
     """Makes the plans of one run, each for the cluster as the moves so far have left it.
 
@@ -48,9 +71,11 @@ class Plans:
     def __init__(self, scope: Scope) -> None:
         self._scope = scope
         self._best: RebalancePlan | None = None
+        self._simulation: Simulation | None = None
 
     def make(self, simulation: Simulation, most: float) -> tuple[RebalancePlan, list[Move]]:
         """Return a plan with at most ``most`` moves, and those of its moves that can begin now."""
+        self._simulation = simulation
         planner, best = planner_for(simulation, self._scope), self._best
         plan = planner.plan(most)
         if best is not None and not plan.is_cut and _mixed_after(plan) > _mixed_after(best):
@@ -60,6 +85,11 @@ class Plans:
         if best is None or _mixed_after(plan) <= _mixed_after(best):
             self._best = plan
         return plan, planner.side_by_side(plan.moves[: 4 * AT_ONCE])
+
+    def stays_of(self, last: RebalancePlan) -> dict[PodKey, str]:
+        """Return the pods that stay after the plan that was made last, each with its reasons."""
+        assert self._simulation is not None
+        return _with_further_reasons(last, self._simulation, self._scope).stays
 
 
 def _mixed_after(plan: RebalancePlan) -> int:

@@ -149,7 +149,8 @@ class Run(Executor):
                     before = self._before or plan.before
                     is_cut = plan.is_cut and not self._is_down
                     served = [key for key, is_bound in self._is_bound.items() if is_bound]
-                    return RebalancePlan(self._done, plan.stays, before, plan.before, served, is_cut)
+                    stays = self._plans.stays_of(plan)
+                    return RebalancePlan(self._done, stays, before, plan.before, served, is_cut)
         finally:
             await self._undo_all()
 

@@ -165,6 +165,19 @@ def test_no_pod_is_evicted_only_for_a_less_used_device(cli):
     assert stays(answer)["offline-c-0"].endswith("a less used device is not worth downtime")
 
 
+@pytest.mark.parametrize(
+    "cause", [{"kinds": {"b": "StatefulSet"}}, {"pods": {"b": PORT}}], ids=["kind", "port"]
+)
+def test_one_run_names_all_flags_that_a_pod_needs(cli, cause):
+    pod = {"volumes": [{"name": "cache", "emptyDir": {}}], **cause.get("pods", {}).get("b", {})}
+    objects = dump("AAb", "", kinds={"A": "Job", **cause.get("kinds", {})}, pods={"b": pod})
+    flags = ("--delete-emptydir-data", "--allow-downtime")
+    reason = stays(foreseen(cli, objects))["offline-b-0"]
+    assert [flag in reason for flag in flags] == [True, True], reason
+    assert flags[1] not in stays(foreseen(cli, objects, flags[1]))["offline-b-0"]
+    assert moves(foreseen(cli, objects, *flags)) == [("offline-b-0", "gpu1")]
+
+
 def test_delete_emptydir_data_lets_pods_with_empty_dirs_move_but_not_with_host_paths(cli):
     def cluster(source):
         return dump(
