@@ -403,3 +403,13 @@ def test_rebalance_separates_all_pods_of_a_crowded_cluster_with_few_moves(cli, p
         moved += sum(move["reason"] == "Mixed" for move in answer["moves"])
         least += sum(min(sum(map(str.isupper, gpu)), sum(map(str.islower, gpu))) for gpu in gpus)
     assert least <= moved <= 1.2 * least
+
+
+def test_tier_without_the_label_counts_as_the_default_and_can_move(cli):
+    objects = dump("AAb", "C", keys=[TIER | {"default": "online"}], kinds={"b": "Job"})
+    for raw in objects:
+        if raw["metadata"]["name"].startswith("online-a"):
+            for one in (raw, raw.get("spec", {}).get("template", raw)):
+                one["metadata"].get("labels", {}).pop(LABEL, None)
+    assert LABEL not in find(objects, "Pod", "online-a-0")["metadata"]["labels"]
+    assert moves(foreseen(cli, objects)) == [("online-a-0", "gpu1"), ("online-a-1", "gpu1")]
